@@ -48,6 +48,7 @@ Verdict check(const ClusterMap& map, const EndMove& change);
 Verdict check(const ClusterMap& map, const ThawSlots& change);
 Verdict check(const ClusterMap& map, const RaiseRules& change);
 Verdict check(const ClusterMap& map, const NoteRelease& change);
+Verdict check(const ClusterMap& map, const NotePools& change);
 Verdict check(const ClusterMap& map, const SetShard& change);
 Verdict check(const ClusterMap& map, const RemoveShard& change);
 Verdict check(const ClusterMap& map, const NoteLoss& change);
@@ -89,6 +90,7 @@ Applied carry_out(ClusterMap& map, const EndMove& change);
 Applied carry_out(ClusterMap& map, const ThawSlots& change);
 Applied carry_out(ClusterMap& map, const RaiseRules& change);
 Applied carry_out(ClusterMap& map, const NoteRelease& change);
+Applied carry_out(ClusterMap& map, const NotePools& change);
 Applied carry_out(ClusterMap& map, const SetShard& change);
 Applied carry_out(ClusterMap& map, const RemoveShard& change);
 Applied carry_out(ClusterMap& map, const NoteLoss& change);
@@ -126,9 +128,13 @@ void assign_missing_owners(ClusterMap& map);
 void renew_sessions(ClusterMap& map, uint32_t least);
 /// Reassigns every slot to its first candidate. Called when a coordinator joins.
 void spread_owners(ClusterMap& map);
+void spread_owners(const ClusterMap& map, Pool& pool);
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
 /// Returns true if raising the configurations would overflow.
 bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
+
+/// Sets Pool::is_plain_text from the members' files, if any has the pool (pool_access.cpp).
+void note_plain_text(const ClusterMap& map, Pool& pool);
 
 // ---- Pools (pool_changes.cpp).
 

@@ -104,6 +104,11 @@ class Describer {
   std::string operator()(const NoteRelease& c) const {
     return "member " + name_of(c.member) + " runs release " + c.release;
   }
+  std::string operator()(const NotePools& c) const {
+    std::string names;
+    for (const FilePool& pool : c.pools) names += " " + pool.name;
+    return "the file of member " + name_of(c.member) + " has the pools:" + names;
+  }
   std::string operator()(const SetShard& c) const {
     std::string text = "shard " + c.next.name + " in view " + plain(c.next.view) + ": " +
                        name_of(c.next.primary.backend) + " leads";

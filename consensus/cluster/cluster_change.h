@@ -41,6 +41,12 @@ struct RemoveMember {  ///< deletes a member that is neither voter nor learner
   MemberId member{};
 };
 
+/// Records the pools of a member's file, and gives the slots to the members that may connect.
+struct NotePools {
+  MemberId member{};
+  std::vector<FilePool> pools;  ///< ascending by name
+};
+
 // ---- Sessions.
 
 struct OpenSession {
@@ -282,7 +288,7 @@ using Change =
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
                  ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
-                 BeginDrill, BeginFault, EndDrill, AdoptServers>;
+                 BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -33,10 +33,11 @@ struct Format {
   // ---- The map.
 
   static void fields(auto& io, Is<Nonce> auto& m) { io.unbounded(m.high, m.low); }
+  static void fields(auto& io, Is<FilePool> auto& m) { io(m.name, m.has_tls); }
   static void fields(auto& io, Is<Member> auto& m) {
     io(m.id, m.name, m.address, m.role);
     if (io.version() >= 2) io(m.release);
-    if (io.version() >= 3) io(m.zone);
+    if (io.version() >= 3) io(m.zone, m.has_named_pools, m.pools);
   }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
@@ -111,6 +112,7 @@ struct Format {
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
+    if (io.version() >= 3) io(m.is_plain_text);
   }
   static void fields(auto& io, Is<BackendRules> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -143,6 +145,7 @@ struct Format {
   static void fields(auto& io, Is<AddMember> auto& m) { io(m.name, m.address); }
   static void fields(auto& io, Is<DescribeMember> auto& m) { io(m.member, m.name, m.address); }
   static void fields(auto& io, Is<RemoveMember> auto& m) { io(m.member); }
+  static void fields(auto& io, Is<NotePools> auto& m) { io(m.member, m.pools); }
   static void fields(auto& io, Is<OpenSession> auto& m) {
     io(m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
     if (io.version() >= 3) io(m.zone);

@@ -58,6 +58,14 @@ inline constexpr size_t kMaxTextBytes = 4096;  ///< a lease's description
 
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 
+/// A pool in the file of a member. See pool_access.h.
+struct FilePool {
+  std::string name;
+  bool has_tls = false;  ///< for any of its servers
+
+  bool operator==(const FilePool&) const = default;
+};
+
 struct Member {
   MemberId id{};
   std::string name;                         ///< may be empty, otherwise unique
@@ -65,6 +73,8 @@ struct Member {
   MemberRole role = MemberRole::kObserver;  ///< from the last committed configuration
   std::string release{};  ///< the release that the member ran last; empty before rules 2
   std::string zone{};     ///< the zone of the member's last session
+  bool has_named_pools = false;
+  std::vector<FilePool> pools{};  ///< ascending by name
 
   bool operator==(const Member&) const = default;
 };
@@ -182,6 +192,8 @@ struct Pool {
   /// A pool keeps its shards when it goes back to kNone, so that no view is ever used again.
   std::vector<Shard> shards;
   Losses losses{};
+  /// The last files that had the pool gave none of its servers TLS. False while that is unknown.
+  bool is_plain_text = false;
 
   const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;

@@ -345,6 +345,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     pool.serial = serial;
     pool.rules = change.rules;
     pool.epoch = ++map.epoch;
+    note_plain_text(map, pool);
   }
   // A replicated pool's backends count only once they are admitted.
   const bool first_up = created && !change.rules.versioned();

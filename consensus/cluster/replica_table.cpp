@@ -6,6 +6,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/hash.h"
 #include "consensus/cluster/hash_tag.h"
+#include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/record_keys.h"
 #include "consensus/cluster/slot_members.h"
 
@@ -54,7 +55,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
     table->sessions_.push_back({.id = id,
                                 .name = session.name,
                                 .address = session.address,
-                                .coordinator = session.coordinator});
+                                .coordinator = may_own_slots(map, session, pool)});
   }
   table->slots_.reserve(kSlots);
   for (const SlotRun& run : pool.slots) {

@@ -12,6 +12,7 @@
 //                     marks in the servers' data (data_mark.h), AdoptServers, Backend::adopted
 //                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill lines between
 //                     proxies (proxy/member/drills), the zones of members and sessions
+//                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
 //                     transactions: marks in metas, records, forwarded steps
 //                     (backends/redis/step.h)
 //

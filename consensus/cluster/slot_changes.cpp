@@ -4,6 +4,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/change_steps.h"
 #include "consensus/cluster/mutation.h"
+#include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/slot_members.h"
 
 namespace quorate::cluster::steps {
@@ -74,33 +75,12 @@ SessionId first_candidate(const std::vector<const Session*>& coordinators, uint1
   return best;
 }
 
-std::vector<const Session*> coordinators_of(const ClusterMap& map) {
+std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& pool) {
   std::vector<const Session*> coordinators;
   for (const auto& [id, session] : map.sessions) {
-    if (session.coordinator) coordinators.push_back(&session);
+    if (may_own_slots(map, session, pool)) coordinators.push_back(&session);
   }
   return coordinators;
-}
-
-void assign_missing_owners(const ClusterMap& map, std::vector<SlotRun>& slots) {
-  const auto has_owner = [&](const SlotRun& run) { return map.sessions.contains(run.owner); };
-  if (std::ranges::all_of(slots, has_owner)) return;
-  const std::vector<const Session*> coordinators = coordinators_of(map);
-  std::vector<SlotRun> result;
-  for (const SlotRun& run : slots) {
-    if (has_owner(run)) {
-      result.push_back(run);
-      continue;
-    }
-    for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
-      const auto one = static_cast<uint16_t>(slot);
-      SlotRun& alone = result.emplace_back(run);
-      alone.first = one;
-      alone.count = 1;
-      alone.owner = first_candidate(coordinators, one);
-    }
-  }
-  slots = joined(result);
 }
 
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
@@ -119,28 +99,39 @@ Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, ui
 }  // namespace
 
 void assign_missing_owners(const ClusterMap& map, Pool& pool) {
-  assign_missing_owners(map, pool.slots);
+  std::vector<SlotRun>& slots = pool.slots;
+  const auto has_owner = [&](const SlotRun& run) { return map.sessions.contains(run.owner); };
+  if (std::ranges::all_of(slots, has_owner)) return;
+  const std::vector<const Session*> coordinators = coordinators_of(map, pool);
+  std::vector<SlotRun> result;
+  for (const SlotRun& run : slots) {
+    if (has_owner(run)) {
+      result.push_back(run);
+      continue;
+    }
+    for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
+      const auto one = static_cast<uint16_t>(slot);
+      SlotRun& alone = result.emplace_back(run);
+      alone.first = one;
+      alone.count = 1;
+      alone.owner = first_candidate(coordinators, one);
+    }
+  }
+  slots = joined(result);
+}
+
+void spread_owners(const ClusterMap& map, Pool& pool) {
+  for (SlotRun& run : pool.slots) run.owner = {};
+  assign_missing_owners(map, pool);
 }
 
 void spread_owners(ClusterMap& map) {
-  const std::vector<const Session*> coordinators = coordinators_of(map);
-  for (auto& [serial, pool] : map.pools) {
-    std::vector<SlotRun> result;
-    for (const SlotRun& run : pool.slots) {
-      for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
-        SlotRun& alone = result.emplace_back(run);
-        alone.first = static_cast<uint16_t>(slot);
-        alone.count = 1;
-        alone.owner = first_candidate(coordinators, alone.first);
-      }
-    }
-    if (!result.empty()) pool.slots = joined(result);
-  }
+  for (auto& [serial, pool] : map.pools) spread_owners(map, pool);
 }
 
 void assign_missing_owners(ClusterMap& map) {
   if (mutated(Mutation::kForgetOwners)) return;
-  for (auto& [serial, pool] : map.pools) assign_missing_owners(map, pool.slots);
+  for (auto& [serial, pool] : map.pools) assign_missing_owners(map, pool);
 }
 
 void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by) {
@@ -163,6 +154,9 @@ Verdict check(const ClusterMap& map, const SetSlotOwner& change) {
   if (!owner->second.coordinator) {
     return refuse(RefusalKind::kInvalid,
                   "session " + std::to_string(number(change.owner)) + " is not a coordinator's");
+  }
+  if (!may_own_slots(map, owner->second, map.pools.at(change.pool))) {
+    return refuse(RefusalKind::kInvalid, "the file of that member lacks the pool");
   }
   return std::nullopt;
 }

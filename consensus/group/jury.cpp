@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/pool_access.h"
 #include "consensus/group/mutation.h"
 #include "consensus/raft/quorum.h"
 
@@ -20,6 +21,21 @@ Duration time_off(const cluster::DetectionRules& rules, uint32_t flaps) {
   const uint32_t doublings = std::min(flaps - 2, 30u);
   return milliseconds(
       std::min<uint64_t>(uint64_t{rules.backoff_ms} << doublings, rules.backoff_max_ms));
+}
+
+/// Returns the voters whose majority decides on the pool's backends, or nullopt if all do. Where
+/// some voters may not connect, the others decide, as far as they run.
+std::optional<raft::Configuration> checking_voters(const cluster::ClusterMap& map,
+                                                   const cluster::Pool& pool,
+                                                   const raft::Configuration& all) {
+  const auto abstains = [&](MemberId id) { return !cluster::may_connect(map, id, pool); };
+  if (std::ranges::none_of(all.voters, abstains)) return std::nullopt;
+  raft::Configuration checking;
+  for (const MemberId id : all.voters) {
+    const auto is_its = [id](const auto& entry) { return entry.second.member == id; };
+    if (!abstains(id) && std::ranges::any_of(map.sessions, is_its)) checking.voters.push_back(id);
+  }
+  return checking;
 }
 
 /// Limits the rate of NoteIdentity, which would repeat forever if several servers share an address.
@@ -123,7 +139,7 @@ std::vector<MemberId> Jury::witnesses(const Case& one, const raft::Configuration
     result.push_back(id);
   }
   const auto is_witness = [&](MemberId id) { return std::ranges::binary_search(result, id); };
-  if (mutated(Mutation::kEjectByOneWitness)) return result;
+  if (result.empty() || mutated(Mutation::kEjectByOneWitness)) return result;
   if (!raft::quorum_has(configuration, is_witness)) result.clear();
   return result;
 }
@@ -184,10 +200,15 @@ std::optional<cluster::Change> Jury::identify(const cluster::Backend& backend, C
 
 void Jury::judge_backends(const cluster::ClusterMap& map, const raft::Configuration& configuration,
                           Instant now, std::vector<Proposal>& proposals) {
+  std::map<cluster::PoolSerial, raft::Configuration> fewer;
+  for (const auto& [serial, pool] : map.pools) {
+    if (auto voters = checking_voters(map, pool, configuration)) fewer[serial] = *std::move(voters);
+  }
   for (auto& [serial, one] : cases_) {
     if (proposed_.contains(serial)) continue;
     const cluster::Backend& backend = map.backends.at(serial);
-    auto change = judge(map, backend, one, configuration, now);
+    const auto own = fewer.find(backend.pool);
+    auto change = judge(map, backend, one, own != fewer.end() ? own->second : configuration, now);
     if (!change) change = identify(backend, one, now);
     if (!change) continue;
     if (const auto refusal = cluster::validate(map, *change)) {

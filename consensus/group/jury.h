@@ -7,6 +7,7 @@
 //    earliest possible time (Report), so a delayed report proves nothing.
 //  - A backend returns when a majority have each seen `readmit_count` consecutive replies. After
 //    repeated ejections without a steady period, the backend also waits for a doubling backoff.
+//  - Voters that may not connect to a pool (cluster/pool_access.h) do not count for its backends.
 //  - A session ends when no voter has had a message from its process within the timeout. Here a
 //    delayed report counts from its arrival: in doubt, the process is alive.
 // A new leader starts without evidence and restarts all timeouts. Time during which the leader was

@@ -1,11 +1,9 @@
 #include "proxy/config/login.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "proxy/config/dns_names.h"
 #include "proxy/config/host_pattern.h"
-#include "proxy/config/tls_profiles.h"
 
 namespace quorate::config {
 
@@ -37,20 +35,10 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
   return address;
 }
 
-tls::Choice tls_of_unknown_pool(const Settings& settings) {
-  std::vector<tls::Choice> choices;
-  for (const PoolSettings& pool : settings.pools) {
-    if (pool.backend_tls) choices.push_back(pool.backend_tls);
-    for (const BackendSettings& backend : pool.backends) {
-      if (backend.address.tls) choices.push_back(backend.address.tls);
-    }
-  }
-  if (settings.cluster.tls) choices.push_back(settings.cluster.tls);
-  const auto strictest = std::ranges::min_element(choices, {}, [&](const tls::Choice& one) {
-    const TlsSettings* profile = find_profile(settings, one.name);
-    return profile != nullptr ? profile->verify : tls::Verify::kNone;
-  });
-  return strictest != choices.end() ? *strictest : tls::Choice();
+bool has_backend_tls(const PoolSettings& pool) {
+  return pool.backend_tls || std::ranges::any_of(pool.backends, [](const BackendSettings& backend) {
+           return static_cast<bool>(backend.address.tls);
+         });
 }
 
 Login login_for(const PoolSettings& pool, const Address& address, std::string_view name) {

@@ -27,9 +27,7 @@ Login login_for(const PoolSettings& pool, const Address& address, std::string_vi
 /// other address gets the pool's `backend_tls`.
 Address with_tls(const PoolSettings& pool, Address address, std::string_view name = {});
 
-/// Returns the TLS for the servers of a pool that only the cluster has. These may need TLS, so they
-/// get plain text only if the file has no TLS for any server or member. Of the file's profiles for
-/// those, the first one that verifies most applies.
-tls::Choice tls_of_unknown_pool(const Settings& settings);
+/// Returns true if any server of the pool gets TLS.
+bool has_backend_tls(const PoolSettings& pool);
 
 }  // namespace quorate::config

@@ -5,7 +5,6 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/limits.h"
-#include "proxy/config/login.h"
 #include "proxy/config/tls_profiles.h"
 
 namespace quorate::control {
@@ -44,8 +43,6 @@ config::PoolSettings default_settings_of(const cluster::PoolRules& rules) {
 
 /// Gives a pool that the file lacks the file's current certificates.
 void renew_tls(config::PoolSettings& pool, const config::Settings& settings) {
-  const bool has_defaults = pool.backends.front().address == config::Address{};
-  if (has_defaults) pool.backend_tls = config::tls_of_unknown_pool(settings);
   const auto renew = [&settings](tls::Choice& choice) {
     if (const config::TlsSettings* now = config::find_profile(settings, choice.name))
       choice = now->loaded;
@@ -76,7 +73,7 @@ std::vector<cluster::PoolId> PoolRoster::update(const config::Settings& settings
   const bool owns_slots =
       settings.cluster.grouped() && settings.cluster.role == config::MemberRole::kVoter;
   for (const auto& [serial, agreed] : map.pools) {
-    if (!owns_slots || !agreed.rules.versioned()) continue;
+    if (!owns_slots || !agreed.rules.versioned() || !agreed.is_plain_text) continue;
     const auto known =
         std::ranges::find(entries_, serial, [](const auto& entry) { return entry.second.serial; });
     const auto id = known != entries_.end() ? known->first : add(default_settings_of(agreed.rules));

@@ -5,8 +5,8 @@
 // and a new one gets another id. An id is free again when all workers have finished the pool's exit
 // (relay/pool_exits.h).
 //
-// Every voter owns slots of every replicated pool of its cluster. So it keeps such a pool for the
-// other proxies, also if its own file lacks the pool.
+// Every voter owns slots of every replicated pool of its cluster that needs no TLS. So it keeps
+// such a pool for the other proxies, also if its own file lacks the pool.
 //
 // Pure. Called by PlanBuilder.
 #pragma once

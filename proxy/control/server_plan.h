@@ -10,7 +10,7 @@
 namespace quorate::control {
 
 /// `pool` is from this proxy's file, or nullptr if the file lacks the pool; then the plan has no
-/// TLS and no login. For `name`, see config/login.h.
+/// TLS and no login, and may be used only if Pool::is_plain_text. For `name`, see config/login.h.
 relay::BackendPlan server_plan(const config::PoolSettings* pool, const config::Address& address,
                                std::string_view name = {});
 

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "backends/io/imitator.h"
-#include "proxy/config/login.h"
 #include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -89,24 +88,23 @@ void Evidence::update_targets() {
   prober_.set_targets(targets);
 }
 
-/// A voter checks every backend, also in pools that it does not serve. The voter has no password
-/// for such a backend, so NOAUTH counts as a healthy reply.
+/// A voter also checks the backends of pools that it does not serve, if they need no TLS. The voter
+/// has no password for such a backend, so NOAUTH counts as a healthy reply.
 void Evidence::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
   for (const auto& [serial, agreed] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
     if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
+    if (!pool.is_plain_text) continue;
     auto backend =
         std::make_shared<relay::BackendPlan>(control::server_plan(nullptr, agreed.rules.address));
     backend->id = kForeignBackend | cluster::number(serial);
     backend->serial = serial;
     backend->label = agreed.rules.address;
-    backend->tls = config::tls_of_unknown_pool(settings_);
     targets.push_back({.backend = std::move(backend),
                        .protocol = pool.rules.protocol,
                        .interval = base::Duration::zero(),
                        .timeout = base::Duration::zero(),
-                       .busy_timeout = config::PoolSettings().limits.busy_timeout,
-                       .guesses_tls = true});
+                       .busy_timeout = config::PoolSettings().limits.busy_timeout});
   }
 }
 
@@ -120,6 +118,8 @@ cluster::BackendSerial Evidence::serial_of(cluster::BackendId id) const {
 void Evidence::on_probe_order(const group::ProbeOrder& order) {
   const auto known = topology_.backend_of(order.backend);
   const cluster::BackendId id = known ? *known : kForeignBackend | cluster::number(order.backend);
+  if (!prober_.has_target(id))
+    return membership_->on_probe({.probe = order.probe, .undecided = true});
   // The result must arrive before the deadline, even if the result is "undecided".
   prober_.ask(id, order.probe, (order.deadline - io::monotonic_now()) * 4 / 5);
 }

@@ -61,8 +61,6 @@ struct Prober::Probe {
   base::Instant asked = base::kNever;  // send time of the unanswered request
   enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
   bool is_accepting = false;  // a knock has succeeded while a TLS connection was being made
-  bool is_tls_guessed = false;
-  uint64_t round_of_guess = 0;
 
   bool reconnects = false;  // true if the next round opens a new connection
   bool seeks_replacement = false;
@@ -243,28 +241,9 @@ void Prober::knock_during_dial(Probe& probe) {
       });
 }
 
-/// Returns true if the round goes on with the other guess about TLS, or has succeeded: a server
-/// that disagrees about certificates is alive, and the guess could not know the right ones.
-bool Prober::guess_again(Probe& probe, std::string_view why) {
-  if (!probe.target.guesses_tls || !probe.in_round) return false;
-  if (io::is_certificate_failure(why)) {
-    disconnect(probe);
-    succeed(probe);
-    return true;
-  }
-  const bool has_guessed = std::exchange(probe.round_of_guess, probe.round) == probe.round;
-  probe.is_tls_guessed = !probe.is_tls_guessed;
-  if (has_guessed) return false;
-  disconnect(probe);
-  dial(probe);
-  return true;
-}
-
 void Prober::dial(Probe& probe) {
   const relay::BackendPlan& backend = *probe.target.backend;
-  io::Endpoint endpoint = io::endpoint_of(backend);
-  if (probe.target.guesses_tls && !probe.is_tls_guessed) endpoint.tls = {};
-  if (probe.is_tls_guessed && !endpoint.tls) endpoint.tls = io::unverified_tls();
+  const io::Endpoint endpoint = io::endpoint_of(backend);
   if (endpoint.tls) {
     schedule(probe, probe.began + probe.target.timeout / 2 - io::monotonic_now(),
              [](uv_timer_t* timer) {
@@ -286,13 +265,9 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
     return;
   }
   Probe& probe = *found->second;
-  const bool was_accepted = io::is_tls_failure(why);
-  if (!was_accepted) probe.is_accepting = false;
+  if (!io::is_tls_failure(why)) probe.is_accepting = false;
   if (stream == nullptr) {
-    // A Redis without TLS does not answer a handshake at all.
-    if (probe.round != round && was_accepted && !io::is_certificate_failure(why))
-      probe.is_tls_guessed = false;
-    if (probe.round != round || (was_accepted && guess_again(probe, why))) return;
+    if (probe.round != round) return;
     return refuse(probe, std::move(why));
   }
   probe.stream = stream;
@@ -336,7 +311,7 @@ void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
     const bool is_open = probe.stream == &stream && link.opening() == opening;
     return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
   };
-  if (!read_replies(link, chunks_, {bytes, count}, on_piece) && !guess_again(probe, {})) {
+  if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
     refuse(probe, "does not speak the pool's protocol");
   }
 }
@@ -413,7 +388,6 @@ void Prober::disconnect(Probe& probe) {
 void Prober::on_end(io::Stream& stream, int status) {
   auto& probe = *static_cast<Probe*>(stream.owner);
   std::string why = io::why_server_ended(stream, status);
-  if (probe.link().state() == link::LinkState::kHandshake && guess_again(probe, why)) return;
   // A close between two rounds is no failure: the next round reconnects and decides.
   probe.has_missed = true;
   hurry(probe.target.backend->id);

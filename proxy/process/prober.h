@@ -45,8 +45,6 @@ struct ProbeTarget {
   base::Duration interval{};  ///< zero means that only ask() starts a round
   base::Duration timeout{};   ///< time limit of one round
   base::Duration busy_timeout{};
-  /// The file does not say whether the server has TLS, so both are tried. REQUIRES: no password.
-  bool guesses_tls = false;
 };
 
 class Prober : public io::Stream::Listener {
@@ -60,6 +58,7 @@ class Prober : public io::Stream::Listener {
 
   /// Sets the backends to probe. Backends that stay keep their connections.
   void set_targets(const std::vector<ProbeTarget>& targets);
+  bool has_target(cluster::BackendId id) const { return probes_.contains(id); }
   /// Starts one round now; its result carries `order`, which must not be 0. A round in progress
   /// ends as unanswered.
   void ask(cluster::BackendId id, uint64_t order, base::Duration timeout);
@@ -85,7 +84,6 @@ class Prober : public io::Stream::Listener {
   void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why);
   void knock(Probe& probe);
   void knock_during_dial(Probe& probe);
-  bool guess_again(Probe& probe, std::string_view why);
   static void schedule_expiry(Probe& probe, base::Duration wait);
   void ping(Probe& probe);
   void send(Probe& probe);

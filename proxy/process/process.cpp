@@ -532,6 +532,7 @@ void Process::on_tick() {
   }
   update_drills();
   if (phase_ != Phase::kStopping) figures_.on_tick(io::monotonic_now());
+  if (phase_ == Phase::kServing) file_pools_.on_tick(*membership_, settings_, io::monotonic_now());
   upkeep_.on_tick();
   if (phase_ == Phase::kServing) accountant_.on_tick();
   if (phase_ != Phase::kStopping) {

@@ -39,6 +39,7 @@
 #include "proxy/process/drills/imitations.h"
 #include "proxy/process/evidence.h"
 #include "proxy/process/figures/figure_keeper.h"
+#include "proxy/process/file_pools.h"
 #include "proxy/process/forwarding.h"
 #include "proxy/process/listeners.h"
 #include "proxy/process/memory_keeper.h"
@@ -196,6 +197,7 @@ class Process final : private admin::Commands {
   Accountant accountant_;
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
+  FilePools file_pools_;
   ShardWatch shard_watch_;
   std::optional<Following> following_;
   CacheFollowing cache_following_{&loop_, buffer_, topology_};

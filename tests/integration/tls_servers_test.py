@@ -320,61 +320,91 @@ class Copies(TlsTest):
         loss = wait_until(lambda: [one for one in failovers() if one["stage"] == "counted"], "the count", 40)[-1]
         self.assertEqual(loss["writes"], int(stale.read() == b"OK"))
 
-    def found_with_strangers(self, pool, their_tls="servers"):
-        """Returns three members. Only the first one's file has the pool "p"."""
+
+class Strangers(TlsTest):
+    """Voters whose files lack a pool with TLS. A server logs plain text, and a handshake without a
+    certificate, so any connection of these voters shows."""
+
+    def found_with_strangers(self, pool, their_tls=None):
+        """Returns three members. Only the first one's file has the pool "p", and it does not lead at first."""
         listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        members = [self.member(name, {**pool, **self.SETTINGS}, listen=address,
+        members = [self.member(name, {**pool, **Copies.SETTINGS}, listen=address,
                                bootstrap=[f"{one}={at}" for one, at in listen.items()])
                    for name, address in listen.items()]
+        other = self.secured() if their_tls else self.redis()
         for member in members[1:]:
-            member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                                  "backends": [f"{HOST}:1"], "backend_tls": their_tls}}
-            if not their_tls:
-                del member.pools["q"]["backend_tls"]
+            member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [other.address],
+                                  **({"backend_tls": their_tls} if their_tls else {})}}
             member.write_config()
-        for member in members:
             member.start()
+        self.leader(members)
+        members[0].start()
         wait_until(members[0].epoch, "the pool")
         return members
 
-    def test_voters_that_lack_the_pool_tell_a_living_server_from_a_dead_one(self):
-        living = [self.secured(), self.secured(*MUTUAL), self.secured(*MUTUAL, *ONLY_1_2)]
-        doomed = self.secured()
-        members = self.found_with_strangers({"backends": [one.address for one in [*living, doomed]]}, None)
-        for member in members[1:]:
-            wait_until(lambda: member.proxy.metric("quorate_tls_handshakes_total") >= 3, "probes with TLS")
+    def assert_no_stranger_came(self, servers):
+        for server in servers:
+            self.assertNotRegex(server.child.log(), "wrong version number|did not return a certificate")
+
+    def incident(self, member, name):
+        incidents = member.proxy.status()["account"]["incidents"]
+        return next((json.dumps(one) for one in incidents if one["id"] == f"pool_missing:{name}"), "")
+
+    def test_the_voter_that_has_the_pool_judges_its_servers_alone(self):
+        living, doomed = self.secured(*MUTUAL), self.secured(*MUTUAL)
+        members = self.found_with_strangers({"backends": [living.address, doomed.address]}, "anonymous")
+        for member in members:
+            wait_until(lambda: "servers of pool p" in self.incident(member, "b"), "the status to name the voter")
         doomed.kill()
         wait_until(lambda: members[0].state(doomed.address) == "ejected", "the dead server's ejection")
-        self.wait_until_up(members[0].proxy, *living)
+        self.wait_until_up(members[0].proxy, living)
+        self.assert_no_stranger_came([living])
+        self.assertNotIn("fails its health checks", members[1].proxy.log())
 
-    def test_voters_that_lack_a_quorum_pool_serve_its_slots_with_tls_and_renew_it(self):
+    def test_the_slots_of_a_quorum_pool_go_to_the_voters_that_have_it(self):
         servers = [self.secured(*MUTUAL) for _ in range(3)]
-        members = self.found_with_strangers({"consistency": "quorum", "eject_after": 50,
-                                             "backends": [one.address for one in servers]})
-        client = self.client(members[0].proxy)
-        watchers = [self.direct(server) for server in servers]
+        members = self.found_with_strangers({"consistency": "quorum", "backends": [one.address for one in servers]})
+        first, second, _ = members
+        client = self.client(first.proxy)
 
-        def all_write():
-            """Returns true if writes to the slots of all members have succeeded."""
-            replies = client.ask_all([("INCR", f"k{number}") for number in range(12)])
-            return all(isinstance(one, int) for one in replies)
-        wait_until(all_write, "writes through each member", 40)
+        def owners():
+            """Returns the owners of many keys, once writes to them all succeed."""
+            keys = [f"k{number}" for number in range(30)]
+            if all(isinstance(one, int) for one in client.ask_all([("INCR", key) for key in keys])):
+                routes = client.ask_all([("QUORATE", "ROUTE", key) for key in keys])
+                return {route[route.index(b"owner") + 1] for route in routes}
+        wait_until(lambda: owners() == {b"a"}, "the first voter to own all slots", 40)
+        for pool, expected in (({**first.pools["p"], "listen": f"{HOST}:{free_port()}"}, {b"a", b"b"}), (None, {b"a"})):
+            second.pools = {"q": second.pools["q"], **({"p": pool} if pool else {})}
+            second.write_config()
+            self.ok(second.proxy.reload())
+            wait_until(lambda: owners() == expected, "the slots to follow the files", 40)
+            wait_until(lambda: bool(self.incident(first, "b")) == (pool is None), "the status to follow")
+        self.assert_no_stranger_came(servers)
 
-        self.renew_all(watchers, self.own)
-        for member in members:
-            self.ok(member.proxy.reload())
-        for watcher in watchers:
-            watcher.ask("CLIENT", "KILL", "TYPE", "normal")
-        wait_until(all_write, "writes with the new certificates", 40)
-
-    def test_a_leader_that_lacks_the_pool_sets_up_a_follower_with_tls(self):
+    def test_a_leader_that_lacks_the_pool_hands_the_lead_on_and_the_shard_fails_over(self):
         servers = [self.secured(*MUTUAL) for _ in range(2)]
         members = self.found_with_strangers({"consistency": "async", "backends": [[one.address for one in servers]]})
-        wait_until(lambda: self.shards(members[0]), "the shard")
+        self.wait_for_copies(members[0], [servers])
+        self.ok(members[0].cli("member", "transfer-leader", "b"))
+        client = self.client(members[0].proxy)
+        self.assertEqual(client.ask("SET", "k", 1), b"OK")
+        self.primary_of(members[0], servers).kill()
+        wait_until(lambda: client.ask("SET", "k", 2) == b"OK", "the failover", 40)
         members[0].kill()
-        watchers = [self.direct(server) for server in servers]
-        wait_until(lambda: any(b"master_link_status:up" in one.ask("INFO", "replication") for one in watchers),
-                   "a follower", 40)
+        wait_until(lambda: "no replica is promoted" in self.incident(members[1], self.leader(members).name), "the warning")
+        self.assert_no_stranger_came(servers)
+
+    def test_no_stranger_connects_to_a_memcached(self):
+        servers = [self.memcached(tls=self.server_certificate) for _ in range(2)]
+        members = self.found_with_strangers({"protocol": "memcached", "consistency": "async",
+                                             "backends": [[one.address for one in servers]]})
+        self.wait_for_copies(members[0], [servers])
+        for server in servers:
+            with connect(server.address, tls=self.ca.client(self.own)) as connection:
+                connection.sendall(b"stats\r\n")
+                failed = int(re.search(rb"ssl_handshake_errors (\d+)", connection.recv(65536))[1])
+            self.assertLessEqual(failed, 1)  # the test has connected once, to see the server start
 
 
 class Commands(TlsTest, DrillCommandTest):

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "consensus/cluster/pool_access.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/situation.h"
 #include "proxy/control/account/wording.h"
@@ -137,6 +138,28 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
   return {std::move(incident), Certainty::kPassing, !sight.in_touch};
 }
 
+void assess_file(const Situation& situation, const cluster::Member& voter,
+                 std::vector<Finding>& findings) {
+  std::vector<std::string> lacking;
+  for (const auto& [serial, pool] : situation.map.pools) {
+    if (!cluster::may_connect(situation.map, voter.id, pool)) lacking.push_back(pool.rules.name);
+  }
+  if (lacking.empty()) return;
+  Incident incident{
+      .kind = IncidentKind::kPoolMissing,
+      .member = voter.name,
+      .what = fmt::format("does not connect to the servers of pool {}", fmt::join(lacking, ", ")),
+      .why = "they need TLS, and its file lacks the pool",
+      .advice = "add the pool to that file and reload; if no file has the pool any more",
+      .command = "quorate pool remove -p " + lacking.front() + situation.admin_option,
+      .details = {"only the other voters check these servers and own slots"}};
+  if (voter.name == situation.cluster.leader) {
+    incident.details.emplace_back(
+        "while it leads, no server of the pool is admitted, and no replica is promoted");
+  }
+  findings.push_back({std::move(incident), Certainty::kPassing});
+}
+
 std::vector<Finding> assess_cluster(const Situation& situation) {
   const ClusterSight& sight = situation.cluster;
   std::vector<Finding> findings;
@@ -146,6 +169,7 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   std::set<cluster::MemberId> heard;
   for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);
   for (const auto& [id, member] : situation.map.members) {
+    if (member.role == cluster::MemberRole::kVoter) assess_file(situation, member, findings);
     if (member.role == cluster::MemberRole::kObserver || heard.contains(id)) continue;
     if (member.name.empty()) {
       cluster::Member founder = member;  // it has never run, so only its address is known

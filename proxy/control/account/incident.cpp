@@ -30,6 +30,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"stopped", "member stopped", "member runs again"},
     {"removed", "member was removed", "member is in the cluster again"},
     {"member_down", "member down", "member no longer down"},
+    {"pool_missing", "voter lacks a pool", "voter lacks no pool"},
     {"certificate", "certificate expired", "certificate renewed"},
 }};
 

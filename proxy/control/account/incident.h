@@ -36,6 +36,7 @@ enum class IncidentKind : uint8_t {
   kStopped,
   kRemoved,
   kMemberDown,
+  kPoolMissing,  ///< a voter's file lacks a pool whose servers may need TLS
   kCertificate,  ///< a certificate that this proxy uses has expired
 };
 inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;

@@ -8,7 +8,6 @@
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
-#include "proxy/config/login.h"
 #include "proxy/control/server_plan.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -81,7 +80,8 @@ void Errands::run(const cluster::Errand& errand, const cluster::ClusterMap& map)
   server.is_asked = true;
   if (const auto* given = std::get_if<cluster::Order>(&errand.what))
     return order(server, *given, map);
-  find_server(server, errand, map);
+  server.is_postponed = !find_server(server, errand, map);
+  if (server.is_postponed) return visitor_.end(server.visit);
   if (!visitor_.is_open(server.visit)) {
     server.visit = visitor_.open_redis(
         server.plan, kPatience, [this, &server](const auto& why) { on_failure(server, why); });
@@ -110,6 +110,12 @@ void Errands::try_commands(Server& server, const cluster::Look& asked) {
   });
 }
 
+void Errands::retry_postponed(const cluster::ClusterMap& map) {
+  for (auto& [serial, server] : servers_) {
+    if (server.is_postponed) run(cluster::Errand(server.errand), map);
+  }
+}
+
 void Errands::forget(cluster::BackendSerial backend) {
   const auto found = servers_.find(backend);
   if (found == servers_.end()) return;
@@ -128,19 +134,18 @@ void Errands::close() {
 
 /// The serving plan is of no use here: it lacks the servers that have left the map, and the pools
 /// that this proxy does not serve.
-void Errands::find_server(Server& server, const cluster::Errand& errand,
+bool Errands::find_server(Server& server, const cluster::Errand& errand,
                           const cluster::ClusterMap& map) {
-  if (const auto pool = map.pools.find(errand.pool); pool != map.pools.end()) {
-    server.pool = pool->second.rules.name;
-  }
+  const auto pool = map.pools.find(errand.pool);
+  if (pool != map.pools.end()) server.pool = pool->second.rules.name;
   server.address = errand.address;
   const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
   relay::BackendPlan plan =
       control::server_plan(own != settings_.pools.end() ? &*own : nullptr, errand.address);
-  if (own == settings_.pools.end()) plan.tls = config::tls_of_unknown_pool(settings_);
   if (plan.tls != server.plan.tls) visitor_.end(server.visit);
   server.plan = std::move(plan);
   if (own != settings_.pools.end()) server.names.lines = own->rename_commands;
+  return own != settings_.pools.end() || (pool != map.pools.end() && pool->second.is_plain_text);
 }
 
 void Errands::look(Server& server, const cluster::Look& look) {

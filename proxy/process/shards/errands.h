@@ -34,6 +34,7 @@ class Errands {
 
   /// REQUIRES: `succession` stays the same until the answer, or until forget_all().
   void run(const cluster::Errand& errand, const cluster::ClusterMap& map);
+  void retry_postponed(const cluster::ClusterMap& map);
   /// Closes the connection to the server.
   void forget(cluster::BackendSerial backend);
   void forget_all();
@@ -48,13 +49,15 @@ class Errands {
     VisitId visit{};
     cluster::Capabilities capabilities;
     base::Instant next_trial{};
-    bool is_watched = false;  ///< the WATCH of the last look still stands
-    bool is_asked = false;    ///< `errand` has no answer yet
+    bool is_watched = false;    ///< the WATCH of the last look still stands
+    bool is_asked = false;      ///< `errand` has no answer yet
+    bool is_postponed = false;  ///< `errand` waits until this proxy may connect
     cluster::Errand errand;
     std::string last_failure;  ///< of an order; a repetition is not logged
   };
 
-  void find_server(Server& server, const cluster::Errand& errand, const cluster::ClusterMap& map);
+  /// Returns false if this proxy may not connect to the server (cluster/pool_access.h).
+  bool find_server(Server& server, const cluster::Errand& errand, const cluster::ClusterMap& map);
   void try_commands(Server& server, const cluster::Look& look);
   void look(Server& server, const cluster::Look& look);
   void prompt(const Server& server);

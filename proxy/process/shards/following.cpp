@@ -31,6 +31,7 @@ void Following::on_tick() {
   const uint64_t before = term_;
   if (is_closed_ || !follow_term()) return;
   if (term_ != before) wake();
+  errands_.retry_postponed(*membership_.map());
 }
 
 void Following::close() {

@@ -101,7 +101,8 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       AdoptServers{PoolSerial{1}, {BackendSerial{2}}},
       BeginDrill{{1, 2}, 3, 4, "w"},
       BeginFault{{1, 2}, 3, 4, "w"},
-      EndDrill{1, "e"}};
+      EndDrill{1, "e"},
+      NotePools{MemberId{1}, {{"p", true}}}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {

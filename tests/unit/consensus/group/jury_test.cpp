@@ -59,6 +59,24 @@ TEST_CASE("a majority that has each seen enough failures ejects, a minority does
   CHECK(court.verdicts().empty());  // proposed already
 }
 
+TEST_CASE(
+    "without the voters that may not connect, a majority of the other running voters ejects") {
+  Court court;
+  cluster::done(court.map, cluster::RaiseRules{3});
+  cluster::apply(court.map, court.map.index + 1, court.configuration);
+  for (const MemberId id : {kOne, kTwo}) {
+    cluster::done(court.map, cluster::OpenSession{.nonce = {number(id), 1}, .member = id});
+    cluster::done(court.map, cluster::NotePools{id, {{"cache", true}}});
+  }
+  cluster::done(court.map, cluster::NotePools{kThree, {}});
+  court.jury.follow(court.map, court.now);
+  court.report(kOne, 2, 0);
+  court.report(kThree, 2, 0);
+  CHECK(court.verdicts().empty());
+  cluster::done(court.map, cluster::EndSession{cluster::SessionId{2}, cluster::SessionEnd::kLost});
+  CHECK(court.verdicts().size() == 1);
+}
+
 TEST_CASE("evidence that is too old counts for nothing") {
   Court court;
   court.report(kOne, 2, 0);

@@ -57,14 +57,15 @@ TEST_CASE("the password of a server with TLS goes to an unlisted server only ove
   }
 }
 
-TEST_CASE("a pool that the file lacks gets the strictest profile for servers or members") {
-  Settings settings;
-  settings.tls = {{.name = "lax", .verify = tls::Verify::kNone}, {.name = "strict"}};
-  CHECK_FALSE(tls_of_unknown_pool(settings));
-  settings.pools.emplace_back().backend_tls = {"lax"};
-  CHECK(tls_of_unknown_pool(settings).name == "lax");
-  settings.cluster.tls = {"strict"};
-  CHECK(tls_of_unknown_pool(settings).name == "strict");
+TEST_CASE("a pool has TLS if its default or one of its servers has a profile") {
+  PoolSettings pool;
+  pool.backends.resize(2);
+  CHECK_FALSE(has_backend_tls(pool));
+  pool.backends.back().address.tls = {"own"};
+  CHECK(has_backend_tls(pool));
+  pool.backends.clear();
+  pool.backend_tls = {"all"};
+  CHECK(has_backend_tls(pool));
 }
 
 TEST_CASE("host patterns match whole labels and whole bits") {

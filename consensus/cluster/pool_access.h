@@ -1,0 +1,29 @@
+// Which members may connect to the servers of a pool.
+//
+// Only a member's own file has the TLS profile for a server. Each voter records in the map which
+// pools its file has (NotePools). A member whose file lacks a pool connects only if the pool is
+// known to need no TLS. Otherwise that member
+//
+//   does not check the pool's servers   the other voters decide among themselves (group/jury.h)
+//   owns none of the pool's slots
+//   hands the Raft lead on              because the leader admits servers and promotes replicas
+//
+// Pure.
+#pragma once
+
+#include <optional>
+
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::cluster {
+
+/// Returns false if the member's file lacks the pool, and the servers may need TLS. A member that
+/// has not named its pools counts as having all.
+bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool);
+/// Returns true if the session may own slots of the pool.
+bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool);
+
+/// Returns a running voter that may connect to more pools with copies than `leader`.
+std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader);
+
+}  // namespace quorate::cluster
