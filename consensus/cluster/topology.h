@@ -22,7 +22,7 @@ struct Nonce {
   uint64_t low = 0;
 
   explicit operator bool() const { return high != 0 || low != 0; }
-  auto operator<=>(const Nonce&) const = default;
+  auto operator<=>(const Nonce&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 /// Dense, process-wide number of a backend; never reused for another address.
