@@ -40,12 +40,13 @@ Progress SaslLogins::log_in(Session& session, const wire::BinaryRequest& request
       request.loud == BinaryOpcode::kSaslAuth && base::equal_ignoring_case(request.key, "PLAIN");
   const wire::AclUser* user = login && is_plain ? users->find(login->user) : nullptr;
   const std::string_view name = login ? login->user : std::string_view();
-  const relay::Logins::Verdict verdict = relay_.logins.admit(session, name);
+  const std::string_view password = login ? login->password : std::string_view();
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, name, password);
   if (verdict == relay::Logins::Verdict::kWait) return session::Wait::kLogin;
   if (verdict == relay::Logins::Verdict::kRefuse) return refuse(BinaryStatusCode::kTemporary);
-  session.authenticated = user != nullptr && user->accepts(login->password);
+  session.authenticated = user != nullptr && user->accepts(password);
   if (!session.authenticated) {
-    relay_.logins.on_failure(session, name);
+    relay_.logins.on_failure(session, name, password);
     return refuse(BinaryStatusCode::kAuthError);
   }
   session.own_details().user = name;

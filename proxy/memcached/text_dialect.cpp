@@ -44,7 +44,7 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   }
   const auto& users = relay_.pools[session.pool].plan->users;
   const wire::AclUser* user = users != nullptr ? users->find(login.user) : nullptr;
-  const relay::Logins::Verdict verdict = relay_.logins.admit(session, login.user);
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, login.user, login.password);
   if (verdict == relay::Logins::Verdict::kWait) return {session::Wait::kLogin, 0};
   if (verdict == relay::Logins::Verdict::kRefuse) {
     replies_.send(session, "SERVER_ERROR " + std::string(relay::Logins::kTooManyFailures));
@@ -54,7 +54,7 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
   if (session.authenticated) {
     session.own_details().user = login.user;
   } else {
-    relay_.logins.on_failure(session, login.user);
+    relay_.logins.on_failure(session, login.user, login.password);
   }
   replies_.send(session, session.authenticated ? "STORED" : "CLIENT_ERROR authentication failure");
   return login.size;

@@ -13,10 +13,10 @@ constexpr base::Duration kBetweenReports = std::chrono::seconds(10);
 
 }  // namespace
 
-void LoginFailures::add(uint64_t source, Report failure, base::Instant now) {
+void LoginFailures::add(uint64_t source, bool is_guess, Report failure, base::Instant now) {
   const std::lock_guard lock(mutex_);
   auto& forgotten_at = forgotten_at_[source % forgotten_at_.size()];
-  forgotten_at = std::max(forgotten_at.load(), now) + kMemoryOfFailure;
+  if (is_guess) forgotten_at = std::max(forgotten_at.load(), now) + kMemoryOfFailure;
   Report& report = pools_[failure.pool].report;
   failure.count += report.count;
   report = std::move(failure);

@@ -27,8 +27,9 @@ class LoginFailures {
     uint64_t count = 1;
   };
 
-  /// Records a failure. `source` is a hash of the pool, the client's host and the user.
-  void add(uint64_t source, Report failure, base::Instant now);
+  /// Records a failure. `source` is a hash of the pool, the client's host and the user. Only a
+  /// guess, which is a new password, delays the next check.
+  void add(uint64_t source, bool is_guess, Report failure, base::Instant now);
   /// Returns the time from which the next password of `source` may be checked. After a burst of ten
   /// failures, each failure puts that time off by a tenth of a second.
   base::Instant next_check(uint64_t source) const;

@@ -11,6 +11,7 @@ namespace quorate::relay {
 namespace {
 
 constexpr uint8_t kFreeFailures = 5;
+constexpr size_t kWrongPasswordsKept = 64;
 constexpr base::Duration kConnectionDelay = std::chrono::seconds(1);
 /// After a right password the next login goes on at once, but its worker must see the outcome
 /// first.
@@ -40,15 +41,21 @@ std::string_view Logins::known_name(const Session& session, std::string_view use
 }
 
 uint64_t Logins::source_of(const Session& session, std::string_view user) const {
+  // A dual-stack socket shows an IPv4 address with this prefix.
+  constexpr std::string_view kMapped("\0\0\0\0\0\0\0\0\0\0\xff\xff", 12);
+  std::string source(session.peer.ip.begin(), session.peer.ip.begin() + session.peer.ip_bytes);
+  if (source.starts_with(kMapped)) source.erase(0, kMapped.size());
   // One host can use all of 127.0.0.0/8, and all addresses of its IPv6 network.
-  const session::PeerAddress& peer = session.peer;
-  const int host_bytes = peer.ip_bytes == 4 && peer.ip[0] == 127 ? 1 : 8;
-  std::string source(peer.ip.begin(), peer.ip.begin() + host_bytes);
+  source.resize(source.size() == 4 && source[0] == 127 ? 1 : 8);
   source.append(known_name(session, user));
   return cluster::hash_of(cluster::HashKind::kXxh3, source) + session.pool;
 }
 
-Logins::Verdict Logins::admit(Session& session, std::string_view user) {
+bool Logins::is_repeated(uint64_t source, std::string_view password) const {
+  return std::ranges::count(wrong_, std::pair(source, wire::sha256_hex(password))) > 0;
+}
+
+Logins::Verdict Logins::admit(Session& session, std::string_view user, std::string_view password) {
   const base::Instant now = turn_.now();
   if (session.failed_logins >= kFreeFailures && !session.has_waited_to_log_in) {
     waiting_.emplace(now + kConnectionDelay, session.id);
@@ -58,6 +65,7 @@ Logins::Verdict Logins::admit(Session& session, std::string_view user) {
   const uint64_t source = source_of(session, user);
   const base::Instant next_check = facts_.login_failures.next_check(source);
   if (next_check <= now && !queues_.contains(source)) return Verdict::kCheck;
+  if (is_repeated(source, password)) return Verdict::kCheck;
   Queue& queue = queues_.try_emplace(source, Queue{round_after(next_check, now), {}}).first->second;
   turn_.wake_at(queue.due);
   const auto [login, is_new] =
@@ -68,18 +76,23 @@ Logins::Verdict Logins::admit(Session& session, std::string_view user) {
   return is_late ? Verdict::kRefuse : Verdict::kCheck;
 }
 
-void Logins::on_failure(Session& session, std::string_view user) {
+void Logins::on_failure(Session& session, std::string_view user, std::string_view password) {
   PoolRuntime& pool = pools_[session.pool];
   ++pool.counters.auth_failures;
   session.has_waited_to_log_in = false;
   if (session.failed_logins < kFreeFailures) ++session.failed_logins;
   const uint64_t source = source_of(session, user);
-  facts_.login_failures.add(source,
+  const bool is_guess = !is_repeated(source, password);
+  if (is_guess) {
+    if (wrong_.size() == kWrongPasswordsKept) wrong_.pop_front();
+    wrong_.emplace_back(source, wire::sha256_hex(password));
+  }
+  facts_.login_failures.add(source, is_guess,
                             {.pool = pool.plan->name,
                              .client = session.peer.text(session.local_address()),
                              .user = std::string(known_name(session, user))},
                             turn_.now());
-  if (const auto queue = queues_.find(source); queue != queues_.end()) {
+  if (const auto queue = queues_.find(source); is_guess && queue != queues_.end()) {
     queue->second.due = round_after(facts_.login_failures.next_check(source), turn_.now());
   }
 }

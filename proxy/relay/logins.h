@@ -7,15 +7,19 @@
 //   a source: a host, with one user of a pool  has ten wrong passwords a second, over all its
 //                                              connections and all workers (login_failures.h)
 //
-// The host may also run honest clients, so only a wrong password uses up the source's allowance.
-// Of the logins that wait for it, those of connections with fewer failures go first, and among
-// these the newest: the guesses that have piled up do not delay a new client. Each worker gets one
-// attempt whenever the source may try again, so that no worker's clients starve.
+// The host may also run honest clients, so only a new wrong password uses up the source's
+// allowance: an application with an outdated password learns nothing by repeating it. Of the logins
+// that wait for it, those of connections with fewer failures go first, and among these the newest:
+// the guesses that have piled up do not delay a new client. Each worker gets one attempt whenever
+// the source may try again, so that no worker's clients starve.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <map>
+#include <string>
 #include <string_view>
+#include <utility>
 
 #include "proxy/relay/clients.h"
 #include "proxy/relay/pools.h"
@@ -39,9 +43,9 @@ class Logins {
       "too many wrong passwords from this host: try again";
 
   /// Must be called before each check of a password for `user`.
-  Verdict admit(Session& session, std::string_view user);
+  Verdict admit(Session& session, std::string_view user, std::string_view password);
   /// Counts a wrong password.
-  void on_failure(Session& session, std::string_view user);
+  void on_failure(Session& session, std::string_view user, std::string_view password);
   void on_time();
 
  private:
@@ -55,6 +59,7 @@ class Logins {
     std::map<uint64_t, Login> logins;  ///< by client id
   };
 
+  bool is_repeated(uint64_t source, std::string_view password) const;
   bool has_waited_too_long(const Session& session, const Queue::Login& login) const;
   /// Resumes the next login, and the logins that have waited too long.
   void resume_next(Queue& queue);
@@ -67,6 +72,7 @@ class Logins {
   Clients& clients_;
   std::multimap<base::Instant, base::SlabId> waiting_;  // no entry stays longer than a second
   std::map<uint64_t, Queue> queues_;  // by source; at most one login for each session
+  std::deque<std::pair<uint64_t, std::string>> wrong_;  // the last sources and hashes of passwords
 };
 
 }  // namespace quorate::relay

@@ -1,6 +1,7 @@
 """Secrets and rights: no client reads a backend's password, a user may never do more through quorate
 than in a Redis server with the same ACL file, and guessed passwords are slow and visible."""
 
+import itertools
 import selectors
 import struct
 import threading
@@ -190,12 +191,17 @@ class Passwords(harness.Test, Clients):
 
 class Guessing(harness.Test, Clients):
     def guess(self, address, requests, reconnects):
-        """Keeps 200 connections guessing. Returns the list of their replies, which grows."""
+        """Keeps 200 connections guessing. Each "guess" in a request becomes a new password. Returns the
+        list of the replies, which grows."""
         replies, ended, selector = [], threading.Event(), selectors.DefaultSelector()
+        numbers = itertools.count()
+
+        def send(connection, request):
+            connection.sendall(request.replace(b"guess", b"%05d" % next(numbers)))
 
         def begin(request):
             connection = harness.connect(address)
-            connection.sendall(request)
+            send(connection, request)
             selector.register(connection, selectors.EVENT_READ, request)
 
         def go_on():
@@ -206,7 +212,7 @@ class Guessing(harness.Test, Clients):
                         selector.unregister(key.fileobj).fileobj.close()
                         begin(key.data)
                     else:
-                        key.fileobj.sendall(key.data)
+                        send(key.fileobj, key.data)
             for key in list(selector.get_map().values()):
                 key.fileobj.close()
             selector.close()
@@ -217,6 +223,13 @@ class Guessing(harness.Test, Clients):
         self.addCleanup(thread.join)
         self.addCleanup(ended.set)
         return replies
+
+    def test_an_outdated_password_does_not_delay_the_other_clients_of_its_host(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "users": "user app on >p"}})
+        for _ in range(300):  # as guesses, these would take half a minute
+            self.enterContext(harness.connect(proxy.address())).sendall(encode("AUTH", "app", "outdated"))
+        wait_until(lambda: proxy.metric("quorate_auth_failures_total") == 300, "all refusals")
+        self.assertEqual(self.client(proxy.address()).ask("AUTH", "app", "p"), b"OK")
 
     def test_a_host_has_ten_guesses_a_second_over_all_connections_and_an_honest_client_gets_in(self):
         workers, users = 4, "user app on >p"

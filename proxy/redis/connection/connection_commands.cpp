@@ -32,8 +32,9 @@ void append_module(std::string& out, const link::ServerModule& module, bool resp
 
 }  // namespace
 
-Stop ConnectionCommands::admit_login(Session& session, std::string_view user) {
-  const relay::Logins::Verdict verdict = relay_.logins.admit(session, user);
+Stop ConnectionCommands::admit_login(Session& session, std::string_view user,
+                                     std::string_view password) {
+  const relay::Logins::Verdict verdict = relay_.logins.admit(session, user, password);
   if (verdict == relay::Logins::Verdict::kCheck) return std::nullopt;
   if (verdict == relay::Logins::Verdict::kWait) return Wait::kLogin;
   return replies_.refuse(session, "ERR " + std::string(relay::Logins::kTooManyFailures));
@@ -51,9 +52,9 @@ Progress ConnectionCommands::auth(const Command& command) {
         "user. Are you sure your configuration is correct?");
   }
   const std::string_view user = named ? arguments[1] : "default";
-  if (const Stop stop = admit_login(session, user)) return *stop;
+  if (const Stop stop = admit_login(session, user, arguments.back())) return *stop;
   if (!users_.authenticate(session, user, arguments.back())) {
-    relay_.logins.on_failure(session, user);
+    relay_.logins.on_failure(session, user, arguments.back());
     return replies_.refuse(session, kWrongPassword);
   }
   return replies_.ok(session);
@@ -78,9 +79,9 @@ Progress ConnectionCommands::hello(const Command& command) {
   for (size_t i = 2; i < arguments.size(); ++i) {
     const size_t left = arguments.size() - i - 1;
     if (equal_ignoring_case(arguments[i], "AUTH") && left >= 2) {
-      if (const Stop stop = admit_login(session, arguments[i + 1])) return *stop;
+      if (const Stop stop = admit_login(session, arguments[i + 1], arguments[i + 2])) return *stop;
       if (!users_.password_matches(session, arguments[i + 1], arguments[i + 2])) {
-        relay_.logins.on_failure(session, arguments[i + 1]);
+        relay_.logins.on_failure(session, arguments[i + 1], arguments[i + 2]);
         return replies_.refuse(session, kWrongPassword);
       }
       credentials = {arguments[i + 1], arguments[i + 2]};

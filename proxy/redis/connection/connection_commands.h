@@ -32,7 +32,7 @@ class ConnectionCommands {
 
  private:
   /// Returns nothing if the password for `user` may be checked now.
-  Stop admit_login(Session& session, std::string_view user);
+  Stop admit_login(Session& session, std::string_view user, std::string_view password);
   /// Returns false if requests are still in flight. Otherwise changes the session's protocol. Each
   /// protocol has its own links, so a new request could overtake an old request.
   bool switch_flavor(Session& session, link::Flavor flavor);
