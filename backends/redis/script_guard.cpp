@@ -102,8 +102,8 @@ std::string route_rules(std::vector<ScriptScope::Prefix> route) {
   return text + "},";
 }
 
-/// Returns the rights of `user` in another pool. A rule names keys, so it grants no channel, no
-/// other database, and no command about the whole server.
+/// Returns the rights of the scripts of `user` in another pool. A rule names keys, so they get no
+/// channel, no other database, and no command about the whole server.
 wire::AclUser rights_on_route(const wire::AclUser* user) {
   using enum wire::RedisCommand;
   wire::AclUser rights{.other_commands = true, .keys = {{"*", true, true}}};

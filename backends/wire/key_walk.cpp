@@ -53,6 +53,7 @@ StreamOptions find_stream_options(std::span<const std::string_view> args) {
   for (size_t i = 1; i < args.size(); ++i) {
     const std::string_view arg = args[i];
     if (is_option(arg, "STREAMS")) {
+      found.keyword = i;
       if (all_known) found.streams = i;
       break;
     }
@@ -178,9 +179,9 @@ void KeyWalk::resolve_georadius(const CommandSpec& spec, size_t first_option, Ar
 }
 
 // The keys are the first half of the arguments after STREAMS. A group or a consumer may also be
-// called STREAMS, so the plain search for that word is used only if the options are invalid.
+// called STREAMS, so the plain search for that word is only the last resort.
 void KeyWalk::resolve_xread(const CommandSpec& spec, Args args) {
-  const size_t streams = find_stream_options(args).streams;
+  const size_t streams = find_stream_options(args).keyword;
   if (streams == 0) return resolve_specs(spec, args);
   resolve_range(spec.first_key_spec[0], static_cast<int64_t>(streams) + 1, args);
 }

@@ -133,6 +133,7 @@ bool is_option(std::string_view arg, std::string_view option);
 struct StreamOptions {
   size_t streams = 0;  ///< 0: not all options are known
   size_t block = 0;    ///< 0: the command does not block
+  size_t keyword = 0;  ///< like `streams`, but also behind unknown options
 };
 StreamOptions find_stream_options(std::span<const std::string_view> args);
 

@@ -163,6 +163,18 @@ class OtherPool(PrefixesTest):
         self.refused(client.ask("GET", "money:bank"), b"NOPERM")
         self.assertIsInstance(client.ask("EVAL", "return redis.call('GET', 'money:bank')", 1, "money:app:1"), Error)
 
+    def test_a_consumer_that_is_called_streams_hides_no_key(self):
+        ledger = self.redis(program=harness.newer_redis("8.8"))
+        proxy = self.quorate({"p": {"backends": [self.redis().address], "rule": [{"prefix": "s", "pool": "ledger"}]},
+                              "ledger": {"backends": [ledger.address]}})
+        direct, client = self.client(ledger.address), self.client(proxy.address())
+        direct.ask_all([("XADD", "other", "1-1", "f", "gold"), ("XGROUP", "CREATE", "other", "g", 0)])
+        for option in (("COUNT", 1), ("CLAIM", 0)):
+            read = ("XREADGROUP", *option, "GROUP", "g", "streams", "streams", "other", ">")
+            self.assertIsInstance(client.ask(*read), Error)
+            self.assertIsInstance(client.ask("EVAL", "return redis.call(unpack(ARGV))", 1, "s", *read), Error)
+        self.assertEqual(direct.ask("XPENDING", "other", "g")[0], 0)
+
     def test_a_reload_changes_the_rules_of_connected_clients(self):
         proxy, _, _ = self.alone(1, 1)
         client = self.client(proxy.address())

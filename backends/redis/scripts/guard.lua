@@ -87,6 +87,19 @@ local function check_options(i, words)
   end
 end
 
+-- The server may take a group or a consumer that is called STREAMS for that keyword.
+local function check_streams(words)
+  local i, arguments = 2, {GROUP = 2, COUNT = 1, BLOCK = 1}
+  while i < #words do
+    local option = string.match(string.upper(words[i]), '^%Z*')
+    if option == 'STREAMS' then break end
+    i = i + 1 + (arguments[option] or 0)
+  end
+  for key = i + 1, i + (#words - i) / 2 do
+    if not may_use(words[key], true, false) then return no_key end
+  end
+end
+
 local function check_keys(name, ...)
   if is_in(rules.first, name) then
     if may_use(select(2, ...), true, true) then return end
@@ -106,6 +119,7 @@ local function check_keys(name, ...)
       return no_key
     end
   end
+  if name == 'xreadgroup' then return check_streams({...}) end
   return first_option[name] and check_options(first_option[name], {...})
 end
 
