@@ -14,7 +14,8 @@ namespace quorate::moving {
 namespace {
 
 bool begins_record(const Words& words) {
-  return words[0] == "SET" || words[0] == "RESTORE" || (words[0] == "DEL" && words.size() == 2);
+  return (words[0] == "SET" && words.size() >= 3) || (words[0] == "RESTORE" && words.size() >= 4) ||
+         (words[0] == "DEL" && words.size() == 2);
 }
 
 bool continues_record(const Words& words, const std::string& key) {

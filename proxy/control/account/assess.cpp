@@ -141,8 +141,12 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
 void assess_file(const Situation& situation, const cluster::Member& voter,
                  std::vector<Finding>& findings) {
   std::vector<std::string> lacking;
+  bool keeps_from_starting = false;
   for (const auto& [serial, pool] : situation.map.pools) {
-    if (!cluster::may_connect(situation.map, voter.id, pool)) lacking.push_back(pool.rules.name);
+    if (cluster::may_connect(situation.map, voter.id, pool)) continue;
+    lacking.push_back(pool.rules.name);
+    keeps_from_starting =
+        keeps_from_starting || std::ranges::any_of(pool.shards, &cluster::Shard::is_new);
   }
   if (lacking.empty()) return;
   Incident incident{
@@ -156,6 +160,7 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
   if (voter.name == situation.cluster.leader) {
     incident.details.emplace_back(
         "while it leads, no server of the pool is admitted, and no replica is promoted");
+    if (keeps_from_starting) incident.severity = Severity::kDown;
   }
   findings.push_back({std::move(incident), Certainty::kPassing});
 }
