@@ -220,6 +220,10 @@ class Backend {
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
+  /// redis: the latest refusal that no script can have written (relay/script_errors.h)
+  ErrorCode refusal = ErrorCode::kOther;
+  base::Instant refused_at{};
+  base::Instant next_probe{};
   /// rate limit for logging mismatches that close no client
   base::Instant next_mismatch_log{};
 

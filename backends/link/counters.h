@@ -44,6 +44,11 @@ inline constexpr auto kErrorCodeNames = std::to_array<std::string_view>(
      "SERVER_ERROR", "CLIENT_ERROR", "TOO_LARGE", "other"});
 static_assert(kErrorCodeNames.size() == static_cast<size_t>(ErrorCode::kOther) + 1);
 
+/// Returns true if the code describes the server's state, and not the command.
+constexpr bool is_about_server(ErrorCode code) {
+  return code <= ErrorCode::kNoauth || code == ErrorCode::kServerError;
+}
+
 /// The ways in which a client's command fails.
 enum class Failure : uint8_t {
   // The fleet's fault. The command certainly had no effect.

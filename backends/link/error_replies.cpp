@@ -104,8 +104,12 @@ Failure failure_of_code(ErrorCode code, std::string_view text) {
   return was_sent_away ? Failure::kUnavailable : Failure::kClientError;
 }
 
-/// Returns the reason of an EXECABORT that names one. Any other error is returned as it is.
+/// Returns the reason of an EXECABORT that names one, and the server's error inside a script's
+/// error of Redis 6. Any other error is returned as it is.
 std::string_view cause_of(std::string_view error) {
+  if (error.starts_with("ERR Error running script")) {
+    if (const size_t at = error.find(": -"); at != error.npos) return error.substr(at + 3);
+  }
   constexpr std::string_view kAborted = "EXECABORT Transaction discarded because of: ";
   return error.starts_with(kAborted) ? error.substr(kAborted.size()) : error;
 }
@@ -137,12 +141,14 @@ std::optional<Failure> failure_of_reply(Flavor flavor, std::string_view reply) {
   return failure_of_own_error(text).value_or(failure_of_code(*code, text));
 }
 
-void count_inner_errors(std::string_view reply, BackendCounters& counters) {
-  if (reply.find("\n-") == reply.npos) return;
+std::vector<ErrorCode> inner_errors(std::string_view reply) {
+  std::vector<ErrorCode> codes;
+  if (reply.find("\n-") == reply.npos) return codes;
   wire::RespCursor cursor(reply);
   for (wire::RespElement element; cursor.read(element);) {
-    if (element.is_error()) counters.count_error(code_of_text(element.text));
+    if (element.is_error()) codes.push_back(code_of_text(element.text));
   }
+  return codes;
 }
 
 }  // namespace quorate::link

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <optional>
 #include <string_view>
+#include <vector>
 
 #include "backends/link/counters.h"
 #include "backends/link/reply_framer.h"
@@ -29,7 +30,7 @@ ErrorCode code_of_text(std::string_view error);
 std::optional<ErrorCode> code_of_reply(Flavor flavor, std::string_view reply);
 /// Returns nullopt if the reply is no error. The reply may be a backend's or the proxy's own.
 std::optional<Failure> failure_of_reply(Flavor flavor, std::string_view reply);
-/// Counts the errors among the elements of a whole RESP array, such as the reply to EXEC.
-void count_inner_errors(std::string_view reply, BackendCounters& counters);
+/// Returns the codes of the errors among the elements of a whole RESP array, such as EXEC's reply.
+std::vector<ErrorCode> inner_errors(std::string_view reply);
 
 }  // namespace quorate::link

@@ -20,6 +20,7 @@
 #include <string_view>
 
 #include "backends/link/channel.h"
+#include "backends/link/counters.h"
 #include "backends/link/fence_state.h"
 #include "backends/link/pending.h"
 #include "backends/link/reply_framer.h"
@@ -52,6 +53,9 @@ struct RedisLinkState {
   bool follows_redirects = false;  ///< errors may be redirections that the relay follows
   /// The first error for a queued command of a transaction that was sent as one request.
   std::string queueing_error;
+  /// The error that a probe has got, and the value of popped() when its script is answered.
+  ErrorCode probe_error = ErrorCode::kOther;
+  uint32_t probed_script = 0;
   // For replies that wait for followers (proxy/relay/echoes.h).
   bool awaits_echoes = false;  ///< the pool has keys with consistency "all"
   bool is_carry_echoed =
@@ -92,6 +96,7 @@ class Link : public Channel {
     redis.database = 0;
     redis.client_id = 0;
     redis.queueing_error.clear();
+    redis.probe_error = ErrorCode::kOther;
     redis.examined = 0;
   }
   /// Starts the handshake: sends `greeting` and expects `replies` replies to it.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -38,29 +39,8 @@ Redirection redirection_of(std::string_view reply) {
   return {};
 }
 
-bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot) {
-  constexpr std::string_view kReadonly = "READONLY You can't write against a read only replica.";
-  constexpr auto kWords = std::to_array<std::string_view>({
-      "TRYAGAIN Multiple keys request during rehashing of slot",
-      "CLUSTERDOWN Hash slot not served",
-      "CLUSTERDOWN The cluster is down",
-      "CLUSTERDOWN The cluster is down and only accepts read commands",
-      "LOADING Redis is loading the dataset in memory",
-      "LOADING Valkey is loading the dataset in memory",
-      "MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.",
-  });
-  const std::string_view error = reply.substr(1, reply.find("\r\n") - 1);
-  for (const std::string_view code : {"MOVED ", "ASK "}) {
-    if (!error.starts_with(code)) continue;
-    const std::string_view target = error.substr(code.size());
-    return slot && base::parse_integer<uint16_t>(target.substr(0, target.find(' '))) == slot;
-  }
-  // A replica also gives this error for a write inside a script. No earlier write can have run.
-  if (error.starts_with(kReadonly)) {
-    const std::string_view rest = error.substr(kReadonly.size());
-    return rest.empty() || rest.starts_with(" script: ");
-  }
-  return std::ranges::find(kWords, error) != kWords.end();
+void append_write_probe(std::string& out, std::string_view key) {
+  wire::append_command(out, {"SETRANGE", key, "0", ""});
 }
 
 bool has_replica_error(std::string_view replies) {
@@ -73,10 +53,9 @@ bool has_replica_error(std::string_view replies) {
   });
   while (!replies.empty()) {
     const std::string_view line = replies.substr(0, replies.find("\r\n"));
-    const auto is_in_line = [line](std::string_view error) {
-      return line.find(error) != std::string_view::npos;
-    };
-    if (line.starts_with('-') && std::ranges::any_of(kErrors, is_in_line)) return true;
+    // Other errors repeat a client's arguments, so only the beginning of a line counts.
+    if (std::ranges::any_of(kErrors, [line](auto error) { return line.starts_with(error); }))
+      return true;
     size_t size = line.size() + 2;
     if (line.starts_with('$') || line.starts_with('=')) {
       if (const auto value = base::parse_integer<uint32_t>(line.substr(1)))

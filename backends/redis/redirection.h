@@ -3,7 +3,7 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
+#include <string>
 #include <string_view>
 
 namespace quorate::redis {
@@ -25,14 +25,14 @@ struct Redirection {
 /// Returns kLater for a malformed redirection. REQUIRES: `reply` begins with '-'.
 Redirection redirection_of(std::string_view reply);
 
-/// Returns true if a redirection in reply to a script or function has the server's exact wording. A
-/// script may write and then return a similar error, which must not cause a retry. `slot` is the
-/// slot of the script's keys, if it has any.
-bool is_servers_word(std::string_view reply, std::optional<uint16_t> slot);
+/// The key of a probe that needs no particular key. MONITOR hides such probes.
+inline constexpr std::string_view kProbeKey = "~q:probe";
 
-/// Returns true if `replies` contain an error that shows the server to be a replica, also inside a
-/// script's error or the reply of EXEC. Values are skipped, so `replies` must start at the start of
-/// a reply. The result is only a hint, because a script can imitate the error.
+/// Appends a command that changes nothing, and that a server refuses whenever it refuses writes.
+void append_write_probe(std::string& out, std::string_view key);
+
+/// Returns true if `replies` contain an error that shows the server to be a replica, also inside
+/// the reply of EXEC. Values are skipped, so `replies` must start at the start of a reply.
 bool has_replica_error(std::string_view replies);
 
 }  // namespace quorate::redis

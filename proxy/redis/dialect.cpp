@@ -148,6 +148,7 @@ void RedisDialect::next_step(Session& session) {
 
 void RedisDialect::forget(Session& session) {
   drop_answers(session);
+  scripts_.forget(session);
   if (session.subscriber != nullptr) subscriptions_.forget(session);
 }
 

@@ -134,8 +134,11 @@ class RedisDialect final : public relay::Dialect {
     if (relay_.leads.is_in_shard(relay_.backends.of(link))) return retries_.on_error(link, error);
     return redirects_.follow(link, error);
   }
-  void prepare_retry(Session& session, link::Link& link, const link::Pending& pending,
-                     std::string_view request) override {
+  void prepare_retry(Session& session, link::Link& link, link::Pending& pending,
+                     std::string_view request, bool asking) override {
+    if (!relay_.leads.is_in_shard(relay_.backends.of(link))) {
+      return redirects_.prepare(link, pending, request, asking);
+    }
     retries_.prepare(session, link, pending, request);
   }
   std::string_view stand_in(const Session& session, const link::Pending& pending) const override {

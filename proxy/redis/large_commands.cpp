@@ -105,7 +105,9 @@ Progress LargeCommands::stream_held(Session& session) {
 void LargeCommands::upload(const Command& command, link::Link& link) {
   Session& session = command.session;
   relay_.uploads.begin(session, link, command.raw,
-                       {.is_write = may_write(command.spec), .detail = session.database});
+                       {.is_write = may_write(command.spec),
+                        .detail = session.database,
+                        .runs_script = runs_script(command.spec)});
   // Other commands may have further keys in the bytes that are still to come.
   if (link.is_lent() && command.spec.single_key != 0) {
     link.pendings().back().needs_no_echo =
@@ -126,8 +128,7 @@ bool LargeCommands::must_collect(const Command& command) const {
   if (session.routes_keys && !may_stream_by_rules(relay_, command)) return true;
   // These commands may name another database.
   if (command.spec.id == RedisCommand::kCopy || command.spec.id == RedisCommand::kMove) return true;
-  const bool follows_caching = session.tracking != nullptr && session.tracking->caching;
-  return in_multi(session) || follows_caching || relay_.pauses.holds_writes(session.pool);
+  return in_multi(session) || follows_caching(session) || relay_.pauses.holds_writes(session.pool);
 }
 
 link::Backend* LargeCommands::target_of(const Command& command) {

@@ -4,16 +4,16 @@
 #include <utility>
 
 #include "backends/redis/redirection.h"
-#include "backends/wire/key_walk.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/placement.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
 
 namespace {
 
+constexpr std::string_view kAsking = "*1\r\n$6\r\nASKING\r\n";
 /// The shortest time between two reports to the control thread.
 constexpr std::chrono::milliseconds kMoveReportInterval{50};
 
@@ -24,19 +24,6 @@ bool is_watch(const link::Pending& pending) {
 bool is_exec(std::string_view request) {
   wire::Request framed;
   return frame_again(request, framed) && base::equal_ignoring_case(framed.name(), "EXEC");
-}
-
-/// Returns true if `reply`, which looks like a redirection, may be a script's own error.
-bool may_be_from_script(std::string_view request, std::string_view reply) {
-  wire::Request framed;
-  if (!frame_again(request, framed) || framed.is_inline) return true;
-  const auto lookup = wire::look_up_command(framed.arguments);
-  if (lookup.error != wire::CommandError::kNone) return false;
-  if (!lookup.spec->categories.has(wire::AclCategory::kScripting)) return false;
-  const wire::KeyWalk keys(*lookup.spec, framed.arguments);
-  std::optional<uint16_t> slot;
-  if (!keys.empty()) slot = cluster::redis_cluster_slot(framed.arguments[keys.front()]);
-  return !is_servers_word(reply, slot);
 }
 
 }  // namespace
@@ -51,10 +38,8 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
   const link::Pending pending = link.pendings().front();
   const bool is_kept = !pending.is_upload && link.front_begin() < pending.end;
   std::string bytes;
-  if (is_kept) {
-    relay_.requests.copy_front(link, pending, bytes);
-    if (may_be_from_script(bytes, error.view())) return false;
-  }
+  if (is_kept) relay_.requests.copy_front(link, pending, bytes);
+  if (pending.runs_script && !is_exec(bytes)) return false;
   // The other redirections do not mean that the slot has a new owner.
   if (to.kind == Kind::kMoved || to.kind == Kind::kPrimary ||
       error.view().starts_with("-CLUSTERDOWN ")) {
@@ -88,6 +73,24 @@ bool Redirects::follow(link::Link& link, const link::ReplyPiece& error) {
     relay_.held.hold(*session, std::move(request));
   }
   return true;
+}
+
+void Redirects::prepare(link::Link& link, link::Pending& pending, std::string_view request,
+                        bool asking) {
+  const auto send_asking = [&] {
+    if (!asking) return;
+    relay_.requests.append(link, kAsking);
+    relay_.requests.expect(link, {.detail = link.redis.database, .arrival = relay_.turn.now()});
+  };
+  send_asking();
+  wire::Request framed;
+  if (!frame_again(request, framed)) return;
+  const auto lookup = wire::look_up_command(framed.arguments);
+  if (lookup.error == wire::CommandError::kNone && runs_script(*lookup.spec)) {
+    pending.runs_script = true;
+    probe_before_script(relay_, link, *lookup.spec, framed.arguments, asking ? 1 : 0);
+    send_asking();
+  }
 }
 
 bool Redirects::can_move(const link::Link& link, const link::Pending& pending,

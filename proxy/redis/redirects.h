@@ -7,7 +7,8 @@
 //                    The request is held and retried (proxy/relay/held_requests.h).
 //
 // These requests were certainly not executed, so writes may be repeated. A script's own error can
-// look like a redirection; such an error is passed on, because the script may have written.
+// look like a redirection; it is followed only if the script's probe has got it, too
+// (relay/script_errors.h).
 //
 // State on a pinned link cannot move. A transaction there is refused with -TRYAGAIN, and begins on
 // the right server when the client tries again. ReadTransactions and the polls of BlockingSteps
@@ -28,6 +29,8 @@ class Redirects {
 
   /// Returns true if `error` was a redirection and the link's oldest request is finished.
   bool follow(link::Link& link, const link::ReplyPiece& error);
+  /// Sends what must precede a request that is sent again: ASKING, and the probe of a script.
+  void prepare(link::Link& link, link::Pending& pending, std::string_view request, bool asking);
 
  private:
   /// Returns false if the request depends on state of its connection.

@@ -1,13 +1,12 @@
 #include "proxy/redis/shard_retries.h"
 
-#include <algorithm>
-#include <array>
 #include <utility>
 
-#include "backends/redis/redirection.h"
+#include "backends/link/error_replies.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/common/script_probes.h"
 #include "proxy/redis/connection/transactions.h"
 
 namespace quorate::redis {
@@ -18,11 +17,9 @@ constexpr std::string_view kAbortedEarlier =
     "-EXECABORT Transaction discarded because of previous errors.\r\n";
 constexpr std::string_view kAbortedFor = "-EXECABORT Transaction discarded because of: ";
 
-bool refuses_for_now(std::string_view error) {
-  constexpr auto kCodes =
-      std::to_array<std::string_view>({"READONLY ", "NOREPLICAS ", "MASTERDOWN ", "LOADING "});
-  error.remove_prefix(error.starts_with(kAbortedFor) ? kAbortedFor.size() : 1);
-  return std::ranges::any_of(kCodes, [error](auto code) { return error.starts_with(code); });
+bool refuses_for_now(link::ErrorCode code) {
+  using enum link::ErrorCode;
+  return code == kReadonly || code == kNoreplicas || code == kMasterdown || code == kLoading;
 }
 
 /// Returns the first command of `request`, or nullptr if the built-in table lacks that command.
@@ -57,7 +54,7 @@ bool ShardRetries::on_error(link::Link& link, const link::ReplyPiece& error) {
 bool ShardRetries::hold(link::Link& link, std::string_view error) {
   link::Pending pending = link.pendings().front();
   const bool was_unblocked = pending.is_blocking && error.starts_with("-UNBLOCKED force ");
-  if (!was_unblocked && !refuses_for_now(error)) return false;
+  if (!was_unblocked && !refuses_for_now(link::code_of_text(error.substr(1)))) return false;
   Session* session = relay_.joins.session_of(pending);
   if (session == nullptr || pending.is_upload || link.front_begin() >= pending.end ||
       (pending.is_blocking && session->has_left) ||
@@ -65,17 +62,13 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
     return false;
   }
   const bool is_bound = relay::HeldRequests::is_bound(link, pending);
-  bool is_script = false;
-  if (!is_bound) {
+  if (pending.runs_script && !is_bound) {
     std::string bytes;
     relay_.requests.copy_front(link, pending, bytes);
     wire::Request framed;
     const wire::CommandSpec* spec = frame_first(bytes, framed);
-    is_script = spec != nullptr && spec->categories.has(wire::AclCategory::kScripting);
-  }
-  if (is_script && (!is_servers_word(error, std::nullopt) ||
-                    !relay_.leads.has_successor(relay_.backends.of(link)))) {
-    return false;
+    // Only the server can refuse a transaction as a whole.
+    if (spec == nullptr || spec->id != wire::RedisCommand::kMulti) return false;
   }
   // A refused WATCH leaves its link open, so the EXEC behind it could not answer nil.
   if (is_bound && (!pending.is_write || !relay_.held.stand_in(pending))) return false;
@@ -83,7 +76,6 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
   link.redis.follows_redirects = true;  // the session's later replies may overtake this request
   if (!is_bound) {
     relay::HeldRequest request = relay_.held.copy_front(link, error);
-    request.needs_new_lead = is_script;
     if (was_unblocked) request.pending.opcode = 0;  // the time on the server was no hold
     if (relay_.leads.is_led(relay_.backends.of(link))) request.retry_at = relay_.turn.now();
     relay_.held.hold(*session, std::move(request));
@@ -97,23 +89,34 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
 bool ShardRetries::on_executed(Session& session, link::Link& link, std::string_view reply) {
   const link::Pending& pending = link.pendings().front();
   // Among the requests of shape kRepeat, only a transaction has needs_fences on a pinned link.
-  if (link.kind() != link::LinkKind::kPinned || !pending.needs_fences || pending.opcode != 0 ||
-      !relay_.leads.has_successor(relay_.backends.of(link)) || !has_replica_error(reply)) {
+  if (link.kind() != link::LinkKind::kPinned || !pending.needs_fences || pending.opcode != 0) {
+    return false;
+  }
+  // A server that has refused the probe, and no queued command, has run nothing that writes.
+  if (pending.runs_script || link.redis.probed_script != link.popped() ||
+      !refuses_for_now(link.redis.probe_error)) {
     return false;
   }
   link.redis.follows_redirects = true;
-  relay::HeldRequest request = relay_.held.copy_front(link, reply);
-  request.needs_new_lead = true;
-  relay_.held.hold(session, std::move(request));
+  relay_.held.hold(session, relay_.held.copy_front(link, reply));
   return true;
 }
 
-void ShardRetries::prepare(Session& session, link::Link& link, const link::Pending& pending,
+void ShardRetries::prepare(Session& session, link::Link& link, link::Pending& pending,
                            std::string_view request) {
   size_t commands = 0;
-  for (wire::Request framed; !request.empty(); request.remove_prefix(framed.size), ++commands) {
-    const wire::CommandSpec* spec = frame_first(request, framed);
-    if (spec != nullptr && is_evalsha(spec->id)) load_script(session, link, framed.arguments[1]);
+  const wire::CommandSpec* spec = nullptr;
+  wire::Request framed;
+  for (; !request.empty(); request.remove_prefix(framed.size), ++commands) {
+    spec = frame_first(request, framed);
+    if (spec == nullptr || !runs_script(*spec)) continue;
+    pending.runs_script = true;
+    if (is_evalsha(spec->id)) load_script(session, link, framed.arguments[1]);
+  }
+  if (pending.runs_script && commands > 1) {
+    probe_before_transaction(relay_, link, commands - 1);
+  } else if (pending.runs_script && spec != nullptr) {
+    probe_before_script(relay_, link, *spec, framed.arguments);
   }
   Transactions::expect_before_exec(relay_, link, pending.detail, commands - 1);
 }

@@ -4,7 +4,7 @@
 //   READONLY, NOREPLICAS, MASTERDOWN, LOADING; UNBLOCKED for a blocking command
 //   EXECABORT for one of these      The whole transaction is held. After WATCH, EXEC answers nil.
 //   one of these from a script      A script can write and then return any error. So the script is
-//                                   sent again only when another server has taken the lead.
+//                                   held only if its probe was refused (relay/script_errors.h).
 //
 // A transaction is one request: its bytes run from MULTI to EXEC, and belong to the Pending of
 // EXEC. The replies before that have Pendings without bytes. So no part of it can be sent again
@@ -29,9 +29,9 @@ class ShardRetries {
   /// Returns true if `reply` shows that the scripts of a transaction ran on a replica, and the
   /// transaction is held.
   bool on_executed(Session& session, link::Link& link, std::string_view reply);
-  /// Loads the scripts that `request` calls by name, because a follower has none. Expects the
-  /// replies that precede that of EXEC.
-  void prepare(Session& session, link::Link& link, const link::Pending& pending,
+  /// Loads the scripts that `request` calls by name, because a follower has none, and sends their
+  /// probe. Expects the replies that precede that of EXEC.
+  void prepare(Session& session, link::Link& link, link::Pending& pending,
                std::string_view request);
 
  private:

@@ -68,7 +68,7 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
       pending.kind = PendingKind::kDiscard;
       return;
     }
-    meter_.judge(session, pending.slot, piece.view());
+    meter_.judge(session, pending.slot, piece.view(), pending.runs_script);
   }
   if (is_hidden(session, pending, piece)) {
     if (piece.last) output_.fill_slot(session, pending.slot, nullptr, 0, true);
@@ -78,7 +78,9 @@ void Delivery::deliver_large(Link& link, Pending& pending, Session& session,
 }
 
 void Delivery::fill_shaped(Session& session, Pending& pending, const ReplyPiece& piece) {
-  output_.answer(session, pending.slot, piece.view(), is_hidden(session, pending, piece));
+  const bool is_silent = is_hidden(session, pending, piece);
+  meter_.judge(session, pending.slot, piece.view(), pending.runs_script);
+  output_.fill_slot(session, pending.slot, piece.bytes, is_silent ? 0 : piece.size, true);
 }
 
 bool Delivery::is_hidden(Session& session, Pending& pending, const ReplyPiece& piece) {

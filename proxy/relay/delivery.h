@@ -107,7 +107,7 @@ class Delivery {
   if (session->bulky > 0 && postpone_whole(link, pending, *session, piece.size)) [[unlikely]]
     return;
   if (pending.shape == kAsIs) [[likely]] {
-    if (!piece.is_plain) meter_.judge(*session, pending.slot, piece.view());
+    if (!piece.is_plain) meter_.judge(*session, pending.slot, piece.view(), pending.runs_script);
     output_.fill_slot(*session, pending.slot, piece.bytes, piece.size, true);
   } else if (pending.shape != kRepeat ||
              !dialects_.of(*session).repeat(*session, link, pending, piece.view())) {

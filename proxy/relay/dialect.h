@@ -134,9 +134,10 @@ class Dialect {
 
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
-  /// Sends what a shard's primary must get before the held `request`, which follows on `link`.
-  virtual void prepare_retry(Session&, link::Link&, const link::Pending&,
-                             std::string_view /*request*/) {}
+  /// Sends what a server must get before the held `request`, which follows on `link`. With
+  /// `asking`, the server is importing the request's hash slot.
+  virtual void prepare_retry(Session&, link::Link&, link::Pending&, std::string_view /*request*/,
+                             bool /*asking*/) {}
   /// Returns the reply to a request that was not executed and has lost its pinned link, or an empty
   /// view if the client must get an error.
   virtual std::string_view stand_in(const Session&, const link::Pending&) const { return {}; }

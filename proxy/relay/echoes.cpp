@@ -22,6 +22,7 @@ constexpr size_t kWaitingDivisor = 8;
 /// Returns true if the reply tells nothing about the data. A server that sends one of these errors
 /// would refuse the round, too.
 bool tells_no_data(const Pending& pending, std::string_view reply) {
+  if (pending.runs_script) return false;
   if (reply.starts_with('-')) {
     return reply.starts_with("-BUSY ") || reply.starts_with("-UNKILLABLE ") ||
            reply.starts_with("-LOADING ");

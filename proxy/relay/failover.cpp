@@ -113,7 +113,6 @@ void Failover::close_waiting_links(Backend& backend) {
 
 void Failover::look_for_readonly(Link& link, std::string_view replies) {
   if (link.pendings().empty() || link.state() != LinkState::kReady) return;
-  if (link.framer.in_large_reply()) return;  // the bytes may begin in the middle of a value
   const PoolPlan& plan = *backends_.pool_of(link).plan;
   const bool is_plain = plan.protocol == cluster::Protocol::kRedis && !plan.follows_servers &&
                         !cluster::keeps_copies(plan.consistency);

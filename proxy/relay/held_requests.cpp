@@ -14,7 +14,6 @@ using link::Pending;
 
 namespace {
 
-constexpr std::string_view kAsking = "*1\r\n$6\r\nASKING\r\n";
 /// The held requests of all workers take at most max_memory divided by this.
 constexpr size_t kHeldDivisor = 16;
 /// The time between two attempts.
@@ -129,15 +128,9 @@ bool HeldRequests::send_again(Session& session, Backend& backend, Pending pendin
   pending.is_retry = true;
   requests_.select_database(*link, pending.detail);
   const Fenced fenced(fences_, *link, pending.needs_fences);
-  if (leads_.is_in_shard(backend)) {
-    std::string text(bytes.size(), '\0');
-    bytes.copy_out(0, text.size(), text.data());
-    dialects_.of(session).prepare_retry(session, *link, pending, text);
-  }
-  if (asking) {
-    requests_.append(*link, kAsking);
-    requests_.expect(*link, {.detail = link->redis.database, .arrival = turn_.now()});
-  }
+  std::string text(bytes.size(), '\0');
+  bytes.copy_out(0, text.size(), text.data());
+  dialects_.of(session).prepare_retry(session, *link, pending, text, asking);
   turn_.copy_borrowed(*link, chunks_);
   link->requests().append(chunks_, bytes);
   requests_.expect(*link, pending);
@@ -188,7 +181,6 @@ void HeldRequests::retry(bool all) {
 bool HeldRequests::awaits_lead(const Session& session, const HeldRequest& held, Askers& askers) {
   Backend& from = backends_[held.backend];
   if (!leads_.is_in_shard(from)) return false;
-  if (held.needs_new_lead && !leads_.is_led(from)) return true;
   if (leads_.holds_commands(leads_.lead_of(from))) return true;
   const auto [entry, is_new] = askers.try_emplace(held.backend);
   std::set<uint64_t>& clients = entry->second;

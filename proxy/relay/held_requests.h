@@ -40,8 +40,6 @@ struct HeldRequest {
   base::Instant retry_at;
   std::string answer;                  ///< the client's reply if no retry succeeds
   std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
-  /// A script may have written before it returned the error. Only a new primary proves the refusal.
-  bool needs_new_lead = false;
   bool is_lost =
       false;  ///< no server has answered, so giving up counts as a failure of the backend
 };

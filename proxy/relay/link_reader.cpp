@@ -18,11 +18,8 @@ void LinkReader::read(Link& link, const char* begin, const char* end) {
   backends_[link.backend()].counters.reply_bytes +=
       static_cast<size_t>(end - begin) - link.carry.size();
   link.times.last_received = turn_.now();
-  if (link.is_lent()) [[unlikely]] {
+  if (link.is_lent()) [[unlikely]]
     link.redis.is_carry_echoed = false;
-    if (link.kind() == link::LinkKind::kPinned)  // EXEC has errors inside its reply
-      failover_.look_for_readonly(link, {begin, static_cast<size_t>(end - begin)});
-  }
   turn_.allow_borrowing(true);
   read_replies(link, begin, end);
   turn_.allow_borrowing(false);
@@ -44,7 +41,7 @@ void LinkReader::resume(Link& link) {
   if (!guard_.accepts(link, piece)) [[unlikely]]
     return guard_.close_out_of_step(link, "a reply with the wrong type, key or opaque");
   if (!piece.is_plain) [[unlikely]] {
-    count_errors(link, piece);
+    judge_errors(link, piece);
     if (*piece.bytes == '-' && intercept_error(link, piece)) return;
   }
   if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
@@ -73,7 +70,8 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
           link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
-      if (!link.awaits_mark()) count_errors(link, piece);  // the user may lack the right to it
+      // The user may lack the right to read the mark.
+      if (!link.awaits_mark()) count_handshake_error(link, piece);
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
@@ -90,18 +88,39 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
     on_incomplete_reply(link);
 }
 
-void LinkReader::count_errors(Link& link, const ReplyPiece& piece) {
+void LinkReader::count_handshake_error(Link& link, const ReplyPiece& piece) {
+  const auto code = piece.first ? link::code_of_reply(link.flavor(), piece.view()) : std::nullopt;
+  // A handshake tries commands that an older server does not know.
+  if (code && code != link::ErrorCode::kErr) backends_.of(link).counters.count_error(*code);
+}
+
+void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
   if (!piece.first) return;
   if (link::may_be_error(link.flavor(), piece.view())) {
     const auto code = link::code_of_reply(link.flavor(), piece.view());
-    // A handshake tries commands that an older server does not know.
-    const bool is_expected = code == link::ErrorCode::kErr && link.state() == LinkState::kHandshake;
-    if (code && !is_expected) backends_.of(link).counters.count_error(*code);
-  } else if (*piece.bytes == '*' && piece.last && link.speaks_resp()) {
-    const bool may_be_exec =
-        link.is_lent() || link.redis.follows_redirects || backends_.pool_of(link).plan->versioned();
-    if (may_be_exec) link::count_inner_errors(piece.view(), backends_.of(link).counters);
+    if (code) script_errors_.judge(link, *code);
+    return;
   }
+  if (*piece.bytes != '*' || !piece.last || !link.speaks_resp()) return;
+  // A replica of a versioned pool gives its own refusals as the whole reply.
+  const bool is_versioned = backends_.pool_of(link).plan->versioned();
+  if (!link.is_lent() && !link.redis.follows_redirects && !is_versioned) return;
+  // judge() may add a request to the link, which moves the others.
+  const auto pending = [&]() -> link::Pending& { return link.pendings().front(); };
+  const bool runs_script = pending().runs_script;
+  bool has_refusal = false;
+  for (const link::ErrorCode code : link::inner_errors(piece.view())) {
+    if (is_versioned) {
+      backends_.of(link).counters.count_error(is_about_server(code) ? link::ErrorCode::kOther
+                                                                    : code);
+      continue;
+    }
+    pending().runs_script = runs_script;
+    script_errors_.judge(link, code);
+    has_refusal = has_refusal || (!pending().runs_script && is_about_server(code));
+  }
+  pending().runs_script = runs_script && !has_refusal;
+  if (has_refusal) failover_.look_for_readonly(link, piece.view());
 }
 
 bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
@@ -111,7 +130,8 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
   }
   const bool may_retry = link.redis.follows_redirects || leads_.is_in_shard(backends_.of(link));
   if (may_retry && dialects_.of(link.flavor()).redirect(link, piece)) return true;
-  if (piece.whole()) failover_.look_for_readonly(link, piece.view());
+  if (piece.whole() && !link.pendings().front().runs_script)
+    failover_.look_for_readonly(link, piece.view());
   return false;
 }
 

@@ -15,6 +15,7 @@
 #include "proxy/relay/losses.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/reply_guard.h"
+#include "proxy/relay/script_errors.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -24,7 +25,7 @@ class LinkReader {
   LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
              Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
              Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard,
-             Echoes& echoes, Leads& leads)
+             Echoes& echoes, Leads& leads, ScriptErrors& script_errors)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -38,7 +39,8 @@ class LinkReader {
         handshakes_(handshakes),
         guard_(guard),
         echoes_(echoes),
-        leads_(leads) {}
+        leads_(leads),
+        script_errors_(script_errors) {}
 
   /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
   void read(link::Link& link, const char* begin, const char* end);
@@ -49,7 +51,9 @@ class LinkReader {
   void read_replies(link::Link& link, const char* begin, const char* end);
   /// Handles a piece of the reply to the link's oldest request. The link may be closed afterwards.
   void on_reply(link::Link& link, link::ReplyPiece& piece);
-  void count_errors(link::Link& link, const link::ReplyPiece& piece);
+  void count_handshake_error(link::Link& link, const link::ReplyPiece& piece);
+  /// Counts the reply's error, or the errors among its elements.
+  void judge_errors(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the error was handled and must not be delivered.
   bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the reply must not be delivered. A server may answer a command that its client
@@ -75,6 +79,7 @@ class LinkReader {
   ReplyGuard& guard_;
   Echoes& echoes_;
   Leads& leads_;
+  ScriptErrors& script_errors_;
 };
 
 }  // namespace quorate::relay

@@ -120,9 +120,11 @@ void Meter::on_upload(Session& session, size_t count) {
 
 // --- replies ---
 
-void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply) {
+void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
+                        bool is_from_script) {
   if (const auto failure = link::failure_of_reply(session.flavor, reply)) {
-    count_failure(session, slot, *failure);
+    const bool blames_fleet = is_from_script && !link::is_clients_own(*failure);
+    count_failure(session, slot, blames_fleet ? Failure::kClientError : *failure);
   }
 }
 

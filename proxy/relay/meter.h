@@ -56,9 +56,11 @@ class Meter {
   // --- replies ---
 
   /// Counts the command in `slot` as failed if `reply` is an error. The slot is filled afterwards.
-  [[gnu::always_inline]] void judge(Session& session, uint32_t slot, std::string_view reply) {
+  /// With `is_from_script`, the error is the client's own fault, whatever it says.
+  [[gnu::always_inline]] void judge(Session& session, uint32_t slot, std::string_view reply,
+                                    bool is_from_script = false) {
     if (link::may_be_error(session.flavor, reply)) [[unlikely]]
-      judge_error(session, slot, reply);
+      judge_error(session, slot, reply, is_from_script);
   }
   /// Notes `count` bytes that were just added to `slot`.
   [[gnu::always_inline]] void on_filled(Session& session, uint32_t slot, size_t count) {
@@ -95,7 +97,7 @@ class Meter {
 
   void on_overlap(Session& session);
   void describe(Session& session, session::Stopwatch& stopwatch);
-  void judge_error(Session& session, uint32_t slot, std::string_view reply);
+  void judge_error(Session& session, uint32_t slot, std::string_view reply, bool is_from_script);
   void count_failure(Session& session, uint32_t slot, link::Failure failure);
   void look_at_reply(Session& session, uint32_t slot, size_t count);
   /// Records the command in `slot`, which was just answered, if it has seen a pause.

@@ -50,9 +50,11 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
       echoes_(core_, base::Random(seed + 1).next()),
+      script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.requests,
+                     core_.links, core_.leads),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                    core_.clients, core_.held, core_.losses, core_.delivery, failover_, handshakes_,
-                   guard_, echoes_, core_.leads) {}
+                   guard_, echoes_, core_.leads, script_errors_) {}
 
 // --- the plan ---
 

@@ -20,6 +20,7 @@
 #include "proxy/relay/echoes.h"
 #include "proxy/relay/link_reader.h"
 #include "proxy/relay/pool_exits.h"
+#include "proxy/relay/script_errors.h"
 #include "proxy/relay/shedding.h"
 #include "proxy/relay/timeouts.h"
 
@@ -108,6 +109,7 @@ class Relay {
   Handshakes handshakes_;
   ReplyGuard guard_;
   Echoes echoes_;
+  ScriptErrors script_errors_;
   LinkReader link_reader_;
   Shedding shedding_{core_};
   PoolExits exits_{core_, departures_};

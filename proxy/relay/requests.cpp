@@ -46,6 +46,15 @@ void Requests::forward_again(Link& link, Pending pending, std::string_view bytes
   expect(link, pending);
 }
 
+void Requests::send_probe(Link& link, std::string_view bytes, size_t distance) {
+  append(link, bytes);
+  expect(link, {.slot = static_cast<uint32_t>(link.pushed() + 1 + distance),
+                .detail = link.redis.database,
+                .arrival = turn_.now(),
+                .kind = PendingKind::kDiscard,
+                .runs_script = true});
+}
+
 void Requests::select_database(Link& link, link::Selection selection) {
   if (link.redis.database != selection) [[unlikely]]
     change_selection(link, selection);

@@ -27,6 +27,7 @@ struct RequestTraits {
   uint16_t opcode = 0;
   uint32_t detail = 0;
   bool is_upload = false;
+  bool runs_script = false;
   wire::ReplyTypes wrong_types = 0;
 };
 
@@ -53,6 +54,12 @@ class Requests {
                        link::Selection selection);
   /// Sends a request a second time, behind all other requests of the link. Its slot is still open.
   void forward_again(link::Link& link, link::Pending pending, std::string_view bytes);
+  /// Redis: sends a probe (script_errors.h). `distance` is the number of requests that will follow
+  /// between the probe and its script.
+  void send_probe(link::Link& link, std::string_view bytes, size_t distance);
+  static bool is_probe(const link::Pending& pending) {
+    return pending.runs_script && pending.owner == base::SlabId{};
+  }
   /// Sends and counts a request whose reply goes to `receiver`.
   void send(link::Link& link, std::string_view bytes, const Receiver& receiver,
             const link::Pending& pending);
@@ -133,6 +140,7 @@ class Requests {
   pending.is_retry = pending.is_timed_out = pending.is_blocking = false;
   pending.is_upload = traits.is_upload;
   pending.needs_fences = pending.needs_no_echo = false;
+  pending.runs_script = traits.runs_script;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());
   ++backends_.of(link).counters.requests;

@@ -30,7 +30,8 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
                      .kind = PendingKind::kClient,
                      .shape = traits.shape,
                      .opcode = traits.opcode,
-                     .is_write = traits.is_write};
+                     .is_write = traits.is_write,
+                     .runs_script = traits.runs_script};
     return;
   }
   session.large->is_kept = leads_.has_successor(backends_.of(link));
@@ -66,7 +67,8 @@ Wait Uploads::send_gathered(Session& session) {
                       {.is_write = request.is_write,
                        .shape = request.shape,
                        .opcode = request.opcode,
-                       .detail = request.detail});
+                       .detail = request.detail,
+                       .runs_script = request.runs_script});
   }
   dialects_.of(session).on_gathered(*link, large->held);
   return Wait::kNone;

@@ -146,7 +146,7 @@ void WaitingReplies::release(Round round) {
       core_.joins.answer_fragment(pending.owner, pending.slot, {});
     } else if (Session* session = core_.clients.find_live(pending.owner)) {
       session->joined_bytes -= reply.size();
-      if (entry.is_whole) core_.meter.judge(*session, pending.slot, reply);
+      if (entry.is_whole) core_.meter.judge(*session, pending.slot, reply, pending.runs_script);
       core_.output.fill_slot(*session, pending.slot, reply.data(),
                              pending.shape == kSilent ? 0 : reply.size(), true);
     }

@@ -175,11 +175,12 @@ class Alone(AccountTest):
         self.incident(proxy, "writes_refused:n", "NOREPLICAS", "followers")
 
     def test_commands_that_fail_while_the_health_checks_pass(self):
-        proxy, (server,) = self.redis_pool(1)
+        server = self.redis("--cluster-enabled", "yes", "--cluster-port", str(harness.free_port()))  # it has no slots
+        proxy = self.quorate({"p": {"backends": [server.address]}})
 
         def is_down():
             with Resp(proxy.address()) as client:
-                client.ask("EVAL", "return redis.error_reply('CLUSTERDOWN Hash slot not served')", 1, "k")
+                client.ask("GET", "k")
             status = self.cli(proxy, "status")
             return status.returncode == 1 and proxy.events("commands fail") and status.stdout
         status = wait_until(is_down, "the failures to be told")

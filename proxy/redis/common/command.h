@@ -45,12 +45,24 @@ inline bool in_multi(const session::Session& session) {
   return session.transaction != nullptr && session.transaction->open;
 }
 
+/// Returns true if CLIENT CACHING applies to this command, so that nothing may come between them.
+inline bool follows_caching(const session::Session& session) {
+  return session.tracking != nullptr && session.tracking->caching;
+}
+
 /// Makes the EXEC of an open transaction fail.
 inline void abort_transaction(session::Session& session) {
   if (in_multi(session)) session.transaction->aborted = true;
 }
 
 inline bool is_evalsha(wire::RedisCommand id) { return has_trait(id, wire::CommandTrait::kBySha); }
+
+/// Returns true for EVAL, EVALSHA and FCALL in all their forms.
+inline bool runs_script(const wire::CommandSpec& spec) {
+  return spec.categories.has(wire::AclCategory::kScripting) &&
+         spec.container != wire::RedisCommand::kScript &&
+         spec.container != wire::RedisCommand::kFunction;
+}
 
 /// Returns true if the command may write, so that a lost reply means an unknown outcome.
 inline bool may_write(const wire::CommandSpec& spec) {

@@ -65,6 +65,7 @@ void ExecReplies::forward(const Command& command) {
   Join& join = await(session);
   relay_.requests.append(*session.pin, command.raw);
   relay_.joins.forward_fragment(session, *session.pin, join, 0, true);
+  session.pin->pendings().back().runs_script = session.transaction->runs_script;
 }
 
 void ExecReplies::keep(const Session& session, const Join& join) {

@@ -90,6 +90,7 @@ Progress Transactions::enqueue(const Command& command) {
   const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
   const bool one_backend = members.size() == 1;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
+  transaction.runs_script = transaction.runs_script || runs_script(command.spec);
   if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
     transaction.needs_echo = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
@@ -249,8 +250,9 @@ Progress Transactions::exec(const Command& command) {
     end(session);
     return Wait::kAnswered;
   }
-  relay_.requests.forward(session, *session.pin, command.raw.data(), command.raw.size(),
-                          {.is_write = true, .detail = session.database});
+  relay_.requests.forward(
+      session, *session.pin, command.raw.data(), command.raw.size(),
+      {.is_write = true, .detail = session.database, .runs_script = transaction.runs_script});
   end(session);
   return kDone;
 }

@@ -3,6 +3,7 @@
 
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/script_probes.h"
 #include "proxy/redis/connection/transactions.h"
 
 namespace quorate::redis {
@@ -34,6 +35,9 @@ Progress Transactions::exec_whole(const Command& command) {
   if (relay_.links.waits_for(session, pin)) return Wait::kBackend;
   relay_.requests.select_database(pin, session.database);
   scripts_.load_queued(session);
+  if (transaction.runs_script && !follows_caching(session)) {
+    probe_before_transaction(relay_, pin, 1 + transaction.queued.size());
+  }
   invalidations_.send_caching(session, pin);
   expect_before_exec(relay_, pin, session.database, 1 + transaction.queued.size());
   relay_.requests.append(pin, transaction.multi);
@@ -50,6 +54,7 @@ Progress Transactions::exec_whole(const Command& command) {
   link::Pending& request = pin.pendings().back();
   request.opcode = transaction.watching ? kWatchedExec : 0;
   request.needs_fences = true;  // a retry uses a shared link, and nobody has checked the forms
+  request.runs_script = transaction.runs_script;
   request.needs_no_echo = !transaction.needs_echo;
   end(session);
   return has_own ? Progress(Wait::kAnswered) : kDone;

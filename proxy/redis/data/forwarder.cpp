@@ -4,6 +4,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/backend_queries.h"
+#include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
 
@@ -31,10 +32,14 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
   }
   const wire::CommandForm form = command.form();
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
+  const bool is_script = runs_script(spec);
+  if (is_script && !follows_caching(session))
+    probe_before_script(relay_, *link, spec, command.arguments);
   relay_.requests.forward(session, *link, command.raw.data(), command.raw.size(),
                           {.is_write = may_write(spec),
                            .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,
                            .detail = session.database,
+                           .runs_script = is_script,
                            .wrong_types = form.wrong_types});
   if (command.raw.size() > limits::kReadBytes) [[unlikely]] {
     link->pendings().back().needs_no_echo =

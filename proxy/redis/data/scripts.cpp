@@ -14,6 +14,9 @@ using wire::RedisCommand;
 namespace {
 
 constexpr size_t kMostNotes = 16384;
+constexpr std::string_view kNoScriptReply = "-NOSCRIPT No matching script. Please use EVAL.\r\n";
+/// The Pending::opcode of the question SCRIPT EXISTS.
+constexpr uint16_t kAsksExistence = 1;
 
 // A note is the state of one script on one backend. An even note means "loaded", and expires when
 // the backend may have restarted. An odd note means "not on the shelf", and expires when the shelf
@@ -79,8 +82,7 @@ void Scripts::load_queued(Session& session) {
 
 bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pending,
                     std::string_view reply) {
-  // Any other text is the result of a script, which may have written.
-  if (reply != "-NOSCRIPT No matching script. Please use EVAL.\r\n") return false;
+  if (reply != kNoScriptReply) return false;
   if (link.front_begin() >= pending.end || pending.is_upload) return false;
   std::string bytes;
   relay_.requests.copy_front(link, pending, bytes);
@@ -98,13 +100,26 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
       !is_alone || link.state() != link::LinkState::kReady || !link.has_room()) {
     return false;
   }
+  std::string question;
+  wire::append_command(question, {"SCRIPT", "EXISTS", name});
+  ask(session, link, question, link.redis.database, kAsksExistence);
+  missing_[session] = {pending, std::move(bytes), name};
+  return true;
+}
+
+void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) {
+  std::optional<Missing> missing = missing_.take(session);
+  if (!missing) return;
+  const auto body = relay_.facts.scripts.find(session.home, missing->name);
+  if (!is_missing || body == nullptr || session.slots.in_flight() != 1 || !link->takes_requests()) {
+    return relay_.output.answer(session, missing->pending.slot, kNoScriptReply);
+  }
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
-  relay_.requests.forward_quietly(session, link, load, link.redis.database);
-  relay_.requests.select_database(link, pending.detail);
-  relay_.requests.forward_again(link, pending, bytes);
-  note_of(relay_.backends[link.backend()], name) = loaded_note(relay_.backends[link.backend()]);
-  return true;
+  relay_.requests.forward_quietly(session, *link, load, link->redis.database);
+  relay_.requests.select_database(*link, missing->pending.detail);
+  relay_.requests.forward_again(*link, missing->pending, missing->request);
+  note_of(relay_.backends.of(*link), missing->name) = loaded_note(relay_.backends.of(*link));
 }
 
 void Scripts::pass_to_followers(const Command& command) {
@@ -188,14 +203,19 @@ uint64_t& Scripts::note_of(const link::Backend& backend, const std::string& name
   return notes[backend.number()];
 }
 
-void Scripts::on_answer(Session* session, link::Link& link, const link::Pending&,
-                        std::string_view) {
+void Scripts::on_answer(Session* session, link::Link& link, const link::Pending& question,
+                        std::string_view answer) {
   if (session == nullptr) return;
+  if (question.opcode == kAsksExistence) {
+    return on_existence(*session, &link, answer == "*1\r\n:0\r\n");
+  }
   const link::Backend& backend = relay_.backends.of(link);
   if (const auto name = loading_.take(*session)) note_of(backend, *name) = loaded_note(backend);
 }
 
-void Scripts::on_no_answer(Session& session, link::Backend& backend, const link::Pending&) {
+void Scripts::on_no_answer(Session& session, link::Backend& backend,
+                           const link::Pending& question) {
+  if (question.opcode == kAsksExistence) return on_existence(session, nullptr, false);
   failed_.on_lost(session, backend);
 }
 

@@ -2,8 +2,9 @@
 // keeps its clients' scripts on a shelf (script_shelf.h), and loads them where they are missing.
 //
 //   EVALSHA x   SCRIPT LOAD goes first, unless this worker knows that the backend has x.
-//   -NOSCRIPT   The script was flushed and certainly did not run. The proxy loads the script and
-//               retries, unless a later command of the client may have run already.
+//   -NOSCRIPT   A script can return this error, too. So the proxy asks SCRIPT EXISTS. If the script
+//               is gone, the proxy loads it and retries, unless a later command of the client may
+//               have run already.
 #pragma once
 
 #include <span>
@@ -44,7 +45,7 @@ class Scripts final : public QuestionReceiver {
   /// Loads all scripts of the transaction's queued commands on its pinned link, even scripts that
   /// the backend should have. A -NOSCRIPT inside the reply of EXEC cannot be retried.
   void load_queued(Session& session);
-  /// Returns true if `reply` is -NOSCRIPT and the EVALSHA was sent again, behind its script.
+  /// Returns true if `reply` is -NOSCRIPT and the EVALSHA waits for a retry.
   bool retry(Session& session, link::Link& link, const link::Pending& pending,
              std::string_view reply);
 
@@ -66,8 +67,18 @@ class Scripts final : public QuestionReceiver {
   /// without the script on its shelf can then still call it after a change of the lead.
   void pass_to_followers(const Command& command);
   void end_command(const Session& session) { loading_.erase(session); }
+  void forget(const Session& session) { missing_.erase(session); }
 
  private:
+  /// An EVALSHA that has got -NOSCRIPT.
+  struct Missing {
+    link::Pending pending;
+    std::string request;
+    std::string name;
+  };
+
+  /// Sends the script and the request again, or gives the client its -NOSCRIPT.
+  void on_existence(Session& session, link::Link* link, bool is_missing);
   /// Drops all notes after a SCRIPT FLUSH in any worker, or when there are too many notes.
   void drop_stale_notes();
   uint64_t& note_of(const link::Backend& backend, const std::string& name);
@@ -87,7 +98,8 @@ class Scripts final : public QuestionReceiver {
   std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;
   uint64_t script_flushes_ = 0;
   PerCommand<std::string> loading_;  // the name of the script that is being loaded
-  std::string text_;                 // scratch buffer
+  PerCommand<Missing> missing_;
+  std::string text_;  // scratch buffer
 };
 
 }  // namespace quorate::redis

@@ -41,6 +41,8 @@ constexpr std::string_view kOwnWords[] = {
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",
     "\"GET\" \"~q:view\"",
+    "\"SETRANGE\" \"~q:probe\"",
+    "\"EXISTS\" \"~q:probe\"",
 };
 
 bool is_proxy_request(std::string_view line) {

@@ -137,7 +137,7 @@ void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand
   if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
   ReplicatedPool* pool = pools_.find(operation.pool);
-  if (pool == nullptr) return finish(id, kUnknownPoolError, std::nullopt);
+  if (pool == nullptr) return finish(id, replicate::End::kFailed, kUnknownPoolError, std::nullopt);
   pools_.coordinator_of(*pool).submit(replicate::OperationId{number_of(id)}, command, pools_.now());
 }
 
@@ -153,10 +153,12 @@ void ClientOperations::note_waited_keys(ClientOperation& operation,
   }
 }
 
-void ClientOperations::finish(base::SlabId id, std::string_view reply,
+void ClientOperations::finish(base::SlabId id, replicate::End end, std::string_view reply,
                               const std::optional<replicate::FoundState>& found) {
   const ClientOperation* operation = operations_.find(id);
   if (operation == nullptr) return;
+  // The error of a command that has run is its result. A script can give it any text.
+  const bool has_run = end == replicate::End::kSucceeded;
   std::optional<std::string> last_reply;
   if (operation->latched != nullptr) {
     last_reply = operation->latched->on_reply(reply);
@@ -166,7 +168,7 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   for (const auto& running : operation->tracked) tracked_.finish(running, reply, found);
   if (Session* client = relay_.clients.find(operation->client)) {
     room_.note_reply(*client, reply);
-    if (is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]]
+    if (!has_run && is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]]
       relay_.clients.hang_up(*client);
   }
   const bool got_nothing = reply == "_\r\n";
@@ -183,7 +185,10 @@ void ClientOperations::finish(base::SlabId id, std::string_view reply,
   room_.remove(operation->weight);
   operations_.erase(id);
   if (kind == Kind::kCommand) {
-    relay_.output.answer_slot(owner, slot, reply, is_silent);
+    if (Session* client = relay_.clients.find_live(owner)) {
+      relay_.meter.judge(*client, slot, reply, has_run);
+      relay_.output.fill_slot(*client, slot, reply.data(), is_silent ? 0 : reply.size(), true);
+    }
   } else if (kind == Kind::kPop) {
     Session* session = relay_.clients.find_live(owner);
     if (session != nullptr && session->blocked != nullptr) on_tried_(*session, got_nothing, reply);

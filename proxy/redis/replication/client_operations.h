@@ -77,7 +77,7 @@ class ClientOperations {
                    const ReplicatedCommand& command);
 
   /// Delivers the coordinator's reply, which is in RESP3.
-  void finish(base::SlabId id, std::string_view reply,
+  void finish(base::SlabId id, replicate::End end, std::string_view reply,
               const std::optional<replicate::FoundState>& found);
   /// Submits the next command of each LatchedScript whose previous command has ended.
   void submit_next_steps();

@@ -72,7 +72,7 @@ void Replication::carry_out(ReplicatedPool& pool) {
   const replicate::Output& output = pool.coordinator.output();
   for (const auto& one : output.asked) requests_.add(pool, one.backend, one.request, one.id);
   for (const auto& one : output.ended) {
-    operations_.finish(slab_id(static_cast<uint64_t>(one.id)), one.reply, one.found);
+    operations_.finish(slab_id(static_cast<uint64_t>(one.id)), one.end, one.reply, one.found);
   }
   for (const auto& one : output.forwarded) forwards_.send(pool, one);
   for (const auto& one : output.guests_ended) {

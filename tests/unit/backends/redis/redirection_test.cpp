@@ -34,25 +34,10 @@ TEST_CASE("other errors are errors") {
   CHECK(redirection_of("-LOADING Redis is loading\r\n").kind == Kind::kNotHere);
 }
 
-TEST_CASE("what answers a script is the server's only in the server's own words") {
-  using quorate::redis::is_servers_word;
-  for (const char* reply :
-       {"-MOVED 3999 127.0.0.1:6381\r\n", "-ASK 3999 :6381\r\n",
-        "-TRYAGAIN Multiple keys request during rehashing of slot\r\n",
-        "-CLUSTERDOWN Hash slot not served\r\n", "-CLUSTERDOWN The cluster is down\r\n",
-        "-CLUSTERDOWN The cluster is down and only accepts read commands\r\n",
-        "-READONLY You can't write against a read only replica.\r\n",
-        "-READONLY You can't write against a read only replica. script: "
-        "6f5ade10a69975e903c6d07b10ea"
-        "44c6382381a5, on @user_script:1.\r\n"}) {
-    CHECK_MESSAGE(is_servers_word(reply, 3999), reply);
-  }
-  for (const char* reply :
-       {"-MOVED 1 127.0.0.1:6381\r\n", "-MOVED x\r\n", "-ASK 1 :6381\r\n", "-TRYAGAIN x\r\n",
-        "-CLUSTERDOWN x\r\n", "-READONLY x\r\n", "-LOADING x\r\n",
-        "-TRYAGAIN Multiple keys request during rehashing of slot script: 05b9, on "
-        "@user_script:1.\r\n"}) {
-    CHECK_MESSAGE(!is_servers_word(reply, 3999), reply);
-  }
-  CHECK(!is_servers_word("-MOVED 3999 127.0.0.1:6381\r\n", std::nullopt));
+TEST_CASE("only an error that begins with a replica's code shows a replica") {
+  using quorate::redis::has_replica_error;
+  CHECK(has_replica_error("-READONLY You can't write against a read only replica.\r\n"));
+  CHECK(has_replica_error("*2\r\n:1\r\n-MASTERDOWN Link with MASTER is down\r\n"));
+  CHECK(!has_replica_error("-NOGROUP No such key '-READONLY ' or consumer group 'g'\r\n"));
+  CHECK(!has_replica_error("*1\r\n$13\r\n\r\n-READONLY x\r\n"));
 }

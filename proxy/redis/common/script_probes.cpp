@@ -1,0 +1,49 @@
+#include "proxy/redis/common/script_probes.h"
+
+#include <array>
+#include <string>
+
+#include "backends/redis/redirection.h"
+#include "backends/wire/key_walk.h"
+#include "backends/wire/resp_write.h"
+
+namespace quorate::redis {
+
+namespace {
+
+std::string_view probe_without_keys(bool writes) {
+  static const std::array<std::string, 2> kProbes = [] {
+    std::array<std::string, 2> probes;
+    wire::append_command(probes[0], {"EXISTS", kProbeKey});
+    append_write_probe(probes[1], kProbeKey);
+    return probes;
+  }();
+  return kProbes[writes ? 1 : 0];
+}
+
+}  // namespace
+
+void probe_before_script(Core& relay, link::Link& link, const wire::CommandSpec& spec,
+                         Arguments arguments, size_t distance) {
+  const PoolPlan& pool = *relay.backends.pool_of(link).plan;
+  if (!pool.follows_servers && !pool.has_followers()) return;
+  if (!pool.by_slot)
+    return relay.requests.send_probe(link, probe_without_keys(may_write(spec)), distance);
+  const wire::KeyWalk keys(spec, arguments);
+  if (keys.empty()) return;  // every node runs such a script
+  size_t count = 1;
+  for ([[maybe_unused]] const auto key : keys) ++count;
+  thread_local std::string probe;
+  probe.clear();
+  wire::append_array(probe, count);
+  wire::append_bulk(probe, "EXISTS");
+  for (const auto key : keys) wire::append_bulk(probe, arguments[key.index]);
+  relay.requests.send_probe(link, probe, distance);
+  trim_scratch(probe);
+}
+
+void probe_before_transaction(Core& relay, link::Link& link, size_t commands) {
+  relay.requests.send_probe(link, probe_without_keys(true), commands);
+}
+
+}  // namespace quorate::redis
