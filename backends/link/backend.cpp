@@ -55,10 +55,18 @@ void Backend::retire(Link& link) {
   }
 }
 
+Link& Backend::linger(Link& closing) {
+  lingering_.push_back(std::make_unique<Link>(number_, closing.flavor(), LinkKind::kLingering));
+  lingering_.back()->take_socket(closing);
+  return *lingering_.back();
+}
+
 void Backend::forget_closed() {
-  std::erase_if(retiring_, [](const auto& link) {
+  const auto is_unused = [](const auto& link) {
     return link->state() == LinkState::kClosed && link->io == nullptr && !link->listed;
-  });
+  };
+  std::erase_if(lingering_, is_unused);
+  std::erase_if(retiring_, is_unused);
   set(kRetiring, !retiring_.empty());
 }
 

@@ -80,8 +80,6 @@ class Backend {
 
   /// Returns false if the backend is down, ejected or removed. Commands then fail at once.
   bool available() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == 0; }
-  /// Returns true if the backend is ejected, but neither down nor removed.
-  bool merely_ejected() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == kEjected; }
   bool down() const { return (obstacles_ & kDown) != 0; }
   /// Marks the backend down until a new connection is ready. The first attempt is due at `retry`.
   void set_down(base::Instant retry) {
@@ -150,6 +148,14 @@ class Backend {
     }
     return *echo_feed_;
   }
+  /// Returns the link for the commands that a busy server answers. The link may be closed.
+  Link& urgent_link() {
+    if (urgent_ == nullptr)
+      urgent_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kUrgent);
+    return *urgent_;
+  }
+  /// Returns a new link that has the socket of `closing`. forget_closed() frees that link.
+  Link& linger(Link& closing);
   /// Returns true if so many replies wait for the followers that new commands must wait.
   bool is_backed_up() const { return (obstacles_ & kBackedUp) != 0; }
   void set_backed_up(bool is_full) { set(kBackedUp, is_full); }
@@ -204,8 +210,10 @@ class Backend {
     if (feed_ != nullptr) visit(*feed_);
     if (tracking_ != nullptr) visit(*tracking_);
     if (echo_feed_ != nullptr) visit(*echo_feed_);
+    if (urgent_ != nullptr) visit(*urgent_);
+    for (auto& link : lingering_) visit(*link);
   }
-  /// Frees the retiring links that are closed and that no list refers to.
+  /// Frees the retiring and lingering links that are closed and that no list refers to.
   void forget_closed();
 
   BackendCounters counters;
@@ -272,6 +280,8 @@ class Backend {
   std::unique_ptr<Link> feed_;
   std::unique_ptr<Link> tracking_;
   std::unique_ptr<Link> echo_feed_;
+  std::unique_ptr<Link> urgent_;
+  std::vector<std::unique_ptr<Link>> lingering_;
 
   uint8_t obstacles_ = 0;
   base::Duration backoff_;

@@ -1,5 +1,7 @@
 #include "backends/link/link.h"
 
+#include <utility>
+
 namespace quorate::link {
 
 void Link::on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies) {
@@ -9,6 +11,13 @@ void Link::on_connected(base::ChunkPool& pool, std::string_view greeting, uint32
   greeting_replies_left_ = replies;
   framer.on_connected();
   partly_delivered_ = false;
+}
+
+void Link::take_socket(Link& closing) {
+  state_ = LinkState::kReady;
+  framer.on_connected();
+  io = std::exchange(closing.io, nullptr);
+  closing.bind_socket(*this);
 }
 
 void Link::limit_queue(size_t bytes) {

@@ -31,12 +31,14 @@
 namespace quorate::link {
 
 enum class LinkKind : uint8_t {
-  kMain,      ///< shared by all sessions
-  kFeed,      ///< receives the worker's pub/sub messages; has no pendings
-  kTracking,  ///< receives the invalidations of the keys that the worker tracks on a replica
-  kEchoes,    ///< receives the worker's echoes from a follower; at a primary, carries only rounds
-  kSide,      ///< lent to one session for a value above 64 KiB
-  kPinned,    ///< lent to one session for server-side state: a transaction, a blocked command
+  kMain,       ///< shared by all sessions
+  kFeed,       ///< receives the worker's pub/sub messages; has no pendings
+  kTracking,   ///< receives the invalidations of the keys that the worker tracks on a replica
+  kEchoes,     ///< receives the worker's echoes from a follower; at a primary, carries only rounds
+  kUrgent,     ///< has only the handshake and the commands that a busy Redis answers
+  kLingering,  ///< the socket of a closed link, kept to see if the server answers its scripts
+  kSide,       ///< lent to one session for a value above 64 KiB
+  kPinned,     ///< lent to one session for server-side state: a transaction, a blocked command
 };
 
 enum class LinkState : uint8_t { kClosed, kConnecting, kHandshake, kReady, kRetiring };
@@ -81,6 +83,10 @@ class Link : public Channel {
   bool speaks_resp() const { return is_resp(flavor_); }
   LinkKind kind() const { return kind_; }
   bool is_lent() const { return kind_ >= LinkKind::kSide; }
+  /// Returns true if the link's state says nothing about the backend's health.
+  bool is_for_busy_server() const {
+    return kind_ == LinkKind::kUrgent || kind_ == LinkKind::kLingering;
+  }
   bool is_feed() const { return kind_ == LinkKind::kFeed; }
   LinkState state() const { return state_; }
   bool takes_requests() const {
@@ -103,6 +109,8 @@ class Link : public Channel {
   void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
   /// Ends the handshake, so that queued requests may be sent.
   void become_ready() { state_ = LinkState::kReady; }
+  /// Takes the socket of `closing`, and only reads from it. REQUIRES: `closing` has a socket.
+  void take_socket(Link& closing);
   /// Stops taking requests. The caller closes the link when pendings() is empty.
   void retire() { state_ = LinkState::kRetiring; }
   /// Resets the link after its connection is gone. REQUIRES: the caller has ended the pendings.
@@ -244,6 +252,8 @@ class Link : public Channel {
   base::SlabId owner{};  ///< the session that a lent link is lent to, if any
   /// A lent link is not read, because the reply to its oldest request waits for followers.
   bool is_gated = false;
+  /// Set by the io layer with `io`: makes the socket's events go to the given link.
+  void (*bind_socket)(Link&) = nullptr;
   ReplyFramer framer;
   LinkTimes times;
   RedisLinkState redis;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backends/redis/acceptor.h"
+#include "backends/redis/redirection.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
@@ -56,6 +57,8 @@ Answer refused(std::string_view error) {
   const Nack nack = nack_of(error);
   if (nack != Nack::kNone) return nacked(nack, error);
   Answer answer = broken();
+  // A server kills only a script that has written nothing.
+  if (tells_of_kill(error)) answer.kind = AnswerKind::kError;
   answer.reply = error;
   return answer;
 }

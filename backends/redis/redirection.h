@@ -31,6 +31,11 @@ inline constexpr std::string_view kProbeKey = "~q:probe";
 /// Appends a command that changes nothing, and that a server refuses whenever it refuses writes.
 void append_write_probe(std::string& out, std::string_view key);
 
+/// Returns true if `reply` has the words with which a killed script or function ends.
+inline bool tells_of_kill(std::string_view reply) {
+  return reply.find("Script killed by user with ") != std::string_view::npos;
+}
+
 /// Returns true if `replies` contain an error that shows the server to be a replica, also inside
 /// the reply of EXEC. Values are skipped, so `replies` must start at the start of a reply.
 bool has_replica_error(std::string_view replies);

@@ -114,6 +114,8 @@ RulesVersion rules_needed(const RemoveShard&) { return 3; }
 RulesVersion rules_needed(const NoteLoss&) { return 3; }
 RulesVersion rules_needed(const NoteObstacle&) { return 3; }
 RulesVersion rules_needed(const AdoptServers&) { return 3; }
+RulesVersion rules_needed(const NoteBusyScripts&) { return 3; }
+RulesVersion rules_needed(const AllowScript&) { return 3; }
 RulesVersion rules_needed(const BeginDrill&) { return 3; }
 RulesVersion rules_needed(const BeginFault&) { return 3; }
 RulesVersion rules_needed(const EndDrill&) { return 3; }

@@ -127,6 +127,16 @@ class Describer {
   std::string operator()(const NoteLoss& c) const {
     return "note what failover " + plain(c.number) + " of " + name_of(c.pool) + " lost";
   }
+  std::string operator()(const NoteBusyScripts& c) const {
+    const BusyScripts& record = c.record;
+    if (record.patterns.empty()) return "no script waits for " + record.backend + " any more";
+    const std::string script = "script " + record.patterns.front().name + " of " + record.pool;
+    return record.refuses() ? "refuse " + script + ", which keeps " + record.backend + " busy"
+                            : script + " waits, because " + record.backend + " is silent";
+  }
+  std::string operator()(const AllowScript& c) const {
+    return "allow script " + c.name + " of " + c.pool;
+  }
   std::string operator()(const NoteObstacle& c) const {
     return c.obstacle.text.empty() ? "nothing keeps " + name_of(c.backend) + " from following"
                                    : name_of(c.backend) + " does not follow: " + c.obstacle.text;

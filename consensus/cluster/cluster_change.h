@@ -281,6 +281,16 @@ struct EndDrill {
   std::string ending;  ///< such as "stopped by ops@host"
 };
 
+// ---- Scripts that keep servers busy.
+
+struct NoteBusyScripts {  ///< replaces the record with this id; without patterns, deletes it
+  BusyScripts record;
+};
+struct AllowScript {
+  std::string pool;
+  std::string name;
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
     std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
@@ -288,7 +298,8 @@ using Change =
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
                  ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
-                 BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools>;
+                 BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools, NoteBusyScripts,
+                 AllowScript>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -127,6 +127,10 @@ struct Format {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
     if (io.version() >= 3) io(m.drill);
   }
+  static void fields(auto& io, Is<ScriptPattern> auto& m) { io(m.name, m.keys, m.arguments); }
+  static void fields(auto& io, Is<BusyScripts> auto& m) {
+    io(m.id, m.pool, m.backend, m.wait_until_ms, m.patterns);
+  }
   static void fields(auto& io, Is<ClusterMap> auto& m) {
     io.assign(m.rules, io.version());
     io(m.cluster, m.generation, m.index, m.epoch);
@@ -136,7 +140,7 @@ struct Format {
     io.table(m.backends, &Backend::serial);
     io.table(m.leases, &Lease::id);
     io(m.next_member, m.next_session, m.next_pool, m.next_backend, m.next_lease);
-    if (io.version() >= 3) io(m.last_drill, m.drill_ending);
+    if (io.version() >= 3) io(m.last_drill, m.drill_ending, m.busy_scripts);
   }
 
   // ---- Changes.
@@ -204,6 +208,8 @@ struct Format {
   }
   static void fields(auto& io, Is<BeginFault> auto& m) { io(m.nonce, m.drill, m.ttl_ms, m.what); }
   static void fields(auto& io, Is<EndDrill> auto& m) { io(m.drill, m.ending); }
+  static void fields(auto& io, Is<NoteBusyScripts> auto& m) { io(m.record); }
+  static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
 };
 
 /// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.

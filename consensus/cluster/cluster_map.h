@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
+#include "consensus/cluster/busy_scripts.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/loss.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -265,6 +266,7 @@ struct ClusterMap {
   std::map<PoolSerial, Pool> pools;
   std::map<BackendSerial, Backend> backends;
   std::map<LeaseId, Lease> leases;
+  std::vector<BusyScripts> busy_scripts;  ///< the oldest first
 
   uint64_t next_member = 1;
   uint32_t next_session = 1;

@@ -394,6 +394,8 @@ Verdict check(const ClusterMap& map, const RemovePool& change) {
 
 Applied carry_out(ClusterMap& map, const RemovePool& change) {
   std::erase_if(map.backends, [&](const auto& entry) { return entry.second.pool == change.pool; });
+  const std::string& name = map.pools.at(change.pool).rules.name;
+  std::erase_if(map.busy_scripts, [&](const BusyScripts& one) { return one.pool == name; });
   map.pools.erase(change.pool);
   return {number(change.pool), 0};
 }

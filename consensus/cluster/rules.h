@@ -15,6 +15,7 @@
 //                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
 //                     transactions: marks in metas, records, forwarded steps
 //                     (backends/redis/step.h)
+//                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

@@ -357,6 +357,13 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   add_admin_option(*exporting, options.admin);
   exporting->callback([&] { result = run_pool_export(options, std::cout, std::cerr); });
   add_pool_commands(*pool, change, result);
+
+  auto* script = app.add_subcommand("script", "manage the scripts that have kept a server busy");
+  script->require_subcommand(1);
+  auto* allow = add_change(*script, "allow", "let clients call a refused script again", false,
+                           change, result);
+  allow->add_option("name", change.name, "the script's SHA-1, or the function's name")->required();
+  allow->add_option("-p,--pool", change.pool, "only in this pool");
 }
 
 void add_recover_command(CLI::App& member, RecoverOptions& options, int& result) {

@@ -23,6 +23,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->by_slot = from.discovery == config::Discovery::kCluster;
   pool->reads_from_replicas = from.reads == config::Reads::kReplica;
   pool->reads_early = from.reads == config::Reads::kEarly;
+  pool->fails_over = pool->follows_servers;
   pool->emulates_cluster = from.emulate_cluster;
   pool->closes_on_failure = from.close_on_failure;
   if (!from.users.empty()) {
@@ -133,6 +134,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const cluster::Pool& agreed) {
   // The map overrides the file. A proxy that used another mode would bypass the copies.
   pool.consistency = agreed.rules.consistency;
+  pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||
+                    agreed.rules.on_eject != cluster::OnEject::kKeep;
   for (const cluster::PrefixRule& rule : agreed.rules.prefixes) pool.add_prefix(rule);
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
   if (agreed.rules.versioned()) {

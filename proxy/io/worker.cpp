@@ -441,8 +441,9 @@ void Worker::on_dialed(cluster::BackendId backend, uint64_t opening, Stream* str
   const auto keepalive = std::chrono::duration_cast<std::chrono::seconds>(
       core_.backends.pool_of(*link).plan->limits.keepalive);
   stream->tune(static_cast<unsigned>(keepalive.count()));
-  stream->owner = link;
   link->io = stream;
+  link->bind_socket = [](link::Link& owner) { stream_of(owner).owner = &owner; };
+  link->bind_socket(*link);
   relay_.on_link_connected(*link, now());
   stream->want_reading(true);
 }

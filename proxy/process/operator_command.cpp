@@ -3,8 +3,10 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
+#include "consensus/base/text.h"
 #include "consensus/cluster/adoption.h"
 #include "consensus/cluster/slot_members.h"
 #include "proxy/config/address.h"
@@ -57,6 +59,7 @@ class Planner {
     if (noun == "pool" && verb == "recover") problem = recover();
     if (noun == "pool" && verb == "adopt") problem = adopt();
     if (noun == "pool" && verb == "remove") problem = remove_pool();
+    if (what == "script allow") problem = allow_script();
     if (!problem.empty()) return Failure{problem};
     return std::move(command_);
   }
@@ -162,6 +165,23 @@ class Planner {
     command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.rules.name,
                                 backend.rules.name, backend.rules.weight, rules->weight);
     return problem;
+  }
+
+  /// Without a pool, allows the script in every pool.
+  std::string allow_script() {
+    const std::string name = base::lower(request_.name);
+    std::set<std::string> pools;
+    for (const cluster::BusyScripts& record : map_.busy_scripts) {
+      if (record.names(request_.pool.empty() ? record.pool : request_.pool, name))
+        pools.insert(record.pool);
+    }
+    for (const std::string& pool : pools) {
+      command_.steps.emplace_back(cluster::Change(cluster::AllowScript{pool, name}));
+    }
+    command_.text = "allow script " + name;
+    return pools.empty()
+               ? "no script \"" + name + "\" is refused; quorate status lists those that are"
+               : "";
   }
 
   std::string remove_pool() {

@@ -8,6 +8,7 @@
 #include "backends/memcached/handshake.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/endpoints.h"
 #include "proxy/process/control_link.h"
@@ -24,6 +25,7 @@ constexpr base::Duration kHurriedInterval = std::chrono::milliseconds(50);
 constexpr int kRoundsToConnect = 5;
 /// The connection to a failed backend is replaced after this much silence.
 constexpr base::Duration kFailedSilence = std::chrono::seconds(1);
+constexpr std::string_view kUnkillable = "UNKILLABLE: it is busy with a script that has written";
 /// Open connections are given up after this many failed rounds without a successful knock.
 constexpr uint64_t kFailuresUntilUnreachable = 2;
 
@@ -54,6 +56,7 @@ struct Prober::Probe {
   std::string server_version;
   std::string run_id;  // the server process behind this connection
   bool awaits_run_id = false;
+  std::string busy_reply;   // the reply to PING, while ask_if_killable() is unanswered
   uint32_t unanswered = 0;  // unanswered requests for the run_id in a row
 
   control::Outage outage;
@@ -323,10 +326,10 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     const auto verdict = redis ? redis::judge_greeting_reply(link.flavor(), reply)
                                : memcached::judge_greeting_reply(link.flavor(), reply);
     if (verdict.refusal.starts_with("BUSY ")) {
-      disconnect(probe);
-      return miss(probe, control::Symptom::kSilent, verdict.refusal);
+      probe.reconnects = true;  // PING gets the same reply, and the next round tries the handshake
+    } else if (!verdict.refusal.empty()) {
+      return refuse(probe, verdict.refusal);
     }
-    if (!verdict.refusal.empty()) return refuse(probe, verdict.refusal);
     if (!verdict.server_version.empty()) probe.server_version = verdict.server_version;
     link.greeting_answered();
     if (link.greeting_replies_left() != 0) return;
@@ -341,16 +344,36 @@ void Prober::judge(Probe& probe, std::string_view reply) {
   if (std::exchange(probe.awaits_run_id, false)) {  // INFO was sent before any pending PING
     return on_identity(probe, redis::read_identity(reply).run_id);
   }
+  if (!probe.busy_reply.empty()) {
+    std::string why = std::exchange(probe.busy_reply, {});
+    if (reply.starts_with("-UNKILLABLE ")) why = kUnkillable;
+    probe.asked = base::kNever;
+    probe.knock = Probe::Knock::kNotTried;
+    return miss(probe, control::Symptom::kSilent, std::move(why));
+  }
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
   if (redis && !reply.starts_with("+PONG") && !reply.starts_with("-NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
     if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
-    probe.asked = base::kNever;
-    probe.knock = Probe::Knock::kNotTried;
-    return miss(probe, control::Symptom::kSilent, std::move(error));
+    return ask_if_killable(probe, std::move(error));
   }
   if (redis && probe.run_id.empty()) request_run_id(probe);
   succeed(probe);
+}
+
+/// Sends the kill command that does not fit the script. It kills nothing, but a server gives it
+/// -UNKILLABLE if the script has written. No other command tells that.
+void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
+  const bool is_eval = busy_reply.find("SCRIPT KILL") != std::string::npos;
+  const bool is_function = busy_reply.find("FUNCTION KILL") != std::string::npos;
+  std::string request(redis::kProbe);
+  if (is_eval || is_function) {
+    request.clear();
+    wire::append_command(request, {is_eval ? "FUNCTION" : "SCRIPT", "KILL"});
+  }
+  probe.busy_reply = std::move(busy_reply);
+  queue_requests(probe.link(), chunks_, request);
+  send(probe);
 }
 
 /// Requests the run_id. This request is not part of a round, so a missing reply is no failure.
@@ -382,6 +405,7 @@ void Prober::disconnect(Probe& probe) {
   probe.asked = base::kNever;
   probe.knock = Probe::Knock::kNotTried;
   probe.run_id.clear();
+  probe.busy_reply.clear();
   if (std::exchange(probe.awaits_run_id, false)) ++probe.unanswered;
 }
 

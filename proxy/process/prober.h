@@ -88,6 +88,7 @@ class Prober : public io::Stream::Listener {
   void ping(Probe& probe);
   void send(Probe& probe);
   void judge(Probe& probe, std::string_view reply);
+  void ask_if_killable(Probe& probe, std::string busy_reply);
   void request_run_id(Probe& probe);
   void on_identity(Probe& probe, std::string run_id);
   void disconnect(Probe& probe);

@@ -368,6 +368,8 @@ bool Process::start_workers() {
       .on_link_events =
           [this](uint32_t worker, std::vector<relay::LinkEvent> events) {
             mailbox_.post([this, worker, events = std::move(events)] {
+              if (phase_ == Phase::kServing)
+                script_keeper_.share(*membership_, io::monotonic_now());
               evidence_.on_link_events(worker, events);
             });
           },
@@ -480,6 +482,7 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   // A member that has become outdated gives up its session, though its old map still has it.
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
+  script_keeper_.on_map();
   if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
   accountant_.on_topology();
   pages_.on_topology();
@@ -534,6 +537,7 @@ void Process::on_tick() {
   if (phase_ != Phase::kStopping) figures_.on_tick(io::monotonic_now());
   if (phase_ == Phase::kServing) file_pools_.on_tick(*membership_, settings_, io::monotonic_now());
   upkeep_.on_tick();
+  if (phase_ == Phase::kServing) script_keeper_.share(*membership_, io::monotonic_now());
   if (phase_ == Phase::kServing) accountant_.on_tick();
   if (phase_ != Phase::kStopping) {
     shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
@@ -605,6 +609,11 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
   }
   if (const std::string why = membership_->standing().outdated; !why.empty()) {
     return answer(409, outcome_json({}, "invalid", why));
+  }
+  if (script_keeper_.allows_locally(body)) {
+    OperatorCommand allowed;
+    allowed.text = "allow the script at this proxy";
+    return operator_steps_->carry_out(std::move(allowed), std::move(answer));
   }
   auto parsed =
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));

@@ -46,6 +46,7 @@
 #include "proxy/process/operator_command.h"
 #include "proxy/process/operator_steps.h"
 #include "proxy/process/replica_upkeep.h"
+#include "proxy/process/script_keeper.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/shards/cache_following.h"
 #include "proxy/process/shards/following.h"
@@ -195,6 +196,7 @@ class Process final : private admin::Commands {
   Discoverer discoverer_;
   Resolver resolver_{&loop_, settings_, topology_};
   Accountant accountant_;
+  ScriptKeeper script_keeper_{topology_, facts_.busy_scripts};
   Evidence evidence_;
   ReplicaUpkeep upkeep_;
   FilePools file_pools_;

@@ -24,7 +24,7 @@ RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
       tracked_keys_({.of_reader = limits::kTrackedBytesOfClient, .in_sum = limits::kTrackedBytes},
                     std::bind_front(&InvalidationQueue::add_read, &invalidation_queue_)),
-      replication_(relay, key_waiters_, invalidation_queue_, tracked_keys_,
+      replication_(relay, script_gate_, key_waiters_, invalidation_queue_, tracked_keys_,
                    std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_),
                    std::bind_front(&KeyChecks::on_answer, &key_checks_)),
       rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
@@ -161,6 +161,10 @@ bool RedisDialect::repeat(Session& session, link::Link& link, const link::Pendin
 
 link::Greeting RedisDialect::greeting(const link::Link& link,
                                       const link::Credentials& credentials) {
+  if (link.is_for_busy_server()) {
+    return redis::greeting(link.flavor(),
+                           {.user = credentials.user, .password = credentials.password});
+  }
   if (is_versioned(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
   link::Greeting result = redis::greeting(link.flavor(), credentials);
   if (relay_.backends.pool_of(link).plan->has_followers()) ask_for_run_id(result);

@@ -9,6 +9,7 @@
 // Each folder uses only the folders that are listed above it:
 //
 //   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
+//   busy/          scripts that keep a server busy: how they are found, refused and killed
 //   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
 //   replication/   the way from commands of versioned pools to their coordinators and replicas
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
@@ -31,6 +32,8 @@
 #include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
+#include "proxy/redis/busy/script_gate.h"
+#include "proxy/redis/busy/script_kills.h"
 #include "proxy/redis/command_facts.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
@@ -136,10 +139,15 @@ class RedisDialect final : public relay::Dialect {
   }
   void prepare_retry(Session& session, link::Link& link, link::Pending& pending,
                      std::string_view request, bool asking) override {
-    if (!relay_.leads.is_in_shard(relay_.backends.of(link))) {
-      return redirects_.prepare(link, pending, request, asking);
+    if (relay_.leads.is_in_shard(relay_.backends.of(link))) {
+      retries_.prepare(session, link, pending, request);
+    } else {
+      redirects_.prepare(link, pending, request, asking);
     }
-    retries_.prepare(session, link, pending, request);
+    script_gate_.note_next(link, request);
+  }
+  relay::Admission admit_retry(const PoolPlan& pool, std::string_view request) override {
+    return script_gate_.admit(pool, request);
   }
   std::string_view stand_in(const Session& session, const link::Pending& pending) const override {
     return Transactions::stand_in(session, pending);
@@ -178,6 +186,12 @@ class RedisDialect final : public relay::Dialect {
   std::string encoded_;      // an inline command as an array
   std::string text_;         // scratch buffer
 
+  UrgentRequests urgent_{relay_};
+  ScriptCalls script_calls_;
+  ScriptWatch script_watch_{relay_, script_calls_, urgent_};
+  ScriptGate script_gate_{relay_, script_calls_, script_watch_};
+  ScriptKills script_kills_{relay_, urgent_};
+
   InvalidationQueue invalidation_queue_{relay_};
   TrackedKeys tracked_keys_;
   ReplicaBroadcasts replica_broadcasts_{relay_, invalidation_queue_};
@@ -196,11 +210,11 @@ class RedisDialect final : public relay::Dialect {
   OwnReplies replies_{relay_, failed_};
   PoolServer server_{relay_, failed_};
   Databases databases_{relay_, invalidations_, failed_, replies_};
-  Forwarder forwarder_{relay_, replies_, databases_};
+  Forwarder forwarder_{relay_, replies_, databases_, script_gate_};
   Users users_{relay_, subscriptions_, replies_};
 
   // Scripts and data commands.
-  Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_};
+  Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_, script_gate_};
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
   PausedWrites paused_writes_{relay_, failed_};
   LearnedCommands learned_{relay_, replies_};
@@ -236,13 +250,14 @@ class RedisDialect final : public relay::Dialect {
   ReadTransactions read_transactions_{relay_, invalidations_, databases_};
   Transactions transactions_{relay_,  invalidations_, read_transactions_, replies_,
                              server_, forwarder_,     scripts_,           paused_writes_,
-                             local_,  exec_replies_};
+                             local_,  exec_replies_,  script_gate_};
 
   // Versioned pools.
   VersionedCommands versioned_{relay_, replication_, replies_};
   VersionedTransactions versioned_transactions_{relay_,         replication_, replies_,
                                                 paused_writes_, local_,       exec_replies_};
-  VersionedScripts versioned_scripts_{relay_, replication_, replies_, scripts_, versioned_};
+  VersionedScripts versioned_scripts_{relay_,   replication_, replies_,
+                                      scripts_, versioned_,   script_gate_};
   VersionedBlocking versioned_blocking_{relay_,  key_waiters_, replication_,
                                         rounds_, key_search_,  replies_};
 
@@ -257,8 +272,9 @@ class RedisDialect final : public relay::Dialect {
   ShardRetries retries_{relay_};
   JoinedReplies joined_{relay_, scans_, info_, exec_replies_};
   LargeCommands large_{relay_, replies_, databases_, users_, split_};
-  Router router_{relay_, replies_, forwarder_, scripts_,  keyed_,    split_, broadcasts_,
-                 admin_, scans_,   pubsub_,    tracking_, blocking_, local_, transactions_};
+  Router router_{relay_,    replies_,    forwarder_, scripts_,      keyed_,
+                 split_,    broadcasts_, admin_,     scans_,        pubsub_,
+                 tracking_, blocking_,   local_,     transactions_, script_kills_};
   VersionedRouter versioned_router_{relay_,
                                     replies_,
                                     versioned_,

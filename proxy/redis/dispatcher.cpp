@@ -10,6 +10,7 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
+#include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/view_key.h"
 #include "proxy/redis/drills/canary_commands.h"
@@ -22,6 +23,9 @@ using wire::RedisCommand;
 
 Progress Dispatcher::dispatch(const Command& command) {
   Session& session = command.session;
+  if (session.authenticated && claims_name(command)) [[unlikely]] {
+    return replies_.refuse_and_abort(session, "ERR the script's last comment belongs to quorate");
+  }
   if (session.restricted) [[unlikely]] {
     if (session.is_canary) return dispatch_of_canary(command);
     if (!session.authenticated && !command.spec.flags.has(CommandFlag::kNoAuth)) {

@@ -41,6 +41,7 @@ Progress Router::route(const Command& command) {
       if (const Stop stop = local_.prepare(command)) return *stop;
       return local_.run(command);
     case RouteClass::kAllBackends:
+      if (kills_script(spec.id)) return kills_.send(command);
       if (const Progress sent = broadcasts_.send(command, route.join); !sent.is_done()) return sent;
       if (spec.container == RedisCommand::kScript) scripts_.update_shelf(command);
       if (spec.id == RedisCommand::kScriptLoad || spec.id == RedisCommand::kScriptFlush) {

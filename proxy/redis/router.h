@@ -3,6 +3,7 @@
 #pragma once
 
 #include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/busy/script_kills.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
@@ -25,7 +26,7 @@ class Router {
   Router(Core& relay, OwnReplies& replies, Forwarder& forwarder, Scripts& scripts,
          KeyedCommands& keyed, SplitCommands& split, Broadcasts& broadcasts, AdminCommands& admin,
          Scans& scans, PubSub& pubsub, TrackingCommands& tracking, Blocking& blocking,
-         LocalCommands& local, Transactions& transactions)
+         LocalCommands& local, Transactions& transactions, ScriptKills& kills)
       : relay_(relay),
         replies_(replies),
         forwarder_(forwarder),
@@ -39,7 +40,8 @@ class Router {
         tracking_(tracking),
         blocking_(blocking),
         local_(local),
-        transactions_(transactions) {}
+        transactions_(transactions),
+        kills_(kills) {}
 
   Progress route(const Command& command);
 
@@ -61,6 +63,7 @@ class Router {
   Blocking& blocking_;
   LocalCommands& local_;
   Transactions& transactions_;
+  ScriptKills& kills_;
 };
 
 }  // namespace quorate::redis

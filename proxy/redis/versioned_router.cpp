@@ -14,6 +14,7 @@ Progress VersionedRouter::route(const Command& command) {
   PoolRuntime& pool = relay_.pools[command.session.pool];
   if (const Stop stop = versioned_transactions_.intercept(command)) return *stop;
   if (const Stop stop = versioned_scripts_.intercept(command)) return *stop;
+  if (kills_script(spec.id)) return router_.route(command);
   if (waits(spec.id, command.arguments)) return versioned_blocking_.block(command);
   const ReplicationClass replication = class_of(spec);
   switch (replication) {

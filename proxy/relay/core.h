@@ -25,6 +25,13 @@ struct Core {
         meter(seed + 2, dialects, turn, pools),
         fences(chunks, turn, backends, ~seed) {}
 
+  /// Returns the time that the proxies agree on. Outside a cluster, that is the wall clock.
+  base::WallTime cluster_time() const {
+    const base::WallTime offset(facts.cluster_offset_us.load(std::memory_order_relaxed));
+    if (offset == base::WallTime::zero()) return turn.wall_time();
+    return std::chrono::duration_cast<base::WallTime>(turn.now().time_since_epoch()) + offset;
+  }
+
   const uint32_t worker;
   ProcessFacts& facts;
   base::Random random;

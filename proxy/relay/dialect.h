@@ -29,6 +29,14 @@ inline constexpr uint8_t kSilent = 1;  ///< the client wants no reply
 inline constexpr uint8_t kRepeat = 2;  ///< Dialect::repeat() sees the reply first
 inline constexpr uint8_t kOwnShapes = 3;
 
+/// Whether a request may go to a server now.
+struct Admission {
+  std::string refusal{};   ///< the client's error, without the leading "-"; or empty
+  base::Duration pause{};  ///< the time until the request should be tried again; or zero
+
+  bool passes() const { return refusal.empty() && pause == base::Duration::zero(); }
+};
+
 class Dialect {
  public:
   using Session = session::Session;
@@ -134,6 +142,8 @@ class Dialect {
 
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
+  /// Decides whether the held `request` may be sent again.
+  virtual Admission admit_retry(const PoolPlan&, std::string_view /*request*/) { return {}; }
   /// Sends what a server must get before the held `request`, which follows on `link`. With
   /// `asking`, the server is importing the request's hash slot.
   virtual void prepare_retry(Session&, link::Link&, link::Pending&, std::string_view /*request*/,

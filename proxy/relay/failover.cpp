@@ -18,7 +18,7 @@ namespace {
 std::vector<Link*> open_links_of(Backend& backend) {
   std::vector<Link*> links;
   backend.for_each_link([&links](Link& link) {
-    if (link.state() != LinkState::kClosed) links.push_back(&link);
+    if (link.state() != LinkState::kClosed && !link.is_for_busy_server()) links.push_back(&link);
   });
   return links;
 }

@@ -87,6 +87,7 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
 
 void Handshakes::on_ready(Backend& backend, Link& link) {
   link.become_ready();
+  if (link.is_for_busy_server()) return turn_.attend(link);
   if (backend.removed()) [[unlikely]]
     backend.retire(link);  // the link serves only the requests that are already queued
   const bool was_down = backend.down();

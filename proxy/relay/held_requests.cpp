@@ -201,6 +201,13 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
   PoolRuntime& pool = pools_[from.pool()];
+  if (const Admission admission = dialects_.of(session).admit_retry(*pool.plan, text);
+      !admission.passes()) {
+    if (admission.refusal.empty()) return false;
+    held.bytes.clear(chunks_);
+    answer(held.pending, "-" + admission.refusal + "\r\n");
+    return true;
+  }
   // Sentinels name one primary, which also takes the requests without a key.
   const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
   Backend& home = has_one_primary ? backends_[pool.plan->members.front()]

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/link/error_replies.h"
+#include "backends/redis/redirection.h"
 
 namespace quorate::relay {
 
@@ -99,7 +100,7 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
   if (link::may_be_error(link.flavor(), piece.view())) {
     const auto code = link::code_of_reply(link.flavor(), piece.view());
     if (code) script_errors_.judge(link, *code);
-    return;
+    return look_for_kill(link, piece);
   }
   if (*piece.bytes != '*' || !piece.last || !link.speaks_resp()) return;
   // A replica of a versioned pool gives its own refusals as the whole reply.
@@ -120,7 +121,12 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
     has_refusal = has_refusal || (!pending().runs_script && is_about_server(code));
   }
   pending().runs_script = runs_script && !has_refusal;
+  if (runs_script) look_for_kill(link, piece);
   if (has_refusal) failover_.look_for_readonly(link, piece.view());
+}
+
+void LinkReader::look_for_kill(const Link& link, const ReplyPiece& piece) {
+  if (redis::tells_of_kill(piece.view())) receivers_.notify(&Receiver::on_script_killed, link);
 }
 
 bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {

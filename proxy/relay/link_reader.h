@@ -54,6 +54,7 @@ class LinkReader {
   void count_handshake_error(link::Link& link, const link::ReplyPiece& piece);
   /// Counts the reply's error, or the errors among its elements.
   void judge_errors(link::Link& link, const link::ReplyPiece& piece);
+  void look_for_kill(const link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the error was handled and must not be delivered.
   bool intercept_error(link::Link& link, const link::ReplyPiece& piece);
   /// Returns true if the reply must not be delivered. A server may answer a command that its client

@@ -231,22 +231,21 @@ std::string Links::all_lent_error(const Backend& backend) {
 }
 
 OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
-  const bool large = use == Use::kModerate || use == Use::kLarge || use == Use::kUrgent;
+  const bool large = use == Use::kModerate || use == Use::kLarge;
   const auto refuse = [&backend] {
     ++backend.counters.unavailable;
     return Pick::kUnavailable;
   };
-  if (use != Use::kUrgent && leads_.holds_commands(backend)) [[unlikely]]
+  if (leads_.holds_commands(backend)) [[unlikely]]
     return Wait::kLead;
-  const bool may_pass = use == Use::kUrgent && backend.merely_ejected();
-  if (!backend.available() && !may_pass) [[unlikely]]
+  if (!backend.available()) [[unlikely]]
     return refuse();
-  if (backend.request_fault() && use != Use::kUrgent) [[unlikely]] {
+  if (backend.request_fault()) [[unlikely]] {
     const Pick passed = pass_request_fault(session, backend);
     if (passed == Pick::kUnavailable) return passed;
     if (passed == Pick::kWait) return Wait::kLead;
   }
-  if (backend.is_backed_up() && use != Use::kUrgent) [[unlikely]] {
+  if (backend.is_backed_up()) [[unlikely]] {
     backend.waiters.for_queue.push_back(session.id);
     return Wait::kBackend;
   }

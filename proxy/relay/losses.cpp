@@ -17,7 +17,7 @@ void Losses::drop(Link& link, LinkLoss loss) {
   Backend& backend = backends_.of(link);
   const LinkState state = link.state();
   const bool served = state == LinkState::kReady || state == LinkState::kRetiring;
-  record(link, loss, served);
+  if (!link.is_for_busy_server()) record(link, loss, served);
 
   if (turn_.borrowed().link == &link) turn_.take_borrowed();
   const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
@@ -41,8 +41,8 @@ void Losses::drop(Link& link, LinkLoss loss) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (link.kind() == link::LinkKind::kTracking) {
     if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
-  } else if (link.kind() == link::LinkKind::kEchoes) {
-    // The next round opens the link again.
+  } else if (link.kind() == link::LinkKind::kEchoes || link.is_for_busy_server()) {
+    // The next round or request opens the link again.
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {

@@ -13,7 +13,6 @@ enum class Use : uint8_t {
   kAny,       ///< a side link if the session had large replies lately, else a main link
   kModerate,  ///< a side link if one is free, else a main link
   kLarge,     ///< a side link
-  kUrgent,    ///< a side link, even to an ejected backend
   kShared,    ///< a main link, unless the session already has requests on a side link
 };
 

@@ -12,6 +12,7 @@
 
 #include "consensus/base/limits.h"
 #include "consensus/base/time.h"
+#include "proxy/relay/busy_script_list.h"
 #include "proxy/relay/login_failures.h"
 #include "proxy/relay/memory_budget.h"
 #include "proxy/relay/script_shelf.h"
@@ -72,6 +73,7 @@ struct ProcessFacts {
 
   MemoryBudget memory;
   ScriptShelf scripts{memory};
+  BusyScriptList busy_scripts;
   LoginFailures login_failures;
 
   /// Runs CONFIG RESETSTAT.

@@ -48,6 +48,8 @@ class Receiver {
   virtual void on_backend_ready(link::Backend&, const link::Link&) {}
   /// A link is about to be closed. Its requests end afterwards.
   virtual void on_link_closing(const link::Link&, LinkLoss) {}
+  /// The reply to the link's oldest request says that SCRIPT KILL or FUNCTION KILL has ended it.
+  virtual void on_script_killed(const link::Link&) {}
   /// A link that was lent to the session is closed.
   virtual void on_link_lost(Session&, const link::Link&) {}
   /// The backend's feed is closed. `misses` means that messages may have been lost.

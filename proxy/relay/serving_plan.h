@@ -111,6 +111,7 @@ struct PoolPlan {
   std::vector<cluster::BackendId> without_slots;
   bool reads_from_replicas = false;
   bool reads_early = false;  ///< the replies to reads do not wait for followers
+  bool fails_over = false;   ///< another server takes the keys of a server that does not answer
   bool emulates_cluster = false;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
   /// The replicas of each of `members` that may serve reads: those that discovery has found, or the

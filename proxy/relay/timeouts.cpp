@@ -14,7 +14,8 @@ using link::PendingKind;
 void Timeouts::check(Backend& backend) {
   open_links_.clear();
   backend.for_each_link([this](Link& link) {
-    if (link.state() != LinkState::kClosed) open_links_.push_back(&link);
+    if (link.state() != LinkState::kClosed && !link.is_for_busy_server())
+      open_links_.push_back(&link);
   });
   for (Link* link : open_links_) expire_link(backend, *link);
   lent_.reclaim_stalled(backend, open_links_);

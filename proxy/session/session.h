@@ -17,6 +17,7 @@
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
 #include "backends/redis/replicated_command.h"
+#include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached_text.h"
 #include "backends/wire/resp_request.h"
@@ -89,14 +90,15 @@ struct Transaction {
   std::optional<std::string> shard_key;  ///< the first key of `queued`, in a pool with followers
   std::vector<std::string> queued;  ///< commands without keys, before a key has chosen the backend
   std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
-  size_t held_bytes = 0;            ///< size of `own` and `queued`
-  uint32_t first_watch = 0;         ///< the slot of the first WATCH
-  uint32_t watches = 0;             ///< WATCH commands that have not been refused so far
-  size_t watched_keys = 0;          ///< the keys that these commands have named
-  uint32_t first_slot = 0;          ///< the slot of MULTI
-  base::Reservation reservation;    ///< for the copies that EXEC makes of the queued commands
-  std::optional<uint32_t> pool;     ///< with Session::routes_keys: the pool of its first command
-  std::string_view abort_reason;    ///< a constant; set if the proxy has dropped the commands
+  std::vector<redis::ScriptCall> script_calls;  ///< if the pool fails over; some of many
+  size_t held_bytes = 0;                        ///< size of `own` and `queued`
+  uint32_t first_watch = 0;                     ///< the slot of the first WATCH
+  uint32_t watches = 0;           ///< WATCH commands that have not been refused so far
+  size_t watched_keys = 0;        ///< the keys that these commands have named
+  uint32_t first_slot = 0;        ///< the slot of MULTI
+  base::Reservation reservation;  ///< for the copies that EXEC makes of the queued commands
+  std::optional<uint32_t> pool;   ///< with Session::routes_keys: the pool of its first command
+  std::string_view abort_reason;  ///< a constant; set if the proxy has dropped the commands
 
   /// Returns the size of the commands that are queued in the proxy.
   size_t size() const { return held_bytes + (replicated != nullptr ? replicated->size() : 0); }

@@ -57,6 +57,30 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
   findings.push_back(std::move(finding));
 }
 
+void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
+                    std::vector<Finding>& findings) {
+  constexpr size_t kMostScripts = 7;
+  Incident incident{.kind = IncidentKind::kScriptRefused, .pool = pool.name};
+  std::set<std::string_view> names;
+  for (const cluster::BusyScripts& record : situation.busy_scripts) {
+    if (record.pool != pool.name || !record.refuses()) continue;
+    for (const cluster::ScriptPattern& pattern : record.patterns) {
+      if (!names.insert(pattern.name).second || names.size() > kMostScripts) continue;
+      incident.details.push_back(
+          fmt::format("{}  {}  {}", pattern.name, record.backend,
+                      pattern.arguments == 0 ? "every call" : "only some arguments"));
+      if (names.size() > 1) continue;
+      incident.why = fmt::format("script {} has kept {} busy", pattern.name, record.backend);
+      incident.command = fmt::format("quorate script allow {} -p {}{}", pattern.name, pool.name,
+                                     situation.admin_option);
+    }
+  }
+  if (names.empty()) return;
+  incident.what = "refuses " + counted(names.size(), "script");
+  incident.advice = "correct the script; then, or if it may run that long";
+  findings.push_back({std::move(incident), Certainty::kAgreed});
+}
+
 Finding lost_quorum(const Situation& situation) {
   const ClusterSight& sight = situation.cluster;
   Incident incident{.kind = IncidentKind::kNoQuorum,
@@ -207,7 +231,9 @@ Finding expired_certificate(const Situation& situation) {
 std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   std::vector<Finding> findings;
   for (const auto& pool : situation.plan.pools) {
-    if (pool != nullptr) PoolAssessment(situation, *pool, shares, findings).run();
+    if (pool == nullptr) continue;
+    PoolAssessment(situation, *pool, shares, findings).run();
+    assess_scripts(situation, *pool, findings);
   }
   for (const auto& pool : situation.plan.pools) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);

@@ -89,6 +89,25 @@ bool fails_only_here(const Situation& situation, const BackendSight& backend) {
   return elapsed_ms(backend.unable_since_ms, situation.now_ms) > kEjectionMs + checks_ms;
 }
 
+bool is_about_script(std::string_view failure) {
+  return failure.starts_with("UNKILLABLE") ||
+         (failure.starts_with("BUSY") && failure.find(" KILL") != failure.npos);
+}
+
+void advise_of_script(const BackendSight& backend, Incident& incident) {
+  if (backend.failure.starts_with("UNKILLABLE")) {
+    incident.advice = fmt::format(
+        "wait for the script to end, or send SHUTDOWN NOSAVE to {} and start it again, which loses "
+        "what "
+        "only this server has; quorate never shuts a server down",
+        backend.address);
+  } else {
+    const bool is_function = backend.failure.find("FUNCTION KILL") != std::string::npos;
+    incident.advice =
+        fmt::format("send {} KILL through any proxy", is_function ? "FUNCTION" : "SCRIPT");
+  }
+}
+
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                        const BackendSight& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
@@ -164,6 +183,10 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     const auto found = std::ranges::find_if(causes, holds);
     return found != causes.end() ? found->backend : nullptr;
   };
+  if (const auto* busy =
+          first([](const Cause& one) { return is_about_script(one.backend->failure); })) {
+    return advise_of_script(*busy, incident);
+  }
   if (const BackendSight* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;
     return advise_of_failure(situation, pool, *gone, is_one, incident);

@@ -42,6 +42,7 @@ struct Situation {
   std::map<std::string, std::string> pool_problems{};
   std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
   std::vector<std::string> expired_certificates{};
+  std::vector<cluster::BusyScripts> busy_scripts{};
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

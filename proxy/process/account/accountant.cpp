@@ -249,6 +249,7 @@ const control::Account& Accountant::fresh_account() {
       .cluster = cluster_sight(standing),
       .dns_problems = from_.resolver.problems(),
       .expired_certificates = control::expired_certificates(from_.settings, io::calendar_now()),
+      .busy_scripts = from_.facts.busy_scripts.all(),
       .imitated = imitated_,
       .config_file = config_file_,
       .admin_option = admin_option_,

@@ -90,7 +90,9 @@ Progress Transactions::enqueue(const Command& command) {
   const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
   const bool one_backend = members.size() == 1;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
-  transaction.runs_script = transaction.runs_script || runs_script(command.spec);
+  if (runs_script(command.spec)) {
+    if (const Stop stop = note_script(command)) return *stop;
+  }
   if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
     transaction.needs_echo = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
@@ -124,6 +126,21 @@ Progress Transactions::enqueue(const Command& command) {
   const Stop stop = queue_on(command, *backend);
   if (stop && stop->is_done()) transaction.aborted = true;  // the command was refused
   return stop.value_or(kDone);
+}
+
+Stop Transactions::note_script(const Command& command) {
+  Session& session = command.session;
+  session.transaction->runs_script = true;
+  auto call = gate_.call_of(command);
+  if (!call) return std::nullopt;
+  const relay::Admission admission = gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1});
+  if (!admission.refusal.empty()) return replies_.refuse_and_abort(session, admission.refusal);
+  // Each script gets its place, but not each of a thousand calls.
+  std::vector<ScriptCall>& calls = session.transaction->script_calls;
+  const bool is_listed = std::ranges::count(calls, call->script, &ScriptCall::script) != 0;
+  if (calls.size() < cluster::kMaxScriptPatterns * (is_listed ? 1 : 4))
+    calls.push_back(std::move(*call));
+  return std::nullopt;
 }
 
 void Transactions::on_refused(Session& session, const CommandSpec* spec) {
@@ -226,6 +243,15 @@ Progress Transactions::exec(const Command& command) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
+  if (!transaction.script_calls.empty()) {
+    const auto admission = gate_.admit(*relay_.pools[session.pool].plan, transaction.script_calls);
+    if (!admission.refusal.empty()) {
+      drop(session);
+      return replies_.refuse(session,
+                             "EXECABORT Transaction discarded because of: " + admission.refusal);
+    }
+    if (!admission.passes()) return gate_.wait(admission);
+  }
   if (is_sent_whole(session)) return exec_whole(command);
   link::Backend* home = reads_.backend_of(session);
   if (home != nullptr && transaction.reads == transaction.queue_length) {
@@ -245,6 +271,7 @@ Progress Transactions::exec(const Command& command) {
       return *stop;
     }
   }
+  gate_.note_next(*session.pin, transaction.script_calls);
   if (!transaction.own.empty()) {
     exec_replies_.forward(command);
     end(session);

@@ -22,6 +22,7 @@
 #include <string>
 #include <string_view>
 
+#include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/pool_server.h"
@@ -40,7 +41,8 @@ class Transactions {
  public:
   Transactions(Core& relay, Invalidations& invalidations, ReadTransactions& reads,
                OwnReplies& replies, PoolServer& server, Forwarder& forwarder, Scripts& scripts,
-               PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies)
+               PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies,
+               ScriptGate& gate)
       : relay_(relay),
         invalidations_(invalidations),
         reads_(reads),
@@ -50,7 +52,8 @@ class Transactions {
         scripts_(scripts),
         paused_writes_(paused_writes),
         local_(local),
-        exec_replies_(exec_replies) {}
+        exec_replies_(exec_replies),
+        gate_(gate) {}
 
   /// The Pending::opcode of WATCH, and of a command that a server queues.
   static constexpr uint16_t kWatching = 1;
@@ -98,6 +101,8 @@ class Transactions {
 
   /// Queues a command. REQUIRES: in_multi(command.session).
   Progress enqueue(const Command& command);
+  /// Returns nothing unless the script is refused.
+  Stop note_script(const Command& command);
   /// Returns the error if the command cannot be part of a transaction.
   std::optional<std::string> queueing_error(const Command& command);
   /// Refuses MULTI or WATCH inside MULTI. `error` is the text of Redis.
@@ -132,6 +137,7 @@ class Transactions {
   PausedWrites& paused_writes_;
   LocalCommands& local_;
   ExecReplies& exec_replies_;
+  ScriptGate& gate_;
   std::string text_;  // scratch buffer
 };
 

@@ -43,6 +43,7 @@ Progress Transactions::exec_whole(const Command& command) {
   relay_.requests.append(pin, transaction.multi);
   for (const std::string& queued : transaction.queued) relay_.requests.append(pin, queued);
   pin.fences.ran_unknown = true;
+  gate_.note_next(pin, transaction.script_calls);
   const bool has_own = !transaction.own.empty();
   if (has_own) {
     exec_replies_.forward(command);

@@ -25,8 +25,7 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
     parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr});
   }
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[members.front()]);
-  const bool kills = spec.id == RedisCommand::kScriptKill || spec.id == RedisCommand::kFunctionKill;
-  if (const Stop stop = kills ? pick_links_for_kill(session) : pick_links(session)) return *stop;
+  if (const Stop stop = pick_links(session)) return *stop;
   if (const uint32_t requests = requests_to_hide_canaries(relay_, spec.id)) {
     return send_without_canaries(command, requests);
   }
@@ -80,36 +79,6 @@ Stop Broadcasts::pick_links(Session& session) {
     }
   }
   return std::nullopt;
-}
-
-Stop Broadcasts::pick_links_for_kill(Session& session) {
-  const link::Backend* urgent = choose_where_to_kill(session);
-  for (auto part = parts_.begin(); part != parts_.end();) {
-    // A kill needs no database, and a server that runs a long script refuses SELECT.
-    const Use use = part->backend == urgent ? Use::kUrgent : Use::kShared;
-    const auto pick = relay_.links.pick(session, *part->backend, use, part->link);
-    if (pick.result == Pick::kUnavailable && parts_.size() > 1) {
-      part = parts_.erase(part);
-      continue;
-    }
-    if (const Stop stop = replies_.check(session, *part->backend, pick)) return stop;
-    ++part;
-  }
-  return std::nullopt;
-}
-
-const link::Backend* Broadcasts::choose_where_to_kill(const Session& session) {
-  const auto busy = std::ranges::find_if(
-      parts_, [&](const Part& part) { return seems_busy(relay_, session, *part.backend); });
-  if (busy != parts_.end()) {
-    parts_ = {*busy};
-    return parts_.front().backend;
-  }
-  const auto ejected =
-      std::ranges::find_if(parts_, [](const Part& part) { return part.backend->merely_ejected(); });
-  if (ejected == parts_.end()) return parts_.size() == 1 ? parts_.front().backend : nullptr;
-  std::swap(*ejected, parts_.back());  // the side link is taken after all other links
-  return parts_.back().backend;
 }
 
 }  // namespace quorate::redis

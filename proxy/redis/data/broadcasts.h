@@ -31,12 +31,6 @@ class Broadcasts {
   Progress send_without_canaries(const Command& command, uint32_t requests);
   /// Returns nothing if every part has a link.
   Stop pick_links(Session& session);
-  /// Returns nothing if every remaining part has a link. Drops the parts of unavailable backends.
-  Stop pick_links_for_kill(Session& session);
-  /// Returns the backend that gets a side link even if it is ejected, or nullptr. SCRIPT KILL must
-  /// not queue behind the script. The command goes to the backend that seems busy; otherwise to all
-  /// available backends and one ejected backend, which the script may have made unresponsive.
-  const link::Backend* choose_where_to_kill(const Session& session);
 
   Core& relay_;
   OwnReplies& replies_;

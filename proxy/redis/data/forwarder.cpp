@@ -11,6 +11,18 @@ namespace quorate::redis {
 using wire::CommandSpec;
 using wire::RedisCommand;
 
+namespace {
+
+const link::Link& likely_link(const Session& session, link::Backend& backend) {
+  const link::Link* likely = &backend.main_link(session.flavor, session.id.place);
+  session.for_each_lent([&](const link::Link& lent) {
+    if (lent.backend() == backend.number()) likely = &lent;
+  });
+  return *likely;
+}
+
+}  // namespace
+
 Progress Forwarder::send(const Command& command, link::Backend& backend) {
   const size_t size = command.raw.size();
   return send_on(command, backend,
@@ -20,6 +32,14 @@ Progress Forwarder::send(const Command& command, link::Backend& backend) {
 Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
+  const bool is_script = runs_script(spec);
+  const auto call = is_script ? gate_.call_of(command) : std::nullopt;
+  if (call) {
+    const relay::Admission admission =
+        gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1}, &likely_link(session, backend));
+    if (!admission.refusal.empty()) return replies_.refuse(session, admission.refusal);
+    if (!admission.passes()) return gate_.wait(admission);
+  }
   link::Link* link = nullptr;
   const Stop stop =
       has_trait(spec.id, wire::CommandTrait::kSkipsSelect)
@@ -32,9 +52,9 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
   }
   const wire::CommandForm form = command.form();
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
-  const bool is_script = runs_script(spec);
   if (is_script && !follows_caching(session))
     probe_before_script(relay_, *link, spec, command.arguments);
+  if (call) gate_.note_next(*link, {&*call, 1});
   relay_.requests.forward(session, *link, command.raw.data(), command.raw.size(),
                           {.is_write = may_write(spec),
                            .shape = is_evalsha(spec.id) ? relay::kRepeat : relay::kAsIs,

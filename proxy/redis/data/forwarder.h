@@ -3,6 +3,7 @@
 
 #include <string_view>
 
+#include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
@@ -12,8 +13,8 @@ namespace quorate::redis {
 
 class Forwarder {
  public:
-  Forwarder(Core& relay, OwnReplies& replies, Databases& databases)
-      : relay_(relay), replies_(replies), databases_(databases) {}
+  Forwarder(Core& relay, OwnReplies& replies, Databases& databases, ScriptGate& gate)
+      : relay_(relay), replies_(replies), databases_(databases), gate_(gate) {}
 
   /// Sends the command on a link that suits its size.
   Progress send(const Command& command, link::Backend& backend);
@@ -28,6 +29,7 @@ class Forwarder {
   Core& relay_;
   OwnReplies& replies_;
   Databases& databases_;
+  ScriptGate& gate_;
 };
 
 }  // namespace quorate::redis

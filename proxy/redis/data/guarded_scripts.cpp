@@ -7,6 +7,7 @@
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
@@ -73,7 +74,7 @@ Progress GuardedScripts::eval_guarded(const Command& command, std::string_view s
   std::string bytes;
   wire::append_array(bytes, command.arguments.size());
   wire::append_bulk(bytes, eval.name);
-  wire::append_bulk(bytes, guarded_script(guards_.of(session), script));
+  wire::append_bulk(bytes, named_like(guarded_script(guards_.of(session), script), script));
   for (const auto argument : command.arguments.subspan(2)) {
     wire::append_bulk(bytes, argument);
   }

@@ -32,7 +32,7 @@ uint64_t unknown_note(const relay::ScriptShelf& scripts) { return 1 + 2 * script
 Progress Scripts::run(const Command& command, link::Backend& backend) {
   update_shelf(command);
   if (const Stop stop = prepare(command, backend)) return *stop;
-  // PING and SCRIPT KILL need an open side link, because a busy server accepts no connection.
+  // PING needs an open side link, because a busy server accepts no connection.
   if (relay_.pools[command.session.pool].plan->members.size() == 1) {
     relay_.links.keep_side_ready(command.session, backend);
   }
@@ -118,6 +118,7 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   relay_.requests.forward_quietly(session, *link, load, link->redis.database);
   relay_.requests.select_database(*link, missing->pending.detail);
+  gate_.note_next(*link, missing->request);
   relay_.requests.forward_again(*link, missing->pending, missing->request);
   note_of(relay_.backends.of(*link), missing->name) = loaded_note(relay_.backends.of(*link));
 }

@@ -14,6 +14,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/failed_questions.h"
 #include "proxy/redis/common/own_replies.h"
@@ -29,13 +30,14 @@ namespace quorate::redis {
 class Scripts final : public QuestionReceiver {
  public:
   Scripts(Core& relay, ScriptGuards& guards, FailedQuestions& failed, OwnReplies& replies,
-          Forwarder& forwarder)
+          Forwarder& forwarder, ScriptGate& gate)
       : QuestionReceiver(relay),
         relay_(relay),
         guards_(guards),
         failed_(failed),
         replies_(replies),
-        forwarder_(forwarder) {}
+        forwarder_(forwarder),
+        gate_(gate) {}
 
   /// Sends a command that runs a script or a function.
   Progress run(const Command& command, link::Backend& backend);
@@ -92,6 +94,7 @@ class Scripts final : public QuestionReceiver {
   FailedQuestions& failed_;
   OwnReplies& replies_;
   Forwarder& forwarder_;
+  ScriptGate& gate_;
   UndeclaredKeys undeclared_keys_{relay_};
   std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are on the shelf
   /// The state of each script on each backend, by script name and backend number.

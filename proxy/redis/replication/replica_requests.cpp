@@ -86,6 +86,30 @@ void ReplicaRequests::renew_broken_links() {
 
 void ReplicaRequests::report_unsent() {
   for (const base::SlabId id : std::exchange(unsent_, {})) on_lost(id, true);
+  for (const auto& [id, refusal] : std::exchange(stopped_, {})) {
+    const AcceptorRequest* open = open_.find(id);
+    if (open == nullptr) continue;
+    ReplicatedPool& pool = pools_[open->pool];
+    const replicate::RequestId request = open->request;
+    open_.erase(id);
+    acceptor::Answer answer;
+    answer.kind = refusal.empty() ? acceptor::AnswerKind::kNack : acceptor::AnswerKind::kError;
+    answer.nack = refusal.empty() ? acceptor::Nack::kBusy : acceptor::Nack::kNone;
+    answer.reply = refusal;
+    pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+  }
+}
+
+bool ReplicaRequests::admits_script(const ReplicatedPool& pool, link::Link& link,
+                                    const BatchedRequest& request) {
+  relay::Admission admission =
+      gate_.admit(*relay_.pools[pool.id].plan, {&*request.script, 1}, &link);
+  if (admission.passes()) {
+    gate_.note_next(link, {&*request.script, 1});
+    return true;
+  }
+  stopped_.emplace_back(request.id, std::move(admission.refusal));
+  return false;
 }
 
 ReplicaRequests::Batch& ReplicaRequests::batch_for(ReplicatedPool& pool,
@@ -125,8 +149,8 @@ void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
   acceptor::encode(request, batch.bytes);
   open.expected = acceptor::expected_of(request);
   open.replies_left = open.expected.replies;
-  batch.requests.push_back(
-      {open.id, open.expected.replies, batch.bytes.size() - begin, has_unknown_form(request)});
+  batch.requests.push_back({open.id, open.expected.replies, batch.bytes.size() - begin,
+                            has_unknown_form(request), gate_.call_of(request)});
 }
 
 void ReplicaRequests::close_writes(ReplicatedPool& pool, Batch& batch) {
@@ -156,6 +180,10 @@ void ReplicaRequests::send(ReplicatedPool& pool) {
     for (const BatchedRequest& request : batch.requests) {
       if (link != nullptr && link->has_room() &&
           !(is_drilled && fails_by_drill(relay_, relay_.backends.of(*link)))) {
+        if (request.script && !admits_script(pool, *link, request)) [[unlikely]] {
+          rest.remove_prefix(request.size);
+          continue;
+        }
         if (request.is_alone) add_fence();
         send_versioned(relay_, *this, *link, rest.substr(0, request.size), request.id,
                        request.replies);

@@ -17,6 +17,7 @@
 
 #include "backends/redis/acceptor.h"
 #include "consensus/base/slab.h"
+#include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/replication/replicated_pools.h"
 
@@ -27,8 +28,12 @@ class ReplicaRequests final : public Receiver {
   /// Receives the answer to a listing's request, or nullptr if the request was lost.
   using OnListed = std::function<void(base::SlabId listing, uint32_t tag, const acceptor::Answer*)>;
 
-  ReplicaRequests(Core& relay, ReplicatedPools& pools, OnListed on_listed)
-      : Receiver(relay.receivers), relay_(relay), pools_(pools), on_listed_(std::move(on_listed)) {}
+  ReplicaRequests(Core& relay, ReplicatedPools& pools, ScriptGate& gate, OnListed on_listed)
+      : Receiver(relay.receivers),
+        relay_(relay),
+        pools_(pools),
+        gate_(gate),
+        on_listed_(std::move(on_listed)) {}
 
   /// Prepares the batches of a new pool, or drops the empty batches of its removed backends.
   void adopt(const ReplicatedPool& pool);
@@ -40,7 +45,8 @@ class ReplicaRequests final : public Receiver {
   void renew_broken_links();
   /// Queues the pool's batches on their links.
   void send(ReplicatedPool& pool);
-  /// Reports the requests that no link could take as lost.
+  /// Reports the requests that no link could take as lost, and answers the scripts that were
+  /// stopped.
   void report_unsent();
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
@@ -71,6 +77,7 @@ class ReplicaRequests final : public Receiver {
     uint32_t replies = 1;
     size_t size = 0;        ///< its share of Batch::bytes
     bool is_alone = false;  ///< gets its own fences, so a wrong reply fails no other request
+    std::optional<ScriptCall> script{};
   };
   /// The requests for one replica in this turn of the loop.
   struct Batch {
@@ -86,16 +93,21 @@ class ReplicaRequests final : public Receiver {
   /// Encodes the batch's collected writes as one request.
   void close_writes(ReplicatedPool& pool, Batch& batch);
   void on_writes_answered(link::Link& link, AcceptorRequest& open, std::string_view reply);
+  /// Returns false if the script must not be sent. report_unsent() then answers in the server's
+  /// place.
+  bool admits_script(const ReplicatedPool& pool, link::Link& link, const BatchedRequest& request);
   void on_lost(base::SlabId id, bool certainly_not_sent);
   std::vector<replicate::RequestId> take_list();
   void recycle_list(std::vector<replicate::RequestId> list);
 
   Core& relay_;
   ReplicatedPools& pools_;
+  ScriptGate& gate_;
   const OnListed on_listed_;
   std::vector<std::vector<Batch>> batches_;  // by PoolId
   base::Slab<AcceptorRequest> open_;
   std::vector<base::SlabId> unsent_;
+  std::vector<std::pair<base::SlabId, std::string>> stopped_;    // with the refusal, if any
   std::vector<std::pair<cluster::BackendId, uint64_t>> broken_;  // backend and Link::opening()
   std::vector<std::vector<replicate::RequestId>> spare_lists_;   // reused to avoid allocations
 };

@@ -80,13 +80,7 @@ void ReplicatedPools::give_up_ended_sessions(ReplicatedPool& pool) {
   }
 }
 
-replicate::Now ReplicatedPools::now() const {
-  const base::WallTime offset(relay_.facts.cluster_offset_us.load(std::memory_order_relaxed));
-  if (offset == base::WallTime::zero()) return {relay_.turn.now(), relay_.turn.wall_time()};
-  return {
-      relay_.turn.now(),
-      std::chrono::duration_cast<base::WallTime>(relay_.turn.now().time_since_epoch()) + offset};
-}
+replicate::Now ReplicatedPools::now() const { return {relay_.turn.now(), relay_.cluster_time()}; }
 
 link::Link* ReplicatedPools::link_to(const ReplicatedPool& pool, cluster::BackendSerial backend) {
   const auto known = pool.backends.find(backend);

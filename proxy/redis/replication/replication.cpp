@@ -6,13 +6,13 @@
 
 namespace quorate::redis {
 
-Replication::Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue& invalidations,
-                         TrackedKeys& tracked_keys, ClientOperations::OnTried on_tried,
-                         ClientOperations::OnChecked on_checked)
+Replication::Replication(Core& relay, ScriptGate& gate, KeyWaiters& key_waiters,
+                         InvalidationQueue& invalidations, TrackedKeys& tracked_keys,
+                         ClientOperations::OnTried on_tried, ClientOperations::OnChecked on_checked)
     : Receiver(relay.receivers),
       relay_(relay),
       pools_(relay, [this](ReplicatedPool& pool) { carry_out(pool); }),
-      requests_(relay, pools_, std::bind_front(&KeyListings::on_answer, &listings_)),
+      requests_(relay, pools_, gate, std::bind_front(&KeyListings::on_answer, &listings_)),
       tracking_(relay, pools_, invalidations, tracked_keys),
       tracked_(relay, invalidations, tracked_keys, tracking_),
       operations_(relay, pools_, key_waiters, tracked_, std::move(on_tried), std::move(on_checked),

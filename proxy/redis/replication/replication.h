@@ -24,9 +24,9 @@ namespace quorate::redis {
 
 class Replication final : public Receiver {
  public:
-  Replication(Core& relay, KeyWaiters& key_waiters, InvalidationQueue& invalidations,
-              TrackedKeys& tracked_keys, ClientOperations::OnTried on_tried,
-              ClientOperations::OnChecked on_checked);
+  Replication(Core& relay, ScriptGate& gate, KeyWaiters& key_waiters,
+              InvalidationQueue& invalidations, TrackedKeys& tracked_keys,
+              ClientOperations::OnTried on_tried, ClientOperations::OnChecked on_checked);
 
   ReplicatedPools& pools() { return pools_; }
   ClientOperations& operations() { return operations_; }

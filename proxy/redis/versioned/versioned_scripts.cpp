@@ -57,6 +57,12 @@ Progress VersionedScripts::eval(const Command& command) {
     return replies_.refuse(session, "ERR Number of keys can't be greater than number of args");
   }
   if (VersionedCommands::names_reserved_key(command)) return replies_.refuse(session, kReservedKey);
+  // The slot's owner asks the gate, too. A call that waits there holds up its key.
+  if (const auto call = gate_.call_of(command)) {
+    const relay::Admission admission = gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1});
+    if (!admission.refusal.empty()) return replies_.refuse(session, admission.refusal);
+    if (!admission.passes()) return gate_.wait(admission);
+  }
   std::shared_ptr<const std::string> body;
   if (by_name) {
     body = relay_.facts.scripts.find(session.home, base::lower(arguments[1]));

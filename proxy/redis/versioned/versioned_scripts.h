@@ -6,6 +6,7 @@
 #include <string>
 
 #include "backends/redis/replicated_command.h"
+#include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
@@ -18,12 +19,13 @@ namespace quorate::redis {
 class VersionedScripts {
  public:
   VersionedScripts(Core& relay, Replication& replication, OwnReplies& replies, Scripts& scripts,
-                   VersionedCommands& versioned)
+                   VersionedCommands& versioned, ScriptGate& gate)
       : relay_(relay),
         replication_(replication),
         replies_(replies),
         scripts_(scripts),
-        versioned_(versioned) {}
+        versioned_(versioned),
+        gate_(gate) {}
 
   /// Returns nothing if the command is not a script command of this class. Otherwise runs the
   /// command.
@@ -37,6 +39,7 @@ class VersionedScripts {
   OwnReplies& replies_;
   Scripts& scripts_;
   VersionedCommands& versioned_;
+  ScriptGate& gate_;
   ReplicatedCommand replicated_;  // reused for each command
   std::string text_;              // scratch buffer
 };

@@ -157,6 +157,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     settings_.limits.preconnect = value == "yes";
   else if (name == "close_on_failure")
     settings_.closes_on_failure = value == "yes";
+  else if (name == "fails_over")
+    settings_.fails_over = value == "yes";
   else if (name == "max_pipeline")
     settings_.limits.max_pipeline = number();
   else if (name == "max_clients")
@@ -446,6 +448,7 @@ std::string Stage::name_for(const Socket& socket) const {
   };
   if (link.is_feed()) return base + "~";
   if (link.kind() == link::LinkKind::kEchoes) return base + "^";
+  if (link.kind() == link::LinkKind::kUrgent) return base + "?";
   if (link.kind() == link::LinkKind::kTracking) return base + "!";
   if (link.is_lent()) {
     const char* mark = link.kind() == link::LinkKind::kPinned ? "*" : "+";

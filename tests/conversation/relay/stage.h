@@ -27,9 +27,9 @@
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
-// E^ is the feed for echoes, A3! is the tracking link, and A' is replaced but still in use. The
-// stage answers handshakes (CLIENT ID counts from 100) unless the backend "is silent". The stage
-// also answers and hides fences, unless the pool has fences=shown.
+// E^ is the feed for echoes, A3! is the tracking link, A? the urgent link, and A' is replaced but
+// still in use. The stage answers handshakes (CLIENT ID counts from 100) unless the backend "is
+// silent". The stage also answers and hides fences, unless the pool has fences=shown.
 #pragma once
 
 #include <map>

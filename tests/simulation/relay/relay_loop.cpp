@@ -61,6 +61,8 @@ void RelayLoop::advance_to(base::Instant now) {
     const auto due = std::max(core_.turn.next_deadline(), now_) + std::chrono::milliseconds(1);
     if (due > now) break;
     now_ = due;
+    core_.turn.set_wall_time(core_.turn.wall_time() +
+                             std::chrono::duration_cast<base::WallTime>(due - core_.turn.now()));
     relay_.on_time(now_);
     flush();
   }
@@ -98,6 +100,7 @@ Socket* RelayLoop::connected(const Dial& dial) {
   if (link == nullptr) return nullptr;
   Socket& socket = add_socket();
   socket.link = link;
+  link->bind_socket = [](link::Link& owner) { socket_of(owner).link = &owner; };
   socket.backend = dial.backend;
   socket.opening = dial.opening;
   link->io = &socket;
@@ -456,6 +459,7 @@ void RelayLoop::check_invariants() {
     uint64_t connected = 0;
     backend->for_each_link([&](link::Link& link) {
       pendings += link.pendings().size();
+      if (link.is_for_busy_server()) return;
       connected += link.state() == LinkState::kReady || link.state() == LinkState::kRetiring;
       if (link.state() == LinkState::kClosed) ASSERT(link.pendings().empty());
       if (!link.is_lent()) {

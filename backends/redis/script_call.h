@@ -1,0 +1,25 @@
+// ScriptCall: one call of a client's script or function, reduced to what tells it from other calls.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "consensus/base/time.h"
+
+namespace quorate::redis {
+
+/// One worker's knowledge of a script.
+struct KnownScript {
+  std::string name;  ///< as in cluster::ScriptPattern
+  base::Instant first_seen{};
+  bool was_sent = false;
+};
+
+struct ScriptCall {
+  std::shared_ptr<KnownScript> script;
+  uint64_t keys = 0;       ///< a hash of the keys; never 0
+  uint64_t arguments = 0;  ///< a hash of the script, the keys and the arguments; never 0
+};
+
+}  // namespace quorate::redis

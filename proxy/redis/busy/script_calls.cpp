@@ -1,0 +1,115 @@
+#include "proxy/redis/busy/script_calls.h"
+
+#include <algorithm>
+#include <cctype>
+#include <utility>
+
+#include "backends/wire/resp_cursor.h"
+#include "consensus/base/fields.h"
+#include "consensus/base/text.h"
+#include "consensus/cluster/cluster_map.h"
+#include "consensus/cluster/hash.h"
+#include "proxy/relay/script_shelf.h"
+
+namespace quorate::redis {
+
+namespace {
+
+constexpr size_t kKnownScripts = 4096;
+constexpr size_t kKnownCalls = 4096;
+constexpr std::string_view kNameComment = "\n--quorate:";
+
+uint64_t hash_words(uint64_t hash, Arguments words) {
+  constexpr uint64_t kOddFactor = 0x9E3779B97F4A7C15;
+  for (const std::string_view word : words) {
+    hash = hash * kOddFactor + cluster::hash_of(cluster::HashKind::kXxh3, word);
+  }
+  return 1 + hash % base::kMaxFieldNumber;
+}
+
+bool is_name(std::string_view text) {
+  return !text.empty() && text.size() <= cluster::kMaxNameBytes &&
+         std::ranges::all_of(text,
+                             [](unsigned char c) { return std::isalnum(c) != 0 || c == '_'; });
+}
+
+/// Returns the name that named_like() has given to `body`, or an empty text.
+std::string_view given_name(std::string_view body) {
+  const size_t size = kNameComment.size() + relay::kScriptNameSize;
+  if (body.size() < size || !body.substr(body.size() - size).starts_with(kNameComment)) return {};
+  const std::string_view name = body.substr(body.size() - relay::kScriptNameSize);
+  return is_name(name) ? name : std::string_view();
+}
+
+}  // namespace
+
+std::string named_like(std::string wrapper, std::string_view script) {
+  wrapper.append(kNameComment).append(relay::script_name(script));
+  return wrapper;
+}
+
+bool claims_name(const Command& command) {
+  const wire::RedisCommand id = command.spec.id;
+  if (id == wire::RedisCommand::kScriptLoad) return !given_name(command.arguments[2]).empty();
+  return (id == wire::RedisCommand::kEval || id == wire::RedisCommand::kEvalRo) &&
+         !given_name(command.arguments[1]).empty();
+}
+
+std::optional<ScriptCall> ScriptCalls::of(const wire::CommandSpec& spec, Arguments arguments,
+                                          base::Instant now) {
+  if (!runs_script(spec) || arguments.size() < 3) return std::nullopt;
+  const bool has_body = spec.name == "eval" || spec.name == "eval_ro";
+  const auto keys = base::parse_integer<size_t>(arguments[2]);
+  if (!keys || *keys > arguments.size() - 3 || (!has_body && !is_name(arguments[1]))) {
+    return std::nullopt;
+  }
+  return call_of(has_body ? Given::kBody : Given::kName, arguments[1], arguments.subspan(3), *keys,
+                 now);
+}
+
+std::optional<ScriptCall> ScriptCalls::of(const acceptor::Request& request, base::Instant now) {
+  const auto* delta = std::get_if<acceptor::Delta>(&request.what);
+  if (delta == nullptr ||
+      (delta->body != acceptor::Body::kScript && delta->body != acceptor::Body::kReader)) {
+    return std::nullopt;
+  }
+  words_.clear();
+  wire::RespCursor cursor(delta->arguments);
+  for (wire::RespElement word; cursor.read(word);) words_.push_back(word.text);
+  if (words_.size() <= delta->shown_keys) return std::nullopt;
+  return call_of(Given::kBody, words_.front(), Arguments(words_).subspan(1), delta->shown_keys,
+                 now);
+}
+
+std::vector<ScriptCall> ScriptCalls::in(std::string_view request, base::Instant now) {
+  std::vector<ScriptCall> calls;
+  for (wire::Request framed; frame_again(request, framed); request.remove_prefix(framed.size)) {
+    const auto lookup = wire::look_up_command(framed.arguments);
+    if (lookup.error != wire::CommandError::kNone) continue;
+    if (auto call = of(*lookup.spec, framed.arguments, now)) calls.push_back(std::move(*call));
+  }
+  return calls;
+}
+
+bool ScriptCalls::note_sent(const ScriptCall& call) {
+  sent_.resize(kKnownCalls);
+  return std::exchange(sent_[call.arguments % kKnownCalls], call.arguments) != call.arguments;
+}
+
+ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments words, size_t keys,
+                                base::Instant now) {
+  const uint64_t hash = hash_words(static_cast<uint64_t>(given), {&text, 1});
+  if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
+  std::shared_ptr<KnownScript>& script = scripts_[hash];
+  if (script == nullptr) {
+    const std::string_view name = given == Given::kName ? text : given_name(text);
+    script = std::make_shared<KnownScript>(KnownScript{
+        .name = name.empty() ? relay::script_name(text) : base::lower(name), .first_seen = now});
+  }
+  // EVAL and EVALSHA of one script are the same call.
+  const std::string_view name = script->name;
+  const uint64_t of_keys = hash_words(hash_words(0, {&name, 1}), words.first(keys));
+  return {script, of_keys, hash_words(of_keys, words.subspan(keys))};
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,47 @@
+// ScriptCalls: tells which script a command calls, and remembers the scripts and calls that this
+// worker has seen. Both tables have a fixed bound, so the worker may forget either.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <vector>
+
+#include "backends/redis/acceptor.h"
+#include "backends/redis/script_call.h"
+#include "proxy/redis/common/command.h"
+
+namespace quorate::redis {
+
+/// Returns `wrapper` with a comment that gives it the name of the client's `script`.
+std::string named_like(std::string wrapper, std::string_view script);
+/// Returns true if the client's own script ends with such a comment. It could get another script
+/// refused.
+bool claims_name(const Command& command);
+
+class ScriptCalls {
+ public:
+  /// Returns nullopt if the command calls no script, or is so wrong that no server would run it.
+  std::optional<ScriptCall> of(const wire::CommandSpec& spec, Arguments arguments,
+                               base::Instant now);
+  std::optional<ScriptCall> of(const acceptor::Request& request, base::Instant now);
+  /// Returns the calls in `request`, which is a command or a whole transaction.
+  std::vector<ScriptCall> in(std::string_view request, base::Instant now);
+  /// Returns true if the call was not sent lately. Notes that it is sent now.
+  bool note_sent(const ScriptCall& call);
+
+ private:
+  enum class Given : uint8_t { kBody, kName };
+
+  ScriptCall call_of(Given given, std::string_view text, Arguments words, size_t keys,
+                     base::Instant now);
+
+  std::unordered_map<uint64_t, std::shared_ptr<KnownScript>> scripts_;  // by a hash of body or name
+  std::vector<uint64_t> sent_;  // ScriptCall::arguments, each at the place that its value gives
+  std::vector<std::string_view> words_;  // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,46 @@
+// ScriptGate: decides whether a script may go to a server now, in a pool where another server would
+// take over from one that a script keeps busy. Every way of a script to a server passes the gate.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "proxy/redis/busy/script_calls.h"
+#include "proxy/redis/busy/script_watch.h"
+
+namespace quorate::redis {
+
+class ScriptGate {
+ public:
+  ScriptGate(Core& relay, ScriptCalls& calls, ScriptWatch& watch)
+      : relay_(relay), calls_(calls), watch_(watch) {}
+
+  /// Returns nullopt if the command calls no script, or the gate is not used in the session's pool.
+  std::optional<ScriptCall> call_of(const Command& command);
+  std::optional<ScriptCall> call_of(const acceptor::Request& request) {
+    return calls_.of(request, relay_.turn.now());
+  }
+
+  /// `link` is the link that the calls would take, or nullptr if that is not known yet.
+  relay::Admission admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
+                         const link::Link* link = nullptr);
+  /// Like admit(), for a request that is sent again.
+  relay::Admission admit(const PoolPlan& pool, std::string_view request);
+  /// Returns Wait::kLead, and has the session resumed soon.
+  Wait wait(const relay::Admission& admission);
+
+  /// Notes that the link's next request makes these calls.
+  void note_next(link::Link& link, std::span<const ScriptCall> calls);
+  void note_next(link::Link& link, std::string_view request);
+
+ private:
+  Core& relay_;
+  ScriptCalls& calls_;
+  ScriptWatch& watch_;
+  relay::BusyScriptList::Records records_;
+  uint64_t version_ = 0;
+};
+
+}  // namespace quorate::redis

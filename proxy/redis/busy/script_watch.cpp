@@ -1,0 +1,232 @@
+#include "proxy/redis/busy/script_watch.h"
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "backends/redis/redirection.h"
+
+namespace quorate::redis {
+
+namespace {
+
+constexpr size_t kMostWatches = 256;
+constexpr base::Duration kLongestWatch = std::chrono::seconds(60);
+/// The retries of a script that has run before wait from this silence on.
+constexpr base::Duration kSilenceUntilDelay = std::chrono::seconds(1);
+/// Between two -BUSY, the server has answered every connection but that of its script.
+constexpr base::Duration kPauseAfterBusy = std::chrono::milliseconds(20);
+/// An application that makes more new scripts per second has one for each call. These do not wait.
+constexpr uint32_t kNewScriptsPerSecond = 16;
+
+}  // namespace
+
+void ScriptWatch::note_next(link::Link& link, const ScriptCall& call) {
+  const base::Instant now = relay_.turn.now();
+  LinkScripts& scripts = links_[&link];
+  scripts.link = &link;
+  if (scripts.sent.size() == scripts.sent.capacity()) drop_answered(scripts);
+  const bool is_new = !std::exchange(call.script->was_sent, true);
+  scripts.sent.push_back({call, link.pushed(), now, is_new, calls_.note_sent(call)});
+  if (!is_new) return;
+  scripts.last_new = now;
+  if (now >= counted_until_) {
+    counted_until_ = now + std::chrono::seconds(1);
+    new_scripts_ = 0;
+  }
+  ++new_scripts_;
+}
+
+bool ScriptWatch::is_too_early(const link::Link& link, const ScriptCall& call) {
+  const base::Instant now = relay_.turn.now();
+  const auto found = links_.find(&link);
+  if (found == links_.end() || (new_scripts_ > kNewScriptsPerSecond && now < counted_until_))
+    return false;
+  LinkScripts& scripts = found->second;
+  const bool is_new = !call.script->was_sent && now < call.script->first_seen + kCandidateWindow;
+  if (!is_new && now >= scripts.last_new + kCandidateWindow) return false;
+  drop_answered(scripts);
+  return std::ranges::any_of(scripts.sent, [&](const SentScript& other) {
+    return (is_new || other.is_new_script) && now < other.sent_at + kCandidateWindow &&
+           other.call.script->name != call.script->name;
+  });
+}
+
+void ScriptWatch::drop_answered(LinkScripts& scripts) {
+  std::erase_if(scripts.sent, [popped = scripts.link->popped()](const SentScript& one) {
+    return static_cast<int32_t>(one.position - popped) < 0;
+  });
+}
+
+ScriptWatch::Watch* ScriptWatch::watch_of(const link::Link& link) {
+  for (auto& [id, watch] : watches_) {
+    if (watch.link == &link && watch.heard == link.times.last_received) return &watch;
+  }
+  return nullptr;
+}
+
+ScriptWatch::Watch* ScriptWatch::begin(LinkScripts& scripts) {
+  link::Link& link = *scripts.link;
+  const base::Instant heard = link.times.last_received;
+  drop_answered(scripts);
+  const auto unsent = std::ranges::find_if(scripts.sent, [&](const SentScript& one) {
+    return link.pendings()[one.position - link.popped()].end > link.requests().sent();
+  });
+  if (unsent == scripts.sent.begin() || scripts.judged_heard == heard ||
+      link.silent_since() == base::kNever || watches_.size() >= kMostWatches) {
+    return nullptr;
+  }
+  const base::Instant since = std::max(scripts.sent.front().sent_at, heard);
+  return &(watches_[new_id()] = {.link = &link,
+                                 .backend = link.backend(),
+                                 .heard = heard,
+                                 .began = since,
+                                 .silent_since = since,
+                                 .suspects = suspects_among({scripts.sent.begin(), unsent}, heard),
+                                 .next_ping = since + link::kLateReply});
+}
+
+void ScriptWatch::on_time() {
+  for (auto entry = links_.begin(); entry != links_.end();) {
+    LinkScripts& scripts = entry->second;
+    const link::Link& link = *scripts.link;
+    if (link.silent_since() <= relay_.turn.now() - link::kLateReply && watch_of(link) == nullptr) {
+      begin(scripts);
+    }
+    const bool is_large_and_idle =
+        link.pendings().empty() && scripts.sent.capacity() > kMostWatches;
+    entry = is_large_and_idle ? links_.erase(entry) : std::next(entry);
+  }
+  advance_all();
+}
+
+void ScriptWatch::advance_all() {
+  for (auto entry = watches_.begin(); entry != watches_.end();) {
+    if (advance(entry->first, entry->second)) {
+      ++entry;
+      continue;
+    }
+    link::Link* link = entry->second.link;
+    entry = watches_.erase(entry);
+    if (link != nullptr && link->kind() == link::LinkKind::kLingering) relay_.losses.give_up(*link);
+  }
+}
+
+bool ScriptWatch::advance(uint64_t id, Watch& watch) {
+  const base::Instant now = relay_.turn.now();
+  const link::Link* link = watch.link;
+  const bool is_silent =
+      link != nullptr && link->times.last_received == watch.heard && link->wants_reading;
+  // The second -BUSY may have been read just before the link's own replies.
+  const bool stays_silent = is_silent && watch.busy_replies >= 2 && now >= watch.next_ping;
+  if (stays_silent || (watch.was_killed && watch.busy_replies > 0)) {
+    if (const auto found = links_.find(link); found != links_.end())
+      found->second.judged_heard = watch.heard;
+    publish(id, watch.backend, 0, watch.suspects.to_refuse);
+    return false;
+  }
+  link::Backend& backend = relay_.backends[watch.backend];
+  const bool goes_on = (is_silent || (watch.was_killed && watch.next_ping == base::kNever)) &&
+                       now < watch.began + kLongestWatch && !backend.removed();
+  const base::Duration delay =
+      std::min(watch.suspects.has_new_script ? link::kLateReply : kSilenceUntilDelay,
+               backend.limits().wait_limit() / 2);
+  const bool delays_calls = goes_on && now >= watch.silent_since + delay;
+  if (std::exchange(watch.delays_calls, delays_calls) != delays_calls) {
+    const auto until = relay_.cluster_time() + (watch.silent_since + kUntilBusyReply - now);
+    publish(id, watch.backend, static_cast<uint64_t>(until / std::chrono::milliseconds(1)),
+            delays_calls ? watch.suspects.to_delay : std::vector<cluster::ScriptPattern>());
+  }
+  if (!goes_on) return false;
+  if (now >= watch.next_ping) {
+    watch.next_ping = base::kNever;
+    urgent_.ask(backend, "*1\r\n$4\r\nPING\r\n", std::bind_front(&ScriptWatch::on_ping, this, id));
+  }
+  relay_.turn.wake_at(std::min(watch.next_ping, now + kCandidateWindow));
+  return true;
+}
+
+void ScriptWatch::on_ping(uint64_t id, const UrgentRequests::Result& result) {
+  const auto found = watches_.find(id);
+  if (found == watches_.end()) return;
+  Watch& watch = found->second;
+  const base::Instant now = relay_.turn.now();
+  // A module can make a server answer -BUSY, too, but then names no command that ends it.
+  if (result.reply.starts_with("-BUSY ") && result.reply.find(" KILL") != std::string_view::npos) {
+    watch.next_ping =
+        now + (++watch.busy_replies == 1 ? kPauseAfterBusy : std::chrono::milliseconds(1));
+  } else if (result.is_silent) {
+    watch.next_ping = now;
+  } else {  // the server runs no script now, but may not have read the link yet
+    watch.busy_replies = 0;
+    watch.silent_since = now;
+    watch.next_ping = now + link::kLateReply / 2;
+    if (result.reply.empty()) watch.silent_since = watch.next_ping = now + kSilenceUntilDelay;
+  }
+  relay_.turn.wake_at(watch.was_killed ? now : std::min(watch.next_ping, now + kPauseAfterBusy));
+}
+
+void ScriptWatch::publish(uint64_t id, cluster::BackendId backend, uint64_t wait_until_ms,
+                          std::vector<cluster::ScriptPattern> patterns) {
+  const link::Backend& server = relay_.backends[backend];
+  relay_.facts.busy_scripts.note({.id = id,
+                                  .pool = relay_.pools[server.pool()].plan->name,
+                                  .backend = server.label(),
+                                  .wait_until_ms = wait_until_ms,
+                                  .patterns = std::move(patterns)});
+  // Every event makes the control thread look at the list.
+  relay_.backends.report(backend, relay::LinkEvent::Kind::kLate, relay::LinkLoss::kStuck);
+}
+
+bool ScriptWatch::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (link.kind() != link::LinkKind::kLingering) return false;
+  for (auto& [id, watch] : watches_) {
+    if (watch.link == &link && tells_of_kill(piece.view())) watch.was_killed = true;
+  }
+  relay_.turn.wake_at(relay_.turn.now());
+  return true;
+}
+
+void ScriptWatch::on_script_killed(const link::Link& link) {
+  const auto found = links_.find(&link);
+  if (found == links_.end()) return;
+  LinkScripts& scripts = found->second;
+  drop_answered(scripts);
+  const auto later = std::ranges::find_if(
+      scripts.sent, [&](const SentScript& one) { return one.position != link.popped(); });
+  if (later == scripts.sent.begin()) return;
+  Suspects suspects = suspects_among({scripts.sent.begin(), later}, {});
+  // A script can return these words itself, except from inside the scripts of a versioned pool.
+  if (relay_.backends.pool_of(link).plan->versioned()) {
+    return publish(new_id(), link.backend(), 0, std::move(suspects.to_refuse));
+  }
+  for (auto& [id, watch] : watches_) {
+    if (watch.link != &link) continue;
+    watch.was_killed = true;
+    watch.suspects.to_refuse = suspects.to_refuse;
+    // The client may call the script again as soon as it has this reply.
+    if (watch.busy_replies > 0) publish(id, watch.backend, 0, suspects.to_refuse);
+    relay_.turn.wake_at(relay_.turn.now());
+  }
+}
+
+void ScriptWatch::on_link_closing(const link::Link& link, relay::LinkLoss loss) {
+  auto scripts = links_.extract(&link);
+  const bool is_given_up = loss == relay::LinkLoss::kStuck || loss == relay::LinkLoss::kUnwanted;
+  if (!scripts.empty() && is_given_up && link.io != nullptr) {
+    Watch* watch = watch_of(link);
+    // A link that is being read may have its replies in the rest of that input.
+    if (watch == nullptr && link.times.last_received < relay_.turn.now())
+      watch = begin(scripts.mapped());
+    if (watch != nullptr) {
+      watch->link = &relay_.backends.of(link).linger(*scripts.mapped().link);
+      watch->link->times.last_received = watch->heard;
+    }
+  }
+  for (auto& [id, watch] : watches_) {
+    if (watch.link == &link) watch.link = nullptr;
+  }
+  if (!watches_.empty()) relay_.turn.wake_at(relay_.turn.now());
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,50 @@
+#include "proxy/redis/busy/suspects.h"
+
+#include <algorithm>
+
+namespace quorate::redis {
+
+namespace {
+
+void add_pattern(std::vector<cluster::ScriptPattern>& patterns,
+                 const cluster::ScriptPattern& pattern) {
+  if (patterns.size() < cluster::kMaxScriptPatterns && std::ranges::count(patterns, pattern) == 0) {
+    patterns.push_back(pattern);
+  }
+}
+
+bool is_one_script(const std::vector<SentScript>& sent) {
+  return std::ranges::all_of(sent, [&](const SentScript& one) {
+    return one.call.script->name == sent.front().call.script->name;
+  });
+}
+
+/// Drops the candidates that lack the flag, unless all do.
+void prefer(std::vector<SentScript>& candidates, bool SentScript::*flag) {
+  if (std::ranges::none_of(candidates, flag)) return;
+  std::erase_if(candidates, [flag](const SentScript& one) { return !(one.*flag); });
+}
+
+}  // namespace
+
+Suspects suspects_among(std::span<const SentScript> unanswered, base::Instant heard) {
+  const base::Instant end = std::max(unanswered.front().sent_at, heard) + kCandidateWindow;
+  std::vector<SentScript> candidates;
+  for (const SentScript& one : unanswered) {
+    if (one.sent_at < end) candidates.push_back(one);
+  }
+  prefer(candidates, &SentScript::is_new_script);
+  const bool is_by_name = is_one_script(candidates);
+  prefer(candidates, &SentScript::is_new_call);
+
+  Suspects suspects;
+  for (const SentScript& one : candidates) {
+    const std::string& name = one.call.script->name;
+    add_pattern(suspects.to_refuse, {name, 0, is_by_name ? 0 : one.call.arguments});
+    add_pattern(suspects.to_delay, {name, one.is_new_script ? 0 : one.call.keys, 0});
+    suspects.has_new_script = suspects.has_new_script || one.is_new_script;
+  }
+  return suspects;
+}
+
+}  // namespace quorate::redis

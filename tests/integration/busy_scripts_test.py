@@ -1,0 +1,142 @@
+"""A script that never ends takes one server, and no second one. The kill commands reach it wherever it
+runs, every proxy refuses it until an operator allows it, and the scripts of other clients go on."""
+
+import hashlib
+import json
+
+import harness
+from harness import wait_until
+from hoarders import Neighbour
+from quorum_test import QuorumTest
+from resp import Error, Resp, encode
+from shards import ShardsTest
+
+LOOP = "while true do end"
+WRITING_LOOP = "redis.call('incr', KEYS[1]) while true do end"
+INNOCENT = "return redis.call('incr', KEYS[1])"
+LIBRARY = ("#!lua name=loops\nredis.register_function('spin', function() while true do end end)\n"
+           "redis.register_function('fine', function() return 1 end)")
+# The servers stay silent for longer than the proxies wait. With the defaults, both times are 5 s.
+SERVER = ("--busy-reply-threshold", "1000")
+POOL = {"busy_timeout": "500ms"}
+
+
+def name_of(script):
+    return hashlib.sha1(script.encode()).hexdigest()
+
+
+def is_busy(server):
+    with Resp(server.address) as direct:
+        return direct.ask("PING") != b"PONG"
+
+
+class BusyScripts(ShardsTest, QuorumTest):
+    workers = 2
+
+    def is_refused(self, member, *command):
+        """Returns the error if the proxy refuses the script. Any other reply must be a failure."""
+        with Resp(member.proxy.address()) as client:
+            reply = client.ask(*command)
+        self.assertIsInstance(reply, Error)
+        return reply.decode() if b"is refused" in reply else None
+
+    def retry_until_refused(self, members, *command):
+        """Retries as an application would: at once, and through any proxy."""
+        for member in members:
+            refusal = wait_until(lambda: self.is_refused(member, *command), "the script to be refused")
+        return refusal
+
+    def serves_scripts(self, member, key="other"):
+        with Resp(member.proxy.address()) as client:
+            def runs():
+                reply = client.ask("EVAL", INNOCENT, 1, key)
+                self.assertNotIn(b"is refused", reply if isinstance(reply, Error) else b"")
+                return isinstance(reply, int)
+            wait_until(runs, "an innocent script to run")
+
+    def status(self, member):
+        return member.cli("status").stdout
+
+    def test_quorum_a_script_that_has_written_takes_one_server_and_status_says_what_to_do(self):
+        members, servers = self.quorum(options=SERVER, **POOL)
+        self.wait_for_transactions(members)
+        for member in members:
+            self.serves_scripts(member)
+        refusal = self.retry_until_refused(members, "EVAL", WRITING_LOOP, 1, "k")
+        self.assertIn(f"quorate script allow {name_of(WRITING_LOOP)} -p p", refusal)
+        self.assertTrue(self.is_refused(members[1], "EVALSHA", Resp(members[1].proxy.address()).ask(
+            "SCRIPT", "LOAD", WRITING_LOOP), 1, "elsewhere"))
+        (taken,) = filter(is_busy, servers)
+        self.assertTrue(Resp(members[2].proxy.address()).ask("SCRIPT", "KILL").startswith(b"UNKILLABLE"))
+        for member in members:
+            self.serves_scripts(member, "k")
+            wait_until(lambda: "UNKILLABLE" in self.status(member), "status to tell")
+        self.assertIn(f"SHUTDOWN NOSAVE to {taken.address}", self.status(members[0]))
+        self.assertIn(name_of(WRITING_LOOP), self.status(members[0]))
+        self.assertTrue(taken.child.runs())
+        taken.kill()
+
+    def test_quorum_a_killed_script_runs_nowhere_else_until_it_is_allowed(self):
+        members, servers = self.quorum(options=("--busy-reply-threshold", "20"), proxies="a")
+        script = "if ARGV[1] == 'loop' then while true do end end return 1"
+        client, killer = Resp(members[0].proxy.address()), Resp(members[0].proxy.address())
+        client.send("EVAL", script, 1, "k", "loop")
+        wait_until(lambda: killer.ask("SCRIPT", "KILL") == b"OK", "the script to be killed")
+        self.assertIn(b"is refused", client.read())
+        self.assertFalse(any(map(is_busy, servers)))
+        self.assertTrue(self.is_refused(members[0], "EVAL", script, 1, "k", "end"))
+        self.assertEqual(members[0].cli("script", "allow", "0" * 40).returncode, 1)
+        self.ok(members[0].cli("script", "allow", name_of(script), "-p", "p"))
+        wait_until(lambda: client.ask("EVAL", script, 1, "k", "end") == 1, "the script to run")
+        wait_until(lambda: "All is well" in self.status(members[0]), "the incident to end")
+
+    def test_shards_the_promoted_replica_is_spared_and_the_kill_reaches_the_former_primary(self):
+        calls = {"async": ([("EVAL_RO", LOOP, 1, "k")], "SCRIPT"),
+                 "all": ([("MULTI",), ("FCALL", "spin", 1, "k"), ("EXEC",)], "FUNCTION")}
+        for names, (mode, (commands, kind)) in zip(("abc", "def"), calls.items()):
+            with self.subTest(mode):
+                (servers,) = self.shard_servers(options=SERVER)
+                members = self.found_with_shards([servers], mode, names, **POOL)
+                clients = [Resp(one.proxy.address()) for one in members]
+                clients[0].ask("FUNCTION", "LOAD", LIBRARY)
+                clients[0].send_raw(b"".join(encode(*one) for one in commands))
+                wait_until(lambda: self.primary_of(members[1], servers) is servers[1], "the failover")
+                for client in clients[1:]:
+                    self.assertIn(b"is refused", b"".join(client.ask_all(commands)))
+                self.assertEqual([is_busy(one) for one in servers], [True, False])
+                self.serves_scripts(members[2])
+                wait_until(lambda: f"send {kind} KILL" in self.status(members[2]), "status to tell")
+                self.assertEqual(clients[2].ask(kind, "KILL"), b"OK")
+                self.wait_for_copies(members[0], [servers])
+
+    def test_rehash_innocent_scripts_before_behind_and_beside_the_loop_go_on(self):
+        servers = [self.redis(*SERVER, "--requirepass", "secret") for _ in range(3)]
+        backends = [{"address": one.address, "password": "secret", "db": 2} for one in servers]  # SELECT gets -BUSY
+        proxy = self.quorate({"p": {"backends": backends, "on_eject": "rehash",
+                                    "users": "user default on nopass ~* &* +@all -@dangerous", **POOL}})
+        refusals = []
+
+        def call(script):
+            with Resp(proxy.address()) as client:
+                reply = client.ask("EVAL", script, 1, "k")
+            if isinstance(reply, Error) and b"is refused" in reply:
+                refusals.append(reply)
+
+        with Neighbour(lambda _: call(INNOCENT)), Neighbour(lambda _: call("return redis.error_reply('BUSY x')")):
+            with Resp(proxy.address()) as client:
+                client.ask_all([("EVAL", script, 1, "k") for script in ("return 'before'", LOOP, "return 'behind'")])
+                wait_until(lambda: b"is refused" in client.ask("EVAL", LOOP, 1, "k"), "the script to be refused")
+                self.assertIn(name_of(LOOP).encode(), client.ask("EVAL", LOOP, 1, "other"))
+                for word in "before", "behind":
+                    wait_until(lambda: client.ask("EVAL", f"return '{word}'", 1, "k") == word.encode(), word)
+                self.assertEqual(client.ask("SCRIPT", "KILL"), b"OK")
+                wait_until(lambda: client.ask("SCRIPT", "KILL").startswith(b"NOTBUSY"), "no other server to be busy")
+                self.assertIn(b"belongs to quorate", client.ask("EVAL", f"{LOOP}\n--quorate:{name_of(INNOCENT)}", 0))
+        self.assertEqual(refusals, [])
+        self.assertEqual(json.dumps(proxy.status()).count("every call"), 1)
+
+
+del ShardsTest, QuorumTest
+
+if __name__ == "__main__":
+    harness.main()
