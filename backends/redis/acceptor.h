@@ -11,7 +11,7 @@
 //   gN   "T:S:C": the floor below which a blank key (a key without a meta) counts as deleted
 //   cN   "T:S:C": the copy in progress
 // Each key has its data, in the native type but without a native TTL, and a Meta. A large
-// collection arrives in parts, which the slot's staging key collects. The set "~q:l:N" names the
+// value arrives in parts, which the slot's staging key collects. The set "~q:l:N" names the
 // slot's keys whose meta holds a lock (lock_mark.h). It may name further keys, until an Install.
 //
 // The code does no I/O. Encoding appends to a reused string; decoding allocates nothing and
@@ -103,7 +103,7 @@ enum class Form : uint8_t {
   kDeleted,
   kString,   ///< the value
   kDump,     ///< the output of DUMP; never compared, because it is not canonical
-  kParts,    ///< too large for DUMP; copied by Part, Stage and Adopt
+  kParts,    ///< too large for one reply; copied by Part or Piece, Stage and Adopt
   kEffects,  ///< only the change from the base: the arguments of a Body::kEffects
 };
 /// Writes a whole state. Several strings may be batched (Writes).
@@ -184,26 +184,42 @@ struct Read {
 /// Reads the state of the key, if the key has exactly this version.
 struct DumpAt {
   Version version;
-  /// A collection that takes more memory, in bytes (estimated), gives kParts. 0: no limit.
+  /// A string or collection that takes more memory, in bytes (estimated), gives kParts. 0: no
+  /// limit.
   uint64_t largest = 0;
+  /// Any other value with a larger dump gives kParts without elements: it needs Piece. 0: no limit.
+  uint64_t largest_dump = 0;
 };
-/// Reads elements of a collection, if the key has exactly this version.
+/// Reads elements of a collection, or bytes of a string as one element, if the key has exactly this
+/// version.
 struct Part {
   Version version;
   std::string_view cursor = "0";
-  uint32_t count = 0;  ///< a hint
+  uint32_t count = 0;    ///< a hint
+  uint64_t largest = 0;  ///< more bytes give the cursor kTooLargeForParts. 0: no limit
 };
-/// Adds a part of a collection to the staging key. A slot has one copy in progress: a higher `copy`
+inline constexpr std::string_view kTooLargeForParts = "D";
+/// Reads the next piece of the key's dump, if the key has exactly this version. The answer is like
+/// that of Part. The server keeps the other pieces in its staging key, so this is a copy as in
+/// Stage.
+struct Piece {
+  Version version;
+  std::string_view cursor = "0";
+  uint32_t size = 0;
+  Term term;
+  uint64_t copy = 0;
+};
+/// Adds a part of a value to the staging key. A slot has one copy in progress: a higher `copy`
 /// cancels the previous copy. A request without elements only cancels.
 struct Stage {
   Term term;
   uint64_t copy = 0;
   Type type = Type::kNone;
-  uint64_t offset = 0;         ///< kList: the number of elements already staged
+  uint64_t offset = 0;         ///< kList, kString: the elements or bytes already staged
   std::string_view elements;   ///< bulks, as Part returns them
   uint32_t element_count = 0;  ///< bulks in `elements`
 };
-/// Makes the staged collection the key's state, if all its elements are staged.
+/// Makes the staged value the key's state, if all its elements are staged.
 struct Adopt {
   Version version;
   Type type = Type::kNone;
@@ -211,6 +227,7 @@ struct Adopt {
   std::string_view recorded;
   uint64_t copy = 0;
   uint64_t elements = 0;
+  bool is_dump = false;  ///< the staged value is a list of the pieces of a dump
 };
 /// Declares that blank means deleted, up to `counter` of this term. Only complete members get it.
 struct RaiseFloor {
@@ -234,7 +251,7 @@ struct Scan {
 struct Request {
   Target target;
   std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseFloor, Forget,
-               Purge, Scan>
+               Purge, Scan, Piece>
       what;
 };
 
@@ -441,13 +458,14 @@ enum class Script : uint8_t {
   kAdopt,
   kDumpAt,
   kPart,
+  kPiece,
   kStage,
   kRaiseFloor,
   kForget,
   kPurge,
   kScan,
 };
-inline constexpr size_t kScripts = 17;
+inline constexpr size_t kScripts = 18;
 /// The format version of the scripts, the metas and the fence. A fence of another format is
 /// refused.
 inline constexpr std::string_view kFormat = "2";

@@ -243,7 +243,7 @@ class Encoder {
     add(FloorField(target_.slot));
   }
   void operator()(const Adopt& it) {
-    begin(Script::kAdopt, 4, 2 + 5);
+    begin(Script::kAdopt, 4, 2 + 6);
     add(FenceKey(target_.pool));
     add_meta_key();
     add(target_.key);
@@ -253,17 +253,33 @@ class Encoder {
     add(Digits(it.copy));
     add(Digits(it.elements));
     add_rest_of_meta(it);
+    add(std::string_view(it.is_dump ? "1" : "0"));
   }
   void operator()(const DumpAt& it) {
-    about_key(Script::kDumpAt, 2);
+    about_key(Script::kDumpAt, 3);
     add(VersionText(it.version));
     add(Digits(it.largest));
+    add(Digits(it.largest_dump));
   }
   void operator()(const Part& it) {
-    about_key(Script::kPart, 3);
+    about_key(Script::kPart, 4);
     add(VersionText(it.version));
     add(it.cursor);
     add(Digits(uint64_t{it.count}));
+    add(Digits(it.largest));
+  }
+  void operator()(const Piece& it) {
+    begin(Script::kPiece, 4, 2 + 5);
+    add(FenceKey(target_.pool));
+    add_meta_key();
+    add(target_.key);
+    add_staging_key();
+    add_slot();
+    add(VersionText(it.version));
+    add(it.cursor);
+    add(Digits(uint64_t{it.size}));
+    add_term(it.term);
+    add(Digits(it.copy));
   }
   void operator()(const Stage& it) {
     about_staging(Script::kStage, 4 + it.element_count);
@@ -425,6 +441,7 @@ struct Questions {
   Question operator()(const Adopt&) const { return Question::kAdopt; }
   Question operator()(const DumpAt&) const { return Question::kDumpAt; }
   Question operator()(const Part&) const { return Question::kPart; }
+  Question operator()(const Piece&) const { return Question::kPart; }
   Question operator()(const Stage&) const { return Question::kStage; }
   Question operator()(const RaiseFloor&) const { return Question::kRaiseFloor; }
   Question operator()(const Forget&) const { return Question::kForget; }

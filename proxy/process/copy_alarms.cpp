@@ -107,6 +107,16 @@ std::string CopyAlarms::failure_at(cluster::BackendSerial backend) const {
   return found == servers_.end() ? std::string() : found->second.failure;
 }
 
+std::string CopyAlarms::failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const {
+  for (const auto& [serial, server] : servers_) {
+    const auto backend = map.backends.find(serial);
+    if (server.failure.empty() || backend == map.backends.end() || backend->second.pool != pool)
+      continue;
+    return "copies fail at " + backend->second.rules.address + ": " + server.failure;
+  }
+  return {};
+}
+
 std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,
                                               const cluster::Pool& pool) const {
   const std::string prefix = "pool " + pool.rules.name + ": ";

@@ -45,6 +45,8 @@ class CopyAlarms {
 
   /// Returns a key and why its copy fails at this backend, or "".
   std::string failure_at(cluster::BackendSerial backend) const;
+  /// Returns a failure at any server of the pool, or "". It may be the source of a resync.
+  std::string failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const;
   /// Returns the warnings about `pool`, each a line such as "pool p: server versions differ: ...".
   std::vector<std::string> warnings(const cluster::ClusterMap& map,
                                     const cluster::Pool& pool) const;

@@ -2,6 +2,7 @@
 // event, the replica table and the state of this process. Only Coordinator changes them.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <utility>
@@ -27,6 +28,14 @@ struct Options {
   size_t cache_bytes = SIZE_MAX;
   /// The approximate bound of the values that reads keep until a quorum has confirmed them.
   size_t value_bytes = SIZE_MAX;
+
+  /// Returns the size above which neither a dump nor a part is read in one reply, or 0 for no
+  /// limit.
+  uint64_t largest_reply() const {
+    return value_bytes == SIZE_MAX
+               ? 0
+               : std::max<uint64_t>(value_bytes, part_size * limits::kPartsAtOnce);
+  }
 };
 
 struct Now {

@@ -34,7 +34,7 @@ Coordinator::Coordinator(const Options& options)
                   proposer_),
       checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, schedule_,
                ledger_, scanner_, tombstones_, copier_, proposer_, reconciler_,
-               transactions_.lock_waits()),
+               transactions_.lock_waits(), copy_watch_),
       owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                     proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
       executor_(context_, output_, counters_, operations_, servers_, slots_, router_, ledger_,

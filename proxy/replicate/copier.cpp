@@ -54,6 +54,7 @@ void Copier::begin_next() {
     copy_.slot = operation->key->slot;
     copy_.cursor = "0";
     copy_.offset = 0;
+    copy_.is_dump = operation->state.elements == 0;
     ask_part(*operation);
   }
 }
@@ -66,13 +67,17 @@ void Copier::on_part_answer(const AcceptorRequest& request, const acceptor::Answ
     operation->fetch().tried |= bit_of(copy_.source);
     return abandon_copy();
   }
+  if (answer->cursor == acceptor::kTooLargeForParts) {
+    operation->state.elements = 0;
+    return abandon_copy();
+  }
   copy_.cursor.assign(answer->cursor);
   copy_.elements.assign(answer->reply);
   copy_.element_count = static_cast<uint32_t>(answer->elements);
   copy_.awaited = copy_.members;
   const acceptor::Stage part{.term = operation->attempt.term,
                              .copy = copy_.number,
-                             .type = operation->state.type,
+                             .type = copy_.is_dump ? acceptor::Type::kList : operation->state.type,
                              .offset = copy_.offset,
                              .elements = copy_.elements,
                              .element_count = copy_.element_count};
@@ -95,12 +100,14 @@ void Copier::on_stage_answer(const AcceptorRequest& request, const acceptor::Ans
   }
   if (copy_.awaited != 0) return;
   if (operation == nullptr || copy_.members == 0) return abandon_copy();
-  copy_.offset += copy_.element_count;
+  const bool is_string = operation->state.type == acceptor::Type::kString;
+  copy_.offset += is_string ? context_.options().part_size : copy_.element_count;
   if (copy_.cursor != "0") return ask_part(*operation);
   operation->proposal.copied_to =
       static_cast<PlaceMask>(operation->proposal.copied_to & ~copy_.members);
   operation->proposal.copy = copy_.number;
   operation->proposal.staged = copy_.members;
+  operation->proposal.pieces = copy_.is_dump ? copy_.offset : 0;
   for (uint8_t i = 0; i < operation->set.count; ++i) {
     if ((copy_.members & 1u << i) == 0) continue;
     ++counters_.copies;
@@ -131,22 +138,32 @@ Operation* Copier::check_operation() {
 
 void Copier::ask_part(Operation& operation) {
   const StateCopy& state = operation.state;
-  const uint64_t count =
-      context_.options().part_size * state.elements / std::max<uint64_t>(state.memory, 1);
-  const auto hint = static_cast<uint32_t>(std::clamp<uint64_t>(count, 1, limits::kPartElements));
-  requests_.ask(operation, copy_.source, acceptor::Part{copy_.version, copy_.cursor, hint},
-                About::kPart, copy_.step());
+  const uint64_t part_size = context_.options().part_size;
+  if (copy_.is_dump) {
+    const acceptor::Piece piece{copy_.version, copy_.cursor, static_cast<uint32_t>(part_size),
+                                operation.attempt.term, copy_.number};
+    return requests_.ask(operation, copy_.source, piece, About::kPart, copy_.step());
+  }
+  const uint64_t fitting = part_size * state.elements / std::max<uint64_t>(state.memory, 1);
+  const uint64_t count = state.type == acceptor::Type::kString
+                             ? part_size
+                             : std::clamp<uint64_t>(fitting, 1, limits::kPartElements);
+  const acceptor::Part part{copy_.version, copy_.cursor, static_cast<uint32_t>(count),
+                            context_.options().largest_reply()};
+  requests_.ask(operation, copy_.source, part, About::kPart, copy_.step());
 }
 
 void Copier::ask_adopt(Operation& operation, uint8_t place) {
   const StateCopy& state = operation.state;
+  const uint64_t pieces = operation.proposal.pieces;
   requests_.ask_vote(operation, place,
                      acceptor::Adopt{.version = operation.proposal.version,
                                      .type = state.type,
                                      .expires_at_ms = state.expires_at_ms,
                                      .recorded = state.recorded,
                                      .copy = operation.proposal.copy,
-                                     .elements = state.elements});
+                                     .elements = pieces != 0 ? pieces : state.elements,
+                                     .is_dump = pieces != 0});
 }
 
 void Copier::fail_receivers(Operation& operation, PlaceMask members,
@@ -161,7 +178,7 @@ void Copier::fail_receivers(Operation& operation, PlaceMask members,
 }
 
 void Copier::abandon_copy() {
-  drop_staged(copy_.members);
+  drop_staged(static_cast<PlaceMask>(copy_.members | (copy_.is_dump ? bit_of(copy_.source) : 0)));
   end_copy();
 }
 

@@ -1,7 +1,10 @@
-// Copier: copies a large collection to lagging replicas in parts, so that no server blocks for long
+// Copier: copies a large value to lagging replicas in parts, so that no server blocks for long
 // (acceptor.h: Part, Stage, Adopt). The operation sees the copy as one long request.
 //
 //   source ─ Part ─► elements ─ Stage ─► replicas ─► the next part …  and at last Adopt ─► votes
+//
+// A stream, and a collection whose elements do not fit into a reply, travel as pieces of their dump
+// (Piece). Making and restoring that dump does block the servers.
 //
 // A worker runs one copy at a time: this limits the load on the servers, and a slot has only one
 // staging key. The operation holds its key meanwhile, because all parts must have the same version.
@@ -58,7 +61,8 @@ class Copier {
     std::string cursor;     // the start of the next part
     std::string elements;   // the current part
     uint32_t element_count = 0;
-    uint64_t offset = 0;  // the number of elements in earlier parts
+    uint64_t offset = 0;  // the elements in earlier parts; of a string, the bytes
+    bool is_dump = false;
 
     uint32_t step() const { return static_cast<uint32_t>(number); }
   };

@@ -58,6 +58,14 @@ void CopyWatch::note_missing_value(const Operation& operation, PlaceMask torn) {
                          "its value is missing, and a server that may have the value is down");
 }
 
+void CopyWatch::note_given_up(const Operation& operation, PlaceMask lagging) {
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if ((lagging & bit_of(i)) == 0) continue;
+    problems_.note_failure(operation.set.places[i].serial, operation.key->slot, ledger_.pass(),
+                           operation.key->name, {});
+  }
+}
+
 void CopyWatch::note_lost_key(std::string_view key) {
   ++counters_.lost_keys;
   problems_.note_loss(key);

@@ -28,6 +28,8 @@ class CopyWatch {
   void note_error(const AcceptorRequest& request, std::string_view error);
   /// Records that a sweep cannot repair a key, because the replicas in `torn` lack its value.
   void note_missing_value(const Operation& operation, PlaceMask torn);
+  /// Records that a sweep has given up on a key that the replicas in `lagging` still lack.
+  void note_given_up(const Operation& operation, PlaceMask lagging);
   void note_lost_key(std::string_view key);
 
   void on_slot_lost(uint16_t slot) { problems_.forget_slot(slot); }

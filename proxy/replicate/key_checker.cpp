@@ -3,6 +3,7 @@
 #include "consensus/cluster/record_keys.h"
 #include "proxy/replicate/agreement.h"
 #include "proxy/replicate/copier.h"
+#include "proxy/replicate/copy_watch.h"
 #include "proxy/replicate/key_table.h"
 #include "proxy/replicate/limits.h"
 #include "proxy/replicate/operations.h"
@@ -24,7 +25,7 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
                        Timers& timers, const Servers& servers, const Slots& slots, Router& router,
                        SweepSchedule& schedule, const SweepLedger& ledger, Scanner& scanner,
                        Tombstones& tombstones, const Copier& copier, Proposer& proposer,
-                       Reconciler& reconciler, LockWaits& lock_waits)
+                       Reconciler& reconciler, LockWaits& lock_waits, CopyWatch& copy_watch)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -39,7 +40,8 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       copier_(copier),
       proposer_(proposer),
       reconciler_(reconciler),
-      lock_waits_(lock_waits) {}
+      lock_waits_(lock_waits),
+      copy_watch_(copy_watch) {}
 
 void KeyChecker::start(Operation& operation) {
   if (!ledger_.in_pass(operation.key->slot)) return operations_.finish(operation);
@@ -89,6 +91,9 @@ void KeyChecker::judge(Operation& operation) {
       operation.check.failed_copies >= limits::kFailedCopies) {
     if (operation.set.is_write_quorum(in_sync) && !operation.attempt.damage.is_suspected) {
       operation.check.in_sync = in_sync;
+    }
+    if (operation.check.failed_copies == 0) {
+      copy_watch_.note_given_up(operation, static_cast<PlaceMask>(read & ~in_sync));
     }
     return operations_.finish(operation);
   }

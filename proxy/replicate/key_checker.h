@@ -13,6 +13,7 @@
 namespace quorate::replicate {
 
 class Copier;
+class CopyWatch;
 class LockWaits;
 class Operations;
 class Proposer;
@@ -32,7 +33,7 @@ class KeyChecker {
              const Servers& servers, const Slots& slots, Router& router, SweepSchedule& schedule,
              const SweepLedger& ledger, Scanner& scanner, Tombstones& tombstones,
              const Copier& copier, Proposer& proposer, Reconciler& reconciler,
-             LockWaits& lock_waits);
+             LockWaits& lock_waits, CopyWatch& copy_watch);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
@@ -56,6 +57,7 @@ class KeyChecker {
   Proposer& proposer_;
   Reconciler& reconciler_;
   LockWaits& lock_waits_;
+  CopyWatch& copy_watch_;
 };
 
 }  // namespace quorate::replicate

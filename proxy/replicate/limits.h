@@ -59,7 +59,7 @@ inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(10
 /// no client waits for the proposal and a quorum answers.
 inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
 
-/// The approximate size of one part of a large collection, in bytes of server memory. A part blocks
+/// The approximate size of one part of a large value, in bytes of server memory. A part blocks
 /// a server for a few milliseconds at most.
 inline constexpr uint64_t kPartSize = 256u << 10;
 /// A state up to the size of this many parts is sent whole. From 1/256 of that size on, a script

@@ -40,6 +40,7 @@ struct Proposal {
   PlaceMask staged = 0;         ///< replicas that have all parts
   PlaceMask refused_by = 0;     ///< replicas that refuse all writes; see Operation::refusal
   uint64_t copy = 0;            ///< the number of the copy that `staged` refers to
+  uint64_t pieces = 0;          ///< the pieces of a dump that this copy has staged, or 0
   base::Version version;
   base::Version base;
 };
@@ -57,7 +58,7 @@ struct StateCopy {
   int64_t expires_at_ms = 0;
   std::string recorded;
   std::string payload;
-  uint64_t elements = 0;      ///< kParts: the number of elements, which stay on the server
+  uint64_t elements = 0;      ///< kParts: the elements, which stay on the server; 0 for pieces
   uint64_t memory = 0;        ///< kParts: the approximate size in bytes
   std::string_view obstacle;  ///< kDump: why the oldest replica cannot read it; a literal, or empty
 };

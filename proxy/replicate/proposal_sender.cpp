@@ -136,7 +136,9 @@ void ProposalSender::fetch(Operation& operation, PlaceMask from) {
   const uint8_t place = source_of(operation, from);
   operation.fetch().is_outstanding = true;
   operation.fetch().tried |= bit_of(place);
-  requests_.ask(operation, place, acceptor::DumpAt{operation.proposal.version, largest_whole()},
+  requests_.ask(operation, place,
+                acceptor::DumpAt{operation.proposal.version, largest_whole(),
+                                 context_.options().largest_reply()},
                 About::kFetch, operation.step);
 }
 

@@ -75,7 +75,8 @@ class Requests {
   void ask(const Operation& operation, uint8_t place, What&& what, About about, uint32_t step) {
     const ReplicaSet::Place& to = operation.set.places[place];
     const Key& key = *operation.key;
-    const bool is_copy = about == About::kPart || about == About::kStage ||
+    const bool is_copy = about == About::kFetch || about == About::kPart ||
+                         about == About::kStage ||
                          std::is_same_v<std::decay_t<What>, acceptor::Full>;
     send({.about = about,
           .place = place,

@@ -638,7 +638,7 @@ class Comparison {
   static std::string name_of(const Request& request) {
     constexpr const char* kNames[] = {"admit",  "install", "full", "delta", "read",
                                       "adopt",  "dumpat",  "part", "stage", "floor",
-                                      "forget", "purge",   "scan"};
+                                      "forget", "purge",   "scan", "piece"};
     const auto* delta = std::get_if<Delta>(&request.what);
     if (Writes::takes(request)) {
       return delta != nullptr                             ? "lock"

@@ -1,6 +1,6 @@
 -- Collects the parts of a value until adopt runs. A slot has one copy at a time: a higher number
 -- cancels the previous copy. A call without elements only cancels. KEYS: fence, staging. ARGV: …,
--- T:S, the copy's number, type, the number of list elements already staged, elements…
+-- T:S, the copy's number, type, the list elements or string bytes already staged, elements…
 if floor ~= ARGV[3] then return {'STALE', floor} end
 local copy = ARGV[3] .. ':' .. ARGV[4]
 local begun = redis.call('HGET', KEYS[1], 'c' .. slot)
@@ -10,8 +10,9 @@ if begun ~= copy then
   redis.call('UNLINK', KEYS[2])  -- first: it needs no memory
   redis.call('HSET', KEYS[1], 'c' .. slot, copy)
 end
-local adds = {l = 'RPUSH', e = 'SADD', z = 'ZADD', h = 'HSET'}
-if ARGV[5] == 'l' and redis.call('LLEN', KEYS[2]) ~= tonumber(ARGV[6]) then return {'NEED', copy} end
+local adds = {s = 'APPEND', l = 'RPUSH', e = 'SADD', z = 'ZADD', h = 'HSET'}
+local length = ({s = 'STRLEN', l = 'LLEN'})[ARGV[5]]
+if length and redis.call(length, KEYS[2]) ~= tonumber(ARGV[6]) then return {'NEED', copy} end
 for i = 7, #ARGV, 2 do
   -- A scan tells the member first, ZADD wants the score first.
   if ARGV[5] == 'z' then ARGV[i], ARGV[i + 1] = ARGV[i + 1], ARGV[i] end

@@ -207,6 +207,11 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   incident.advice = needs_help ? "remove the reason at the server; to see all reasons"
                                : "wait, because this ends by itself; to watch it";
   incident.command = "quorate backend list" + situation.admin_option;
+  const cluster::Member* self = situation.map.find_member(situation.cluster.self);
+  if (!needs_help && pool.versioned() && self == nullptr && !situation.cluster.is_alone) {
+    incident.advice = "an observer does not learn whether copies fail; at a voter, watch";
+    incident.command = "quorate backend list";
+  }
 }
 
 std::string why_not_ejected(const Situation& situation, const BackendSight& backend) {

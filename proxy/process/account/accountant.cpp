@@ -198,6 +198,9 @@ void Accountant::note_objections() {
     std::string objection = agreed->second.obstacle.text;
     if (objection.empty()) objection = from_.upkeep.admission().standing_objection(backend->serial);
     if (objection.empty()) objection = from_.upkeep.copy_alarms().failure_at(backend->serial);
+    if (objection.empty() && agreed->second.state == cluster::BackendState::kJoining) {
+      objection = from_.upkeep.copy_alarms().failure_in(map, agreed->second.pool);
+    }
     backends_.set_objection(backend->id, std::move(objection));
   }
 }

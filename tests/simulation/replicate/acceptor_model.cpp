@@ -449,10 +449,11 @@ Answer AcceptorModel::on(const Target& target, const DumpAt& it) {
   if (answer.kind != AnswerKind::kOk || !answer.meta.present()) return answer;
   const Value& value = data_.at(key);
   const auto* text = std::get_if<std::string>(&value);
-  if (text == nullptr && it.largest != 0 && it.largest < kMemoryOfValue) {
+  const uint64_t memory = text != nullptr ? text->size() : kMemoryOfValue;
+  if (it.largest != 0 && it.largest < memory) {
     answer.form = Form::kParts;
     answer.elements = element_count(value);
-    answer.memory = kMemoryOfValue;
+    answer.memory = memory;
     return answer;
   }
   answer.form = text != nullptr ? Form::kString : Form::kDump;
@@ -475,6 +476,11 @@ Answer AcceptorModel::on(const Target& target, const Adopt& it) {
     return answer;
   }
   if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
+  if (it.is_dump) {
+    std::string dump;
+    for (const std::string& piece : std::get<List>(*slot.staged)) dump += piece;
+    slot.staged = restored(dump);
+  }
   data_.insert_or_assign(std::string(target.key), std::move(*slot.staged));
   slot.staged.reset();
   slot.copy = {};
@@ -488,7 +494,7 @@ Answer AcceptorModel::on(const Target& target, const Part& it) {
       mutated(replicate::Mutation::kPartOfAnyVersion) && metas_.contains(std::string(target.key));
   Answer answer = find_state(target, takes_any ? meta_of(target.key).version : it.version);
   if (answer.kind != AnswerKind::kOk) return answer;
-  if (!answer.meta.present() || answer.meta.type == Type::kString) {
+  if (!answer.meta.present()) {
     answer = of(AnswerKind::kTorn);
     answer.version = it.version;
     return answer;
@@ -499,11 +505,54 @@ Answer AcceptorModel::on(const Target& target, const Part& it) {
   ASSERT(from);
   const std::vector<std::string> elements = elements_of(value, *from, it.count);
   text_.clear();
+  size_t bytes = 0;
+  for (const std::string& element : elements) bytes += element.size();
+  if (it.largest != 0 && bytes > it.largest) {
+    answer.cursor = redis::acceptor::kTooLargeForParts;
+    return answer;
+  }
   for (const std::string& element : elements) wire::append_bulk(text_, element);
   const size_t next = *from + it.count;
   state_ = std::to_string(next < element_count(value) ? next : 0);
   answer.reply = text_;
   answer.elements = elements.size();
+  answer.cursor = state_;
+  return answer;
+}
+
+Answer AcceptorModel::on(const Target& target, const redis::acceptor::Piece& it) {
+  Slot& slot = slots_[target.slot];
+  Answer answer = find_state(target, it.version);
+  answer.meta = {};
+  const Version copy{it.term, it.copy};
+  if (slot.floor != it.term) {
+    answer.kind = AnswerKind::kStale;
+    answer.floor = slot.floor;
+  } else if (answer.kind == AnswerKind::kOk && it.cursor == "0" && !(copy < slot.copy)) {
+    const std::string dump = value_of(std::string(target.key));
+    List pieces;
+    for (size_t from = 0; from < dump.size(); from += it.size)
+      pieces.push_back(dump.substr(from, it.size));
+    slot.staged = std::move(pieces);
+    slot.copy = copy;
+  } else if (answer.kind == AnswerKind::kOk &&
+             (slot.copy != copy || !slot.staged ||
+              std::to_string(element_count(*slot.staged)) != it.cursor)) {
+    answer.kind = AnswerKind::kTorn;
+    answer.version = it.version;
+  }
+  if (answer.kind != AnswerKind::kOk) return answer;
+  List& pieces = std::get<List>(*slot.staged);
+  text_.clear();
+  wire::append_bulk(text_, pieces.front());
+  pieces.erase(pieces.begin());
+  state_ = std::to_string(pieces.size());
+  if (pieces.empty()) {
+    slot.staged.reset();
+    slot.copy = {};
+  }
+  answer.reply = text_;
+  answer.elements = 1;
   answer.cursor = state_;
   return answer;
 }
@@ -530,7 +579,7 @@ Answer AcceptorModel::on(const Target& target, const Stage& it) {
     slot.copy = copy;
   }
   const size_t before = slot.staged ? element_count(*slot.staged) : 0;
-  if (it.type == Type::kList && before != it.offset) {
+  if ((it.type == Type::kList || it.type == Type::kString) && before != it.offset) {
     answer.kind = AnswerKind::kNeedState;
     answer.version = copy;
     return answer;

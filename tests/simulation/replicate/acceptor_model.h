@@ -91,6 +91,7 @@ class AcceptorModel {
   Answer on(const Target& target, const redis::acceptor::Adopt& it);
   Answer on(const Target& target, const redis::acceptor::DumpAt& it);
   Answer on(const Target& target, const redis::acceptor::Part& it);
+  Answer on(const Target& target, const redis::acceptor::Piece& it);
   Answer on(const Target& target, const redis::acceptor::Stage& it);
   Answer on(const Target& target, const redis::acceptor::RaiseFloor& it);
   Answer on(const Target& target, const redis::acceptor::Forget& it);
@@ -104,7 +105,7 @@ class AcceptorModel {
                     const std::string& measured_before, const std::vector<std::string>& effects,
                     Answer& answer);
 
-  /// Returns kOk and the meta if the key has this version. Serves DumpAt and Part.
+  /// Returns kOk and the meta if the key has this version. Serves DumpAt, Part and Piece.
   Answer find_state(const Target& target, const base::Version& version) const;
   /// Returns kOk if this version may be written, otherwise the refusal.
   Answer may_write(const Target& target, const base::Version& version);

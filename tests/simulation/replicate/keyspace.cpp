@@ -308,6 +308,9 @@ size_t element_count(const Value& value) {
 }
 
 std::vector<std::string> elements_of(const Value& value, size_t from, size_t count) {
+  if (const auto* text = std::get_if<std::string>(&value)) {
+    return {text->substr(std::min(from, text->size()), count)};
+  }
   std::vector<std::string> all;
   if (const auto* list = std::get_if<List>(&value)) all.assign(list->begin(), list->end());
   if (const auto* set = std::get_if<Set>(&value)) all.assign(set->begin(), set->end());
@@ -324,6 +327,11 @@ std::vector<std::string> elements_of(const Value& value, size_t from, size_t cou
 
 void add_elements(std::optional<Value>& value, char letter,
                   std::span<const std::string_view> elements) {
+  if (letter == 's') {
+    if (!value) value = std::string();
+    std::get<std::string>(*value).append(elements.front());
+    return;
+  }
   if (!value) value = letter == 'l' ? Value(List()) : letter == 'e' ? Value(Set()) : Value(Hash());
   if (auto* list = std::get_if<List>(&*value))
     list->insert(list->end(), elements.begin(), elements.end());

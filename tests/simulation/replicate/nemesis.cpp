@@ -32,6 +32,8 @@ void World::start_proxy(uint32_t index) {
   options.pool = cluster::PoolSerial{1};
   options.sweep_pause = std::chrono::microseconds(profile_.sweep_pause_us);
   if (profile_.part_size != 0) options.part_size = profile_.part_size;
+  // Strings then travel in parts, too, and most collections as pieces of their dump.
+  if (profile_.part_size == 2) options.value_bytes = 1;
   if (workload_) options.lanes = static_cast<uint16_t>(profile_.lanes);
   if (profile_.forgets_idle_keys) options.cache_bytes = 100;
   proxy.coordinator = std::make_unique<replicate::Coordinator>(options);

@@ -18,7 +18,7 @@ namespace {
 /// The names of the requests, in the order of acceptor::Request's variant.
 constexpr auto kRequestNames =
     std::to_array<const char*>({"admit", "install", "full", "delta", "read", "adopt", "dump",
-                                "part", "stage", "floor", "forget", "purge", "scan"});
+                                "part", "stage", "floor", "forget", "purge", "scan", "piece"});
 static_assert(kRequestNames.size() ==
               std::variant_size_v<decltype(redis::acceptor::Request::what)>);
 

@@ -34,6 +34,8 @@ struct OwnedRequest {
       own(what.payload);
     } else if constexpr (std::is_same_v<What, acceptor::Adopt>) {
       own(what.recorded);
+    } else if constexpr (std::is_same_v<What, acceptor::Piece>) {
+      own(what.cursor);
     } else if constexpr (std::is_same_v<What, acceptor::Stage>) {
       own(what.elements);
     } else if constexpr (std::is_same_v<What, acceptor::Delta> ||

@@ -47,6 +47,7 @@ Profile swarm(base::Random& random) {
   profile.fault_us = draw.one_of(30'000, 300'000, 900'000);
   profile.ends_deleted = random.below(2) == 0;
   profile.part_size = random.below(2) == 0 ? 20 : 0;
+  if (profile.part_size != 0 && profile.faults % 4 == 3) profile.part_size = 2;
   return profile;
 }
 

@@ -42,6 +42,16 @@ TEST_CASE("replicate: a large state comes in parts to a member that lags") {
   CHECK(scene.counters(0).copies == 1);
 }
 
+TEST_CASE("replicate: a large string comes in parts, too") {
+  Scene scene(1, 3, 3, kPart);
+  scene.cut(0, kLagging);
+  REQUIRE(scene.call(0, {"set", "{k}", std::string(5 * kPart, 'x') + "end"}) == "ok +OK");
+  scene.flow(0, kLagging);
+  scene.pass(10s);
+  CHECK(has_all(scene));
+  CHECK(scene.counters(0).copies == 1);
+}
+
 TEST_CASE("replicate: what is written beside a large state does not make it travel again") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
