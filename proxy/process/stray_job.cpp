@@ -74,12 +74,13 @@ StrayJob::Answer StrayJob::answer(const std::string& text, const Context& contex
                          : control::PlanBuilder(context.builder)
                                .build(context.settings, map_after(command, context.map));
   begin(*pool, StrayFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
+        servers_in_use(pool->id, *context.plan, *after, context.map),
         body.contains("change") && !deletes_);
   return progress();
 }
 
 void StrayJob::begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finders,
-                     bool is_for_plan) {
+                     std::vector<ServerInUse> others, bool is_for_plan) {
   ++id_;
   pool_ = pool.id;
   pool_name_ = pool.name;
@@ -93,13 +94,22 @@ void StrayJob::begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finde
     order.most_keys = kKeysForPlan / std::max<size_t>(finders.size(), 1);
     order.timeout = std::max<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(2));
   }
-  thread_ = std::jthread([this, order, all = std::move(finders)](std::stop_token stop) mutable {
+  thread_ = std::jthread([this, order, all = std::move(finders),
+                          in_use = std::move(others)](std::stop_token stop) mutable {
     order.interruption = [&]() -> std::string {
       if (is_outdated_) return "the ring has changed, or the cluster is unreachable";
       const bool is_abandoned = io::monotonic_now() - asked_at_.load() > kSweepPatience;
       return is_abandoned || stop.stop_requested() ? "the sweep was interrupted" : "";
     };
-    for (const StrayFinder& finder : all) {
+    const auto objections =
+        order.deletes ? find_aliases(all, in_use, order) : std::vector<std::string>(all.size());
+    for (size_t i = 0; i < all.size(); ++i) {
+      const StrayFinder& finder = all[i];
+      if (!objections[i].empty()) {
+        servers_.push_back(
+            {.label = finder.server().label, .counts = {}, .problem = objections[i]});
+        continue;
+      }
       const SweptServer& swept = servers_.emplace_back(sweep_strays(finder, order));
       if (swept.counts.deleted == 0) continue;
       io::log_info(

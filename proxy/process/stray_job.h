@@ -39,7 +39,8 @@ class StrayJob {
   bool is_sweeping() const { return !is_done_; }
 
  private:
-  void begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finders, bool is_for_plan);
+  void begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finders,
+             std::vector<ServerInUse> others, bool is_for_plan);
   Answer progress();
 
   uint64_t id_ = 0;

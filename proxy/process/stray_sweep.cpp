@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 #include <chrono>
+#include <map>
 #include <span>
 #include <thread>
 #include <utility>
@@ -15,6 +16,7 @@
 #include "consensus/base/text.h"
 #include "proxy/io/endpoints.h"
 #include "proxy/io/server_connection.h"
+#include "proxy/member/random.h"
 
 namespace quorate::process {
 
@@ -65,6 +67,33 @@ void append_delete(std::string_view key, std::string& out) {
   out.append(" b\r\n");
 }
 
+ServerConnection connect_to(const relay::BackendPlan& server, const SweepOrder& order) {
+  return {io::address_of(server),
+          order.protocol,
+          {.user = server.user, .password = server.password},
+          order.timeout};
+}
+
+/// Returns a text that is the same for all addresses of a server, or "" if the server gives none.
+/// The first address of a memcached stores its own text under `key`.
+std::string identity_of(const relay::BackendPlan& server, const std::string& key, bool may_store,
+                        const SweepOrder& order) {
+  ServerConnection connection = connect_to(server, order);
+  if (order.protocol == cluster::Protocol::kRedis) {
+    return redis::read_identity(connection.ask({"INFO", "server"})).run_id;
+  }
+  const std::string address = io::address_of(server).text();
+  if (may_store) {
+    connection.send("add " + key + " 0 600 " + std::to_string(address.size()) + "\r\n" + address +
+                    "\r\n");
+    connection.receive();
+  }
+  connection.send("get " + key + "\r\n");
+  const std::string line = connection.receive();
+  if (line.starts_with("VALUE ")) return connection.receive();
+  return line == "END\r\n" && !may_store ? address : "";
+}
+
 class ServerSweep {
  public:
   ServerSweep(const StrayFinder& finder, const SweepOrder& order)
@@ -78,14 +107,7 @@ class ServerSweep {
   }
 
  private:
-  ServerConnection connect() const {
-    const relay::BackendPlan& server = finder_.server();
-    return {io::address_of(server),
-            order_.protocol,
-            {.user = server.user, .password = server.password},
-            order_.timeout};
-  }
-
+  ServerConnection connect() const { return connect_to(finder_.server(), order_); }
   bool goes_on() {
     if (result_.problem.empty()) result_.problem = order_.interruption();
     result_.is_partial = listed_ >= order_.most_keys;
@@ -209,6 +231,51 @@ class ServerSweep {
 };
 
 }  // namespace
+
+std::vector<std::string> find_aliases(const std::vector<StrayFinder>& finders,
+                                      const std::vector<ServerInUse>& others,
+                                      const SweepOrder& order) {
+  const bool is_redis = order.protocol == cluster::Protocol::kRedis;
+  const std::string key = "~q:sweep:" + std::to_string(member::random_number());
+  std::map<std::string, std::string> identities;  // by address
+  const auto identify = [&](const relay::BackendPlan& server,
+                            bool may_store) -> const std::string& {
+    const auto [known, is_new] = identities.try_emplace(io::address_of(server).text());
+    if (is_new && order.interruption().empty())
+      known->second = identity_of(server, key, may_store, order);
+    return known->second;
+  };
+  for (const StrayFinder& finder : finders) identify(finder.server(), true);
+
+  std::vector<std::string> objections;
+  for (const StrayFinder& finder : finders) {
+    const std::string& own = identify(finder.server(), true);
+    const std::string address = io::address_of(finder.server()).text();
+    std::string& objection = objections.emplace_back();
+    if (own.empty()) objection = "the server does not answer, or does not tell which server it is";
+    for (const ServerInUse& other : others) {
+      if (!objection.empty()) break;
+      if (other.server != nullptr && io::address_of(*other.server).text() == address) continue;
+      const std::string its =
+          other.server != nullptr ? identify(*other.server, false) : other.run_id;
+      if (its == own) {
+        objection = "the same server is in use under another address, in pool " + other.pool;
+      } else if (other.server == nullptr && !is_redis) {
+        objection =
+            "this proxy does not serve pool " + other.pool + ", which may use this server, too";
+      } else if (its.empty() && other.has_keys) {
+        objection = other.server->label + " does not answer, and may be the same server";
+      }
+    }
+  }
+  for (const StrayFinder& finder : finders) {
+    if (is_redis || identify(finder.server(), true).empty()) continue;
+    ServerConnection connection = connect_to(finder.server(), order);
+    connection.send("delete " + key + "\r\n");
+    connection.receive();
+  }
+  return objections;
+}
 
 SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order) {
   return ServerSweep(finder, order).run();

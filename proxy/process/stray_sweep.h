@@ -29,6 +29,14 @@ struct SweptServer {
   std::string problem;      ///< why the sweep failed; `counts` is then incomplete
 };
 
+/// Returns, for each finder, why nothing may be deleted on its server: the server is also one of
+/// `others`, or that cannot be ruled out. A Redis is known by its run_id. A memcached has no
+/// identity, so it gets an item with a random key for a moment, and every address is asked for that
+/// item.
+std::vector<std::string> find_aliases(const std::vector<StrayFinder>& finders,
+                                      const std::vector<ServerInUse>& others,
+                                      const SweepOrder& order);
+
 SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order);
 
 }  // namespace quorate::process

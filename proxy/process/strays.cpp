@@ -7,6 +7,35 @@
 
 namespace quorate::process {
 
+std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
+                                        const relay::ServingPlan& after,
+                                        const cluster::ClusterMap& map) {
+  const relay::PoolPlan& swept = *after.pools[pool];
+  std::vector<ServerInUse> servers;
+  std::set<cluster::BackendSerial> served;
+  std::set<cluster::BackendId> listed;
+  for (const relay::ServingPlan* plan : {&after, &now}) {
+    for (const auto& backend : plan->backends) {
+      if (backend == nullptr || backend->is_nobody() || !listed.insert(backend->id).second)
+        continue;
+      served.insert(backend->serial);
+      const relay::PoolPlan& its = *plan->pools[backend->pool];
+      if (its.protocol != swept.protocol) continue;
+      const bool has_keys = plan == &after && std::ranges::count(swept.members, backend->id) != 0;
+      servers.push_back({.server = backend, .pool = its.name, .has_keys = has_keys});
+    }
+  }
+  for (const auto& [serial, other] : map.backends) {
+    const cluster::PoolRules& rules = map.pools.at(other.pool).rules;
+    if (served.contains(serial) || other.state == cluster::BackendState::kRemoved ||
+        rules.protocol != swept.protocol) {
+      continue;
+    }
+    servers.push_back({.server = nullptr, .pool = rules.name, .run_id = other.run_id});
+  }
+  return servers;
+}
+
 bool StrayFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = map.find_pool(pool.name);
   return agreed != nullptr && !pool.versioned() && !pool.follows_servers &&

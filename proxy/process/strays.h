@@ -28,6 +28,20 @@ struct StrayCount {
   uint64_t deleted = 0;
 };
 
+/// A server that some pool uses, or is about to use.
+struct ServerInUse {
+  std::shared_ptr<const relay::BackendPlan>
+      server;  ///< nullptr if this proxy does not serve the pool
+  std::string pool;
+  std::string run_id{};   ///< from the map; only without `server`
+  bool has_keys = false;  ///< it has keys of the pool that is swept, also after the change
+};
+
+/// Returns the servers of all pools that have the protocol of `pool`.
+std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
+                                        const relay::ServingPlan& after,
+                                        const cluster::ClusterMap& map);
+
 /// Finds the strays on one server, for the current ring and for the ring after a change.
 class StrayFinder {
  public:

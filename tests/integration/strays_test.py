@@ -6,7 +6,8 @@ import json
 
 import cluster
 import harness
-from harness import QUORATE, connect, run, wait_until
+from harness import HOST, QUORATE, connect, run, wait_until
+from neighbours import neighbour_of
 from resp import Resp
 
 KEYS = [b"key:%d" % i for i in range(1500)] + [b"odd \r\n%%20\xff%d" % i for i in range(30)]
@@ -117,6 +118,21 @@ class Strays(cluster.ClusterTest):
             self.assertIn(why, self.backend(proxy, *add, "--drop-strays", code=1))
             self.assertEqual(Redis.count(address, b"v"), len(KEYS))
         self.assertIn("at random", self.backend(proxy, "strays", "--pool", "q", "--drop", code=1))
+
+    def test_a_server_with_two_addresses_keeps_its_keys(self):
+        second = neighbour_of(f"{HOST}:0").removesuffix(":0")
+        for protocol, kind, server in [("memcached", Memcached, self.memcached("-l", second)),
+                                       ("redis", Redis, self.redis("--bind", HOST, second))]:
+            alias, common = neighbour_of(server.address), {"protocol": protocol, **PATIENT}
+            other = (self.memcached() if kind is Memcached else self.redis()).address
+            for pools in [{"p": {"backends": [server.address, alias], **common}},
+                          {"p": {"backends": [server.address, other], **common}, "q": {"backends": [alias], **common}}]:
+                with self.subTest(protocol=protocol, pools=len(pools)):
+                    proxy = self.quorate(pools)
+                    used = proxy.address(list(pools)[-1])
+                    kind.write(used, b"live")
+                    self.assertIn("under another address", self.backend(proxy, "strays", "-p", "p", "--drop", code=1))
+                    self.assertEqual(kind.count(used, b"live"), len(KEYS))
 
     def test_a_dead_server_stops_the_change_unless_it_is_the_one_that_goes(self):
         proxy, servers = self.redis_pool(3, **PATIENT)
