@@ -21,9 +21,12 @@ constexpr size_t kVersionBytes = 32;
 constexpr size_t kNoteTextBytes = 2048;
 constexpr size_t kNoteTextOffset = relay::kForwardHeaderBytes + sizeof(uint32_t);
 
-std::string note_of(cluster::BackendSerial backend, const std::string& failure) {
+/// In place of a backend's serial: this bit and a pool's serial. The text is about a locked key.
+constexpr uint32_t kNoteOfPool = 0x8000'0000;
+
+std::string note_of(uint32_t subject, const std::string& failure) {
   std::string note(kNoteTextOffset, '\0');
-  base::store_u32(note.data() + relay::kForwardHeaderBytes, cluster::number(backend));
+  base::store_u32(note.data() + relay::kForwardHeaderBytes, subject);
   return note + failure;
 }
 
@@ -40,6 +43,8 @@ CopyAlarms::News CopyAlarms::on_reports(const std::vector<control::WorkerReport>
                                         const cluster::ClusterMap& map, base::Instant now) {
   next_reports_ = now + kReportPause;
   News news;
+  std::erase_if(locked_keys_, [](const auto& one) { return one.second.reports_left == 0; });
+  for (auto& [pool, locked] : locked_keys_) --locked.reports_left;
   std::map<cluster::BackendSerial, std::string> failures;
   for (const control::WorkerReport& report : reports) {
     read_versions(report, plan);
@@ -47,12 +52,17 @@ CopyAlarms::News CopyAlarms::on_reports(const std::vector<control::WorkerReport>
       if (pool.id >= plan.pools.size() || plan.pools[pool.id] == nullptr) continue;
       failures.insert(pool.sweep.copies.failures.begin(), pool.sweep.copies.failures.end());
       read_losses(report.worker, pool, plan.pools[pool.id]->name, news);
+      const cluster::Pool* agreed = map.find_pool(plan.pools[pool.id]->name);
+      if (agreed == nullptr || pool.alarms.locked_key.empty()) continue;
+      locked_keys_[agreed->serial] = {pool.alarms.locked_key, kFailureReports};
+      news.notes.push_back(
+          note_of(kNoteOfPool | cluster::number(agreed->serial), pool.alarms.locked_key));
     }
   }
   for (const auto& [backend, failure] : failures) {
     servers_[backend].failure = failure;
     servers_[backend].reports_left = kFailureReports;
-    news.notes.push_back(note_of(backend, failure));
+    news.notes.push_back(note_of(cluster::number(backend), failure));
   }
   std::erase_if(servers_, [&](const auto& one) { return !map.backends.contains(one.first); });
   for (auto& [backend, server] : servers_) {
@@ -95,9 +105,16 @@ void CopyAlarms::read_losses(uint32_t worker, const control::WorkerReport::Pool&
 bool CopyAlarms::take_note(std::string_view bytes, const cluster::ClusterMap& map) {
   if (bytes.size() < kNoteTextOffset) return false;
   if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
-  const cluster::BackendSerial backend{base::load_u32(bytes.data() + relay::kForwardHeaderBytes)};
+  const uint32_t subject = base::load_u32(bytes.data() + relay::kForwardHeaderBytes);
+  std::string text = replicate::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
+  if ((subject & kNoteOfPool) != 0) {
+    const cluster::PoolSerial pool{subject & ~kNoteOfPool};
+    if (map.pools.contains(pool)) locked_keys_[pool] = {std::move(text), kFailureReports};
+    return true;
+  }
+  const cluster::BackendSerial backend{subject};
   if (!map.backends.contains(backend)) return true;
-  servers_[backend].failure = replicate::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
+  servers_[backend].failure = std::move(text);
   servers_[backend].reports_left = kFailureReports;
   return true;
 }
@@ -115,6 +132,15 @@ std::string CopyAlarms::failure_in(const cluster::ClusterMap& map, cluster::Pool
     return "copies fail at " + backend->second.rules.address + ": " + server.failure;
   }
   return {};
+}
+
+std::map<std::string, std::string> CopyAlarms::locked_keys(const cluster::ClusterMap& map) const {
+  std::map<std::string, std::string> by_name;
+  for (const auto& [serial, locked] : locked_keys_) {
+    const auto pool = map.pools.find(serial);
+    if (pool != map.pools.end()) by_name[pool->second.rules.name] = locked.text;
+  }
+  return by_name;
 }
 
 std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,

@@ -47,6 +47,8 @@ class CopyAlarms {
   std::string failure_at(cluster::BackendSerial backend) const;
   /// Returns a failure at any server of the pool, or "". It may be the source of a resync.
   std::string failure_in(const cluster::ClusterMap& map, cluster::PoolSerial pool) const;
+  /// Returns replicate::Alarms::locked_key of any member, by the name of the pool.
+  std::map<std::string, std::string> locked_keys(const cluster::ClusterMap& map) const;
   /// Returns the warnings about `pool`, each a line such as "pool p: server versions differ: ...".
   std::vector<std::string> warnings(const cluster::ClusterMap& map,
                                     const cluster::Pool& pool) const;
@@ -59,12 +61,18 @@ class CopyAlarms {
     base::Instant next_log{};
   };
 
+  struct LockedKey {
+    std::string text;
+    uint32_t reports_left = 0;
+  };
+
   void read_versions(const control::WorkerReport& report, const relay::ServingPlan& plan);
   void read_losses(uint32_t worker, const control::WorkerReport::Pool& pool,
                    const std::string& name, News& news);
 
   base::Instant next_reports_{};
   std::map<cluster::BackendSerial, Server> servers_;
+  std::map<cluster::PoolSerial, LockedKey> locked_keys_;
   std::map<std::pair<uint32_t, cluster::PoolId>, uint64_t> logged_losses_;  ///< by worker and pool
 };
 

@@ -140,7 +140,7 @@ void Coordinator::carried_out() {
 }
 
 Alarms Coordinator::alarms() const {
-  return {slots_.count_unowned(), suspects_.damage(context_.now())};
+  return {slots_.count_unowned(), suspects_.damage(context_.now()), transactions_.locked_key()};
 }
 
 void Coordinator::begin_event(Now now) {

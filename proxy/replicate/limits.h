@@ -88,6 +88,8 @@ inline constexpr uint32_t kLargestPatienceShift = 3;
 /// Steps that end locks have this many further places among the guests, whose commands may be
 /// waiting for these very steps.
 inline constexpr uint32_t kGuestsThatEndLocks = 32'768;
+/// The operator is told of a confirm that has been failing for this long.
+inline constexpr base::Duration kConfirmAlarmDelay = std::chrono::seconds(2);
 /// The longest pause between two questions about one lock.
 inline constexpr base::Duration kLongestAskPause = std::chrono::milliseconds(100);
 /// A worker asks about no lock while it runs this many steps.

@@ -153,6 +153,8 @@ struct Alarms {
   /// Slots that this worker does not hold, although no other proxy is their recorded owner.
   uint32_t unowned_slots = 0;
   std::vector<ServerDamage> damage;  ///< at most one entry per server
+  /// A key that a committed transaction cannot write, and the reason, as printable text; or empty.
+  std::string locked_key{};
 };
 
 /// The progress of the sweeps over this worker's slots.

@@ -75,6 +75,20 @@ class Copies(QuorumTest):
         Resp(servers[1].address).ask("ACL", "SETUSER", "default", "+getrange")
         self.wait_for_resync(member, servers[0])
 
+    def test_every_member_tells_of_a_key_that_a_committed_transaction_cannot_write(self):
+        members, servers = self.quorum(proxies="ab", busy_timeout="1s")
+        self.wait_for_transactions(members)
+        client = Resp(members[0].proxy.address())
+        self.assertEqual(client.ask("RPUSH", "source", "x"), 1)
+        for server in servers:
+            Resp(server.address).ask("ACL", "SETUSER", "default", "-restore")
+        client.ask("RENAME", "source", "target")
+        for member in members:
+            wait_until(lambda: "key 'target'" in self.status(member), "status to name the key")
+        for server in servers:
+            Resp(server.address).ask("ACL", "SETUSER", "default", "+restore")
+        wait_until(lambda: client.ask("LRANGE", "target", 0, -1) == [b"x"], "the transaction to end")
+
 
 del QuorumTest
 

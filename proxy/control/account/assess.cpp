@@ -57,6 +57,20 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
   findings.push_back(std::move(finding));
 }
 
+void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
+                  std::vector<Finding>& findings) {
+  const auto locked = situation.locked_keys.find(pool.name);
+  // A pool without a quorum or with full servers says so already.
+  if (locked == situation.locked_keys.end() || refusal_of(findings, pool.name) != nullptr) return;
+  findings.push_back(
+      {{.kind = IncidentKind::kKeyLocked,
+        .severity = Severity::kDown,
+        .pool = pool.name,
+        .what = "keeps a key locked, because a committed transaction cannot write it",
+        .why = locked->second,
+        .advice = "remove the reason at the servers; the transaction is then finished"}});
+}
+
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
                     std::vector<Finding>& findings) {
   constexpr size_t kMostScripts = 7;
@@ -233,6 +247,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   for (const auto& pool : situation.plan.pools) {
     if (pool == nullptr) continue;
     PoolAssessment(situation, *pool, shares, findings).run();
+    assess_locks(situation, *pool, findings);
     assess_scripts(situation, *pool, findings);
   }
   for (const auto& pool : situation.plan.pools) {

@@ -24,6 +24,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"server_setup", "servers are not set up for the pool", "servers are set up for the pool"},
     {"silent", "pool waits for a backend", "pool waits no longer"},
     {"backends_out", "pool lacks backends", "pool lacks no more backends"},
+    {"key_locked", "key stays locked", "no key stays locked"},
     {"script_refused", "script is refused", "scripts are allowed again"},
     {"commands_fail", "commands fail", "commands succeed again"},
     {"no_quorum", "quorum lost", "quorum regained"},

@@ -29,6 +29,7 @@ enum class IncidentKind : uint8_t {
   kServerSetup,    ///< servers are in use, but their configuration will make something fail
   kSilent,         ///< servers do not answer, but may only be busy
   kBackendsOut,    ///< backends are not in use, and no key depends on them
+  kKeyLocked,      ///< a committed transaction cannot write a key, which stays locked
   kScriptRefused,  ///< scripts have kept servers busy, and are refused
   kCommandsFail,   ///< commands keep failing, and no other incident says so
   // Of the cluster.

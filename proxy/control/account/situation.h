@@ -43,6 +43,7 @@ struct Situation {
   std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
   std::vector<std::string> expired_certificates{};
   std::vector<cluster::BusyScripts> busy_scripts{};
+  std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

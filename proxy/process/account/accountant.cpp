@@ -253,6 +253,7 @@ const control::Account& Accountant::fresh_account() {
       .dns_problems = from_.resolver.problems(),
       .expired_certificates = control::expired_certificates(from_.settings, io::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
+      .locked_keys = from_.upkeep.copy_alarms().locked_keys(from_.topology.map()),
       .imitated = imitated_,
       .config_file = config_file_,
       .admin_option = admin_option_,

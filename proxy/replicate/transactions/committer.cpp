@@ -1,8 +1,10 @@
 #include "proxy/replicate/transactions/committer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "backends/wire/resp_cursor.h"
+#include "proxy/replicate/copy_problems.h"
 #include "proxy/replicate/mutation.h"
 #include "proxy/replicate/transactions/record.h"
 
@@ -69,6 +71,13 @@ void Committer::on_tick() {
   }
 }
 
+std::string Committer::locked_key() const {
+  for (const auto& [number, open] : open_) {
+    if (open.failing_since <= context_.now() - limits::kConfirmAlarmDelay) return open.failure;
+  }
+  return {};
+}
+
 void Committer::on_commit(uint64_t number, const StepResult& result) {
   Open& open = open_.at(number);
   const Prepared& prepared = open.prepared;
@@ -103,6 +112,11 @@ void Committer::on_confirm(uint64_t number, uint32_t item, const StepResult& res
   Open& open = open_.at(number);
   if (!is_written(result)) {
     if (!mutated(Mutation::kReleaseBeforeConfirmed)) open.due.push_back(item);
+    const std::string_view why = result.reply.substr(0, result.reply.find('\r'));
+    open.failing_since = std::min(open.failing_since, context_.now());
+    open.failure =
+        "key '" + printable(open.confirms[item].key(), CopyProblems::kTextBytes) +
+        "': " + printable(why.substr(why.starts_with('-') ? 1 : 0), CopyProblems::kTextBytes);
   } else if (item < open.results.size()) {
     open.prepared.replies.add(result.reply.size());
     if (!open.prepared.replies.is_too_large()) open.results[item] = result.reply;

@@ -44,6 +44,8 @@ class Committer {
   /// Repeats the steps that have failed.
   void on_tick();
   bool is_idle() const { return open_.empty() && !lanes_.has_spent_records(); }
+  /// Returns Alarms::locked_key.
+  std::string locked_key() const;
 
  private:
   /// A transaction, or a release if it has no confirms.
@@ -54,6 +56,8 @@ class Committer {
     std::vector<std::string> results{};                ///< of the changes, if the reply needs them
     std::vector<uint32_t> due{};                       ///< the confirms that are not running
     size_t outstanding = 0;
+    base::Instant failing_since = base::kNever;
+    std::string failure{};  ///< of the last confirm that has failed
   };
 
   void on_commit(uint64_t number, const StepResult& result);
