@@ -61,7 +61,8 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
 }
 
 [[gnu::always_inline]] inline Wait ClientReader::backpressure(Session& session) {
-  if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr) {
+  if (session.slots.in_flight() >= session.pacing.window() && session.large == nullptr &&
+      !opens_first_window(session)) {
     return Wait::kPipeline;
   }
   if (session.output.size() > limits::kOutputHighWater && session.large == nullptr) [[unlikely]] {
@@ -74,6 +75,20 @@ void ClientReader::consume_with_care(Session& session, const char* begin, const 
   if (memory_.must_measure()) [[unlikely]]
     return Wait::kMemory;
   return Wait::kNone;
+}
+
+[[gnu::noinline]] bool ClientReader::opens_first_window(Session& session) {
+  constexpr uint32_t kWindowsAtOnce = 2;
+  constexpr base::Duration kPeriod = std::chrono::milliseconds(100);
+  if (!session.pacing.lacks_first_window()) return false;
+  if (turn_.now() >= first_windows_until_) {
+    first_windows_until_ = turn_.now() + kPeriod;
+    first_windows_ = 0;
+  }
+  if (first_windows_ == kWindowsAtOnce) return false;
+  ++first_windows_;
+  session.pacing.open_first_window();
+  return true;
 }
 
 void ClientReader::begin_wait(Session& session, Wait wait) {

@@ -51,6 +51,8 @@ class ClientReader {
   /// Returns the reason why the session may dispatch no command now, or Wait::kNone.
   Wait backpressure(Session& session);
   /// Stores the wait of the session's next command. Wait::kNone means that more bytes are needed.
+  /// Returns false if the session has its first window already, or too many have just got theirs.
+  bool opens_first_window(Session& session);
   void begin_wait(Session& session, Wait wait);
   void keep_in_backlog(Session& session, const char* begin, const char* end);
   /// Dispatches the backlog piece by piece, as if it were read now.
@@ -69,6 +71,8 @@ class ClientReader {
   Uploads& uploads_;
   Unfinished& unfinished_;
   Departures& departures_;
+  uint32_t first_windows_ = 0;  // in the period that ends at first_windows_until_
+  base::Instant first_windows_until_{};
 };
 
 }  // namespace quorate::relay

@@ -12,6 +12,14 @@ using link::Link;
 using link::LinkState;
 using link::Pending;
 
+namespace {
+
+/// A client with large values sends one request at a time while the backend would owe so many bytes
+/// with replies of that client's size. Every other reply would wait until the server has made them.
+constexpr size_t kOwedReplyBytes = 16 * limits::kMiB;
+
+}  // namespace
+
 OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
   if (leads_.is_in_shard(backend)) {
     if (leads_.holds_commands(backend)) return Wait::kLead;
@@ -258,6 +266,10 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
       [[unlikely]] {
     if (session.deferred != 0) return Wait::kAnswered;
     return dialects_.of(session).pick_tracked(session, backend, link);
+  }
+  if (session.bulky > 0 && session.slots.in_flight() != 0 &&
+      session.pacing.largest_value() * backend.counters.in_flight > kOwedReplyBytes) [[unlikely]] {
+    return Wait::kAnswered;
   }
   Link* chosen = nullptr;
   if (session.pin != nullptr && session.pin->backend() == backend.number()) [[unlikely]] {

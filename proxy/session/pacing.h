@@ -5,7 +5,8 @@
 // for this.
 //
 // The *window* limits the commands in flight, because a shared connection cannot wait for one
-// client. It begins small, grows with small replies and shrinks with large ones.
+// client. It begins small, grows with small replies and shrinks with large ones. Few clients at a
+// time get a first window of more than one command, because all their replies may be large.
 //
 // The *credit* limits the unsent replies: they may grow by as many bytes as the client has sent
 // without reading. So SETs are executed and their replies are held, while GETs of large values are
@@ -27,7 +28,13 @@ class Pacing {
  public:
   /// Returns the number of commands that may be in flight, at least 1.
   uint32_t window() const { return window_; }
-  void limit_window(uint32_t max_pipeline) { window_ = std::min(window_, max_pipeline); }
+  void limit_window(uint32_t max_pipeline) {
+    window_ = std::min(window_, max_pipeline);
+    first_window_ = std::min(first_window_, max_pipeline);
+  }
+  /// Returns true if the client's replies are unknown, and it has not got its first window yet.
+  bool lacks_first_window() const { return largest_ == 0 && window_ < first_window_; }
+  void open_first_window() { window_ = first_window_; }
   /// Shrinks the first window, unless some reply sizes are known already. Used for commands that
   /// cannot be retried.
   void begin_carefully() {
@@ -85,7 +92,8 @@ class Pacing {
   static constexpr uint32_t kMemory = 256;     // a large reply is remembered for this many replies
   static constexpr base::Duration kPause = std::chrono::seconds(1);
 
-  uint32_t window_ = kFirstWindow;
+  uint32_t window_ = 1;
+  uint32_t first_window_ = kFirstWindow;
   uint32_t largest_ = 0;  // size of the largest recent value, decaying; 0 before the first value
   uint64_t pieces_ = 0;   // bytes of incomplete replies
   size_t credit_ = 0;

@@ -85,6 +85,7 @@ struct Transaction {
   };
   std::vector<Own> own;
   size_t queue_length = 0;
+  size_t read_commands = 0;  ///< only in a replicated pool
   size_t reads = 0;      ///< the reads at the start of `queued` (connection/read_transactions.h)
   std::string read_key;  ///< the first key of these reads
   std::optional<std::string> shard_key;  ///< the first key of `queued`, in a pool with followers
@@ -232,6 +233,7 @@ struct Session : link::Channel, Detours {
   size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
+  bool has_sent_exec = false;  ///< replicated pools: `expected_reply` also stands for a transaction
   bool has_written_elsewhere = false;  ///< in another pool than `home`, since the last WAIT
   uint8_t failed_logins = 0;
   bool has_waited_to_log_in = false;  ///< since the last wrong password

@@ -28,7 +28,8 @@ class Sieges:
         def work(number):
             value = b"%d" % number + b"x" * 200_000
             self.assertEqual(client.ask("SET", "large", value), b"OK")
-            self.assertTrue(client.ask("MGET", "large", "absent") == [value, None])
+            values = client.ask("MGET", "large", "absent")
+            self.assertTrue(values == [value, None], repr(values)[:200])
             self.assertEqual(set(client.ask_all([("SET", f"n{i}", i) for i in range(20)])), {b"OK"})
             with Resp(address, 120) as visitor:
                 self.assertIsInstance(visitor.ask("PUBLISH", "neighbours", number), int)

@@ -182,8 +182,8 @@ class SlowBackends(Attacks, Test):
         before = work()
         clients = [harness.connect(proxy.address()) for _ in range(8000)]
         for client in clients:
-            client.sendall(encode("MGET", silent, answered) * 4)
-        wait_until(lambda: proxy.metric("quorate_backend_requests_total") >= 8 * len(clients), "the reads")
+            client.sendall(encode("GET", answered) + encode("MGET", silent, answered) * 4)  # the GET opens the window
+        wait_until(lambda: proxy.metric("quorate_backend_requests_total") >= 9 * len(clients), "the reads")
         to_begin = work() - before
         for client in clients:
             client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))

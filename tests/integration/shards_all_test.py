@@ -169,10 +169,13 @@ class WithoutTheGroup(AllTest):
         self.start()
         value = b"v" * 30_000
         self.assertEqual(self.client(self.observer).ask("SET", "a", value), b"OK")
-        self.freeze_followers()
         # Each client has 16 commands in flight, and the bound is an eighth of max_memory or 64 MiB.
         count = (64 if harness.SANITIZED else 16) * 2**20 // (16 * len(value)) + 1
-        reads = [self.held(self.client(self.observer), *[("GET", "a")] * 16) for _ in range(count)]
+        readers = [self.client(self.observer) for _ in range(count)]
+        for reader in readers:
+            reader.ask_all([("GET", "none")] * 50)  # a pipeline with small replies opens the window
+        self.freeze_followers()
+        reads = [self.held(reader, *[("GET", "a")] * 16) for reader in readers]
         wait_until(lambda: self.observer.proxy.metric(WAITING) == 16 * count, "a full queue")
         late = self.client(self.observer)
         late.send_raw(encode("CLIENT", "SETNAME", "late") + encode("SET", "late", "1"))

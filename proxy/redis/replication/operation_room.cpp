@@ -21,9 +21,16 @@ void OperationRoom::adopt_memory_limit() {
   share_ = std::max(relay_.memory.share(kWeightsDivisor), 2 * kLight);
 }
 
+void OperationRoom::note_error(Session& session, std::string_view error) {
+  for (const std::string_view words : {"no room", "too large", "too long to be passed on"}) {
+    if (error.find(words) != error.npos)
+      session.expected_reply = std::max(session.expected_reply, 4 * kMedium);
+  }
+}
+
 void OperationRoom::wait(const Session& session, size_t weight) {
   if (weight <= kLight) return waiters_.add(session);
-  heavy_waiters_.push_back({session.id, weight});
+  large_[class_of(weight)].waiters.push_back({session.id, weight});
 }
 
 void OperationRoom::wake(size_t running) {
@@ -34,11 +41,13 @@ void OperationRoom::wake(size_t running) {
   waiters_.wake(relay_.clients, running == 0 ? SIZE_MAX : room);
   // Each attempt copies the command, so only those are woken that will be admitted. Without a
   // running operation no further call is certain, so all sessions are resumed then.
-  size_t weights = heavy_weights_;
-  for (; !heavy_waiters_.empty() && (weights < share_ || running == 0);
-       heavy_waiters_.pop_front()) {
-    weights += heavy_waiters_.front().weight;
-    relay_.clients.on_room(heavy_waiters_.front().session);
+  for (Large& large : large_) {
+    size_t weights = large.weights;
+    for (; !large.waiters.empty() && (weights < share_ || running == 0);
+         large.waiters.pop_front()) {
+      weights += large.waiters.front().weight;
+      relay_.clients.on_room(large.waiters.front().session);
+    }
   }
 }
 

@@ -3,12 +3,13 @@
 // start.
 //
 // The number of operations is bounded, which suffices for small ones. Every other operation has a
-// *weight*: the size of its command, and of the reply that its client's last replies suggest. Heavy
-// operations start while their running weights are within one share. Light ones have two shares of
-// their own, so neither kind queues behind the other. One operation counts for a share at most.
+// *weight*: the size of its command, and of the reply that its client's last replies suggest.
+// Light, medium and heavy operations each have their own room and queue, so that none waits behind
+// operations of a much larger size. They start while their running weights are within that room.
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <deque>
 #include <string_view>
@@ -31,12 +32,16 @@ class OperationRoom {
   size_t weight_of(const Session& session, size_t bytes, bool is_read) const {
     size_t reply = session.expected_reply;
     if (reply == 0 && is_read) reply = first_reply_;
+    // Each read of a client's first transaction may bring a large value.
+    if (session.transaction != nullptr && !session.has_sent_exec) [[unlikely]]
+      reply = std::max(reply, session.transaction->read_commands * limits::kReadBytes);
     const size_t weight = bytes + reply / 2;  // a reply has fewer copies than a command
-    return weight <= kSmall ? 0 : std::min(weight, share_);
+    return weight <= kSmall ? 0 : weight;
   }
-  /// Records a reply, for the weight of the session's next commands. An error tells nothing.
+  /// Records a reply, for the weight of the session's next commands.
   void note_reply(Session& session, std::string_view reply) {
-    if (reply.starts_with('-')) return;
+    if (reply.starts_with('-')) [[unlikely]]
+      return note_error(session, reply);
     if (session.expected_reply == 0)
       first_reply_ = std::max({reply.size(), first_reply_ / 8 * 7, kLight});
     session.expected_reply = std::max(reply.size() + 1, session.expected_reply / 2);
@@ -44,14 +49,20 @@ class OperationRoom {
 
   bool admits(size_t weight) const {
     if (weight == 0) return true;
-    return weight <= kLight ? light_weights_ < share_ * kSharesOfLight : heavy_weights_ < share_;
+    if (weight <= kLight) return light_weights_ < share_ * kSharesOfLight;
+    return large_[class_of(weight)].weights < share_;
   }
   /// Like admits(), for one of a command's many keys. Such commands leave room for others.
   bool admits_part(size_t weight) const {
-    return weight == 0 || light_weights_ + heavy_weights_ < share_ / 2;
+    return weight == 0 ||
+           (weight <= kLight ? light_weights_ : large_[class_of(weight)].weights) < share_ / 2;
   }
-  void add(size_t weight) { (weight <= kLight ? light_weights_ : heavy_weights_) += weight; }
-  void remove(size_t weight) { (weight <= kLight ? light_weights_ : heavy_weights_) -= weight; }
+  void add(size_t weight) {
+    (weight <= kLight ? light_weights_ : large_[class_of(weight)].weights) += weight;
+  }
+  void remove(size_t weight) {
+    (weight <= kLight ? light_weights_ : large_[class_of(weight)].weights) -= weight;
+  }
 
   /// Queues a session that was not admitted. Its command must return Wait::kBackend.
   void wait(const Session& session, size_t weight);
@@ -61,21 +72,29 @@ class OperationRoom {
  private:
   static constexpr size_t kSmall = 512;
   static constexpr size_t kLight = 16 * limits::kKiB;
+  static constexpr size_t kMedium = 512 * limits::kKiB;
   static constexpr size_t kSharesOfLight = 2;
 
-  struct HeavyWaiter {
+  struct Waiter {
     base::SlabId session;
     size_t weight;
   };
+  struct Large {
+    size_t weights = 0;
+    std::deque<Waiter> waiters;
+  };
+
+  /// An error tells nothing about the size of replies, unless it says that the reply was too large.
+  static void note_error(Session& session, std::string_view error);
+  static size_t class_of(size_t weight) { return weight <= kMedium ? 0 : 1; }
 
   Core& relay_;
   size_t capacity_ = limits::kReplicatedOperations;
   size_t share_ = 0;
   size_t light_weights_ = 0;
-  size_t heavy_weights_ = 0;
   size_t first_reply_ = kLight;  // the size that a client without a history is expected to read
   RoomQueue waiters_;
-  std::deque<HeavyWaiter> heavy_waiters_;
+  std::array<Large, 2> large_;  // medium, heavy
 };
 
 }  // namespace quorate::redis

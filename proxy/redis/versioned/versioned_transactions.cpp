@@ -139,6 +139,7 @@ Progress VersionedTransactions::enqueue(const Command& command) {
   if (const auto error = admit_queued_commands(relay_, session))
     return replies_.refuse(session, *error);
   ++transaction.queue_length;
+  if (!may_write(command.spec)) ++transaction.read_commands;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
   return replies_.send(session, "+QUEUED\r\n");
 }
@@ -180,8 +181,10 @@ Progress VersionedTransactions::exec(Session& session) {
   }
   if (!transaction.own.empty()) return exec_with_own(session);
   const Progress progress = replication_.operations().submit(session, *transaction.replicated);
-  if (progress.is_done()) session.transaction.reset();
-  return progress;
+  if (!progress.is_done()) return progress;
+  session.transaction.reset();
+  session.has_sent_exec = true;
+  return kDone;
 }
 
 Progress VersionedTransactions::exec_with_own(Session& session) {
@@ -191,6 +194,7 @@ Progress VersionedTransactions::exec_with_own(Session& session) {
   if (!operations.has_room(session, weight)) return Wait::kBackend;
   const Join& join = exec_replies_.await(session);
   const auto transaction = std::move(session.transaction);
+  session.has_sent_exec = true;
   std::optional<TrackedCommands::Origin> tracked;
   if (session.tracking != nullptr) tracked = TrackedCommands::origin_of(session, join.slot);
   operations.submit_part(session.pool, session.id, weight, join.id, 0, is_resp3(session), tracked,
