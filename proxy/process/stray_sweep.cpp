@@ -9,7 +9,9 @@
 #include <utility>
 #include <vector>
 
+#include "backends/memcached/own_requests.h"
 #include "backends/redis/identity.h"
+#include "backends/redis/shard_look.h"
 #include "backends/wire/memcached_text.h"
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
@@ -25,6 +27,9 @@ namespace {
 using io::ServerConnection;
 
 constexpr size_t kKeysAtOnce = 500;
+constexpr uint64_t kKeysInSample = 10'000;
+/// Fewer keys may all be strays by chance.
+constexpr uint64_t kKeysThatTell = 20;
 /// Limit of memcached keys that are buffered for deletion. More strays need another listing.
 constexpr size_t kMostKeptStrays = 250'000;
 
@@ -94,6 +99,29 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
   return line == "END\r\n" && !may_store ? address : "";
 }
 
+/// Returns why the server's mark forbids deletions, or "".
+std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOrder& order) {
+  ServerConnection connection = connect_to(server, order);
+  std::string request;
+  std::optional<cluster::DataMark> mark;
+  if (order.protocol == cluster::Protocol::kRedis) {
+    redis::ask_for_mark(request);
+    connection.send(request);
+    mark = redis::mark_in(connection.receive());
+  } else {
+    memcached::append_get(request, memcached::Speech::kText, memcached::kOriginMark);
+    connection.send(request);
+    if (connection.receive().starts_with("VALUE ")) {
+      const std::string line = connection.receive();
+      mark = cluster::parse_mark(line.substr(0, line.find('\r')));
+    }
+  }
+  if (!connection.ok()) return connection.problem();
+  if (mark && !server.mark_check) return "the server has the data of a pool with replicas";
+  uint32_t known_fence = 0;
+  return server.mark_check.judge(mark, known_fence).refusal;
+}
+
 class ServerSweep {
  public:
   ServerSweep(const StrayFinder& finder, const SweepOrder& order)
@@ -108,6 +136,7 @@ class ServerSweep {
 
  private:
   ServerConnection connect() const { return connect_to(finder_.server(), order_); }
+
   bool goes_on() {
     if (result_.problem.empty()) result_.problem = order_.interruption();
     result_.is_partial = listed_ >= order_.most_keys;
@@ -278,7 +307,19 @@ std::vector<std::string> find_aliases(const std::vector<StrayFinder>& finders,
 }
 
 SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order) {
-  return ServerSweep(finder, order).run();
+  if (!order.deletes) return ServerSweep(finder, order).run();
+  // A pool without replicas has no marks, so only the keys show that servers have changed places.
+  SweepOrder sample = order;
+  sample.deletes = false;
+  sample.most_keys = kKeysInSample;
+  SweptServer seen = ServerSweep(finder, sample).run();
+  if (seen.problem.empty()) seen.problem = refusal_by_mark(finder.server(), order);
+  if (seen.problem.empty() && finder.is_on_ring() && seen.counts.keys >= kKeysThatTell &&
+      seen.counts.strays == seen.counts.keys) {
+    seen.problem = "none of " + std::to_string(seen.counts.keys) +
+                   " keys belongs to the server, so it may have the data of another address";
+  }
+  return seen.problem.empty() ? ServerSweep(finder, order).run() : seen;
 }
 
 }  // namespace quorate::process

@@ -37,6 +37,7 @@ std::vector<std::string> find_aliases(const std::vector<StrayFinder>& finders,
                                       const std::vector<ServerInUse>& others,
                                       const SweepOrder& order);
 
+/// Deletes nothing on a server that has, by its mark or its keys, the data of another server.
 SweptServer sweep_strays(const StrayFinder& finder, const SweepOrder& order);
 
 }  // namespace quorate::process

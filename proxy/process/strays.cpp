@@ -121,6 +121,8 @@ bool StrayFinder::Share::has(std::string_view key) const {
   return !member || is_own[*member];
 }
 
+bool StrayFinder::is_on_ring() const { return std::ranges::count(now_.is_own, true) != 0; }
+
 std::string StrayFinder::objection(std::string_view run_id) const {
   return other_run_ids_.contains(run_id) ? "the same server is in use under another address"
                                          : objection_;
@@ -132,8 +134,8 @@ bool StrayFinder::covers(uint32_t database) const {
 }
 
 bool StrayFinder::count(std::string_view key, StrayCount& counts) const {
-  // The cluster keeps keys of its own on the servers of a shard.
-  if (!now_.pool->shards.empty() && key.starts_with("~q:")) return false;
+  // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
+  if (now_.pool->shards.empty() ? key == cluster::kViewKey : key.starts_with("~q:")) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);

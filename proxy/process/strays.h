@@ -30,8 +30,8 @@ struct StrayCount {
 
 /// A server that some pool uses, or is about to use.
 struct ServerInUse {
-  std::shared_ptr<const relay::BackendPlan>
-      server;  ///< nullptr if this proxy does not serve the pool
+  /// nullptr if this proxy does not serve the pool.
+  std::shared_ptr<const relay::BackendPlan> server;
   std::string pool;
   std::string run_id{};   ///< from the map; only without `server`
   bool has_keys = false;  ///< it has keys of the pool that is swept, also after the change
@@ -56,6 +56,7 @@ class StrayFinder {
                                           const cluster::ClusterMap& map, bool deletes = false);
 
   const relay::BackendPlan& server() const { return *server_; }
+  bool is_on_ring() const;
   /// Returns why an apparent stray may still be in use on this server, or "" if a sweep is safe.
   /// `run_id` is the server's run_id, or empty.
   std::string objection(std::string_view run_id) const;

@@ -134,6 +134,31 @@ class Strays(cluster.ClusterTest):
                     self.assertIn("under another address", self.backend(proxy, "strays", "-p", "p", "--drop", code=1))
                     self.assertEqual(kind.count(used, b"live"), len(KEYS))
 
+    def test_servers_at_each_others_addresses_keep_their_keys(self):
+        for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
+            with self.subTest(protocol):
+                addresses = [start().address, start().address]
+                before, after = (self.quorate({"p": {
+                    "protocol": protocol, **PATIENT,
+                    "backends": [{"name": name, "address": address} for name, address in zip(names, addresses)]}})
+                    for names in ("ab", "ba"))
+                kind.write(before.address(), b"live")
+                self.assertIn("the data of another address", self.backend(after, "strays", "--drop", code=1))
+                self.assertEqual(kind.count(before.address(), b"live"), len(KEYS))
+
+    def test_a_new_server_with_the_data_of_another_cluster_keeps_its_keys(self):
+        for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
+            with self.subTest(protocol):
+                shard = [start().address, start().address]
+                owner, = self.found("a" if kind is Redis else "b",
+                                    {"protocol": protocol, "consistency": "async", "backends": [shard], **PATIENT})
+                wait_until(lambda: "All is well" in owner.cli("status").stdout, "the shard")
+                kind.write(owner.proxy.address(), b"live")
+                other = self.quorate({"p": {"protocol": protocol, "backends": [start().address], **PATIENT}})
+                self.assertIn("the data of a pool with replicas",
+                              self.backend(other, "add", shard[0], "--yes", "--drop-strays", code=1))
+                self.assertEqual(kind.count(owner.proxy.address(), b"live"), len(KEYS))
+
     def test_a_dead_server_stops_the_change_unless_it_is_the_one_that_goes(self):
         proxy, servers = self.redis_pool(3, **PATIENT)
         living, dead = servers[0].address, servers[2].address
