@@ -632,6 +632,7 @@ void Worker::keep_memory_bound() {
   relay::MemoryBudget& budget = facts_.memory;
   const auto trim_and_measure = [&] {
     core_.chunks.release_free();
+    core_.joins.release_unused();
     trim_heap();
     budget.resident = resident_bytes();
     next_trim_ = monotonic_now() + kTrimPause;

@@ -143,6 +143,14 @@ void Joins::drop_replies(Session& session) {
   });
 }
 
+void Joins::release_unused() {
+  open_.for_each([](Join& join) {
+    for (Fragment& fragment : join.fragments()) {
+      if (fragment.reply.capacity() > 2 * fragment.reply.size()) fragment.reply.shrink_to_fit();
+    }
+  });
+}
+
 void Joins::on_session_end(Session& session) {
   // A search of all joins for each of a thousand sessions would stall the worker.
   constexpr size_t kBytesWorthOneVisit = 64;

@@ -55,6 +55,8 @@ class Joins final : public Receiver {
   void move_fragment(const link::Pending& pending, cluster::BackendId backend);
   /// Frees the keys and replies that the session's joins hold, so that these commands get an error.
   void drop_replies(Session& session);
+  /// Frees the spare room of the buffers that open joins have inherited. It counts for no client.
+  void release_unused();
 
   /// Returns true if the request is a client's command, or a fragment of a command.
   bool is_command(const link::Pending& pending) const {

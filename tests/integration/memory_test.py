@@ -172,6 +172,21 @@ class SlowBackends(Attacks, Test):
         line = b"get" + (b" " + b"k" * 250) * 200 + b"".join(b" %d" % key for key in range(20))
         self.frozen_attack("memcached", lambda _: line + b"\r\n")
 
+    def test_split_commands_that_wait_do_not_keep_the_buffers_of_earlier_replies(self):
+        servers = [self.redis() for _ in range(3)]
+        proxy = self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT}},
+                             workers=1, top={"max_memory": "64MiB"})
+        (silent, _), (one, absent), (two, _) = self.keys_by_owner(proxy, servers, 2)
+        client = Resp(proxy.address())
+        client.ask("MSET", one, b"x" * 50_000, two, b"x" * 50_000)
+        servers[0].freeze()
+        self.addCleanup(servers[0].thaw)
+        waiting = [Resp(proxy.address()) for _ in range(CROWD)]
+        for other in waiting:
+            self.assertEqual(len(client.ask("MGET", one, two)), 2)
+            other.send("MGET", silent, absent)
+        self.assertLess(proxy.peak(), 64 * MIB)
+
     def test_the_end_of_thousands_of_clients_with_half_answered_commands_takes_little_work(self):
         proxy, servers = self.redis_pool(2, 1, **PATIENT)
         (silent,), (answered,) = self.keys_by_owner(proxy, servers, 1)
