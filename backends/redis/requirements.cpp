@@ -26,6 +26,7 @@ constexpr std::string_view kForDrain = "which backend drain needs";
 constexpr std::string_view kForFencing = "with which the cluster fences proxies with an old map";
 constexpr std::string_view kForListing =
     "which SCAN, KEYS, DBSIZE, RANDOMKEY and FLUSHALL need in a pool with shards";
+constexpr std::string_view kForScripts = "without which a script is not retried after a failover";
 constexpr std::string_view kForReadBack = "with which the cluster reads lost writes back";
 
 // The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
@@ -50,6 +51,7 @@ constexpr Requirement kOfShard[] = {
     {"PING", kForReplication},
     {"CLIENT LIST type normal", kForFencing},
     {"EVAL return 0", kForListing},
+    {"SETRANGE ~q:probe no-offset 0", kForScripts},
     {"DISCARD", kForReplication},
     // Only a replica whose primary has this id would obey.
     {"PSYNC no-id 0 failover", kForReadBack},

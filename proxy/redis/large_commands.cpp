@@ -123,6 +123,8 @@ bool LargeCommands::must_collect(const Command& command) const {
   if (session.is_canary || !users_.may_stream(command)) return true;
   // A Redis Cluster can redirect the command, which is then sent again.
   if (relay_.pools[session.pool].plan->by_slot) return true;
+  // A script is refused by its name and its arguments.
+  if (runs_script(command.spec) && relay_.pools[session.pool].plan->fails_over) return true;
   const auto is_own_key = [](std::string_view word) { return word.starts_with(kOwnKeyPrefix); };
   if (std::ranges::any_of(command.arguments, is_own_key)) return true;
   if (session.routes_keys && !may_stream_by_rules(relay_, command)) return true;

@@ -50,9 +50,9 @@ class ClientReader {
   Consumed continue_upload(Session& session, const char* begin, const char* end);
   /// Returns the reason why the session may dispatch no command now, or Wait::kNone.
   Wait backpressure(Session& session);
-  /// Stores the wait of the session's next command. Wait::kNone means that more bytes are needed.
   /// Returns false if the session has its first window already, or too many have just got theirs.
   bool opens_first_window(Session& session);
+  /// Stores the wait of the session's next command. Wait::kNone means that more bytes are needed.
   void begin_wait(Session& session, Wait wait);
   void keep_in_backlog(Session& session, const char* begin, const char* end);
   /// Dispatches the backlog piece by piece, as if it were read now.

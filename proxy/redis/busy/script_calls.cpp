@@ -17,6 +17,8 @@ namespace {
 
 constexpr size_t kKnownScripts = 4096;
 constexpr size_t kKnownCalls = 4096;
+/// A call that has ended a few times may still loop on other data.
+constexpr uint64_t kRareTimes = 16;
 constexpr std::string_view kNameComment = "\n--quorate:";
 
 uint64_t hash_words(uint64_t hash, Arguments words) {
@@ -93,7 +95,9 @@ std::vector<ScriptCall> ScriptCalls::in(std::string_view request, base::Instant 
 
 bool ScriptCalls::note_sent(const ScriptCall& call) {
   sent_.resize(kKnownCalls);
-  return std::exchange(sent_[call.arguments % kKnownCalls], call.arguments) != call.arguments;
+  Sent& sent = sent_[call.arguments % kKnownCalls];
+  if (sent.arguments != call.arguments) sent = {call.arguments};
+  return ++sent.times <= kRareTimes;
 }
 
 ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments words, size_t keys,
@@ -102,9 +106,13 @@ ScriptCall ScriptCalls::call_of(Given given, std::string_view text, Arguments wo
   if (scripts_.size() >= kKnownScripts && !scripts_.contains(hash)) scripts_.clear();
   std::shared_ptr<KnownScript>& script = scripts_[hash];
   if (script == nullptr) {
-    const std::string_view name = given == Given::kName ? text : given_name(text);
-    script = std::make_shared<KnownScript>(KnownScript{
-        .name = name.empty() ? relay::script_name(text) : base::lower(name), .first_seen = now});
+    const std::string_view stated = given == Given::kName ? text : given_name(text);
+    const std::string name = stated.empty() ? relay::script_name(text) : base::lower(stated);
+    // All spellings of a script share one record, so that none of them counts as a new script.
+    const std::string_view word = name;
+    auto& named = scripts_[hash_words(static_cast<uint64_t>(Given::kName), {&word, 1})];
+    if (named == nullptr) named = std::make_shared<KnownScript>(KnownScript{name, now});
+    script = named;
   }
   // EVAL and EVALSHA of one script are the same call.
   const std::string_view name = script->name;

@@ -30,17 +30,21 @@ class ScriptCalls {
   std::optional<ScriptCall> of(const acceptor::Request& request, base::Instant now);
   /// Returns the calls in `request`, which is a command or a whole transaction.
   std::vector<ScriptCall> in(std::string_view request, base::Instant now);
-  /// Returns true if the call was not sent lately. Notes that it is sent now.
+  /// Returns true if the call is rare: it was not sent often lately. Notes that it is sent now.
   bool note_sent(const ScriptCall& call);
 
  private:
   enum class Given : uint8_t { kBody, kName };
+  struct Sent {
+    uint64_t arguments = 0;  ///< ScriptCall::arguments
+    uint64_t times = 0;
+  };
 
   ScriptCall call_of(Given given, std::string_view text, Arguments words, size_t keys,
                      base::Instant now);
 
   std::unordered_map<uint64_t, std::shared_ptr<KnownScript>> scripts_;  // by a hash of body or name
-  std::vector<uint64_t> sent_;  // ScriptCall::arguments, each at the place that its value gives
+  std::vector<Sent> sent_;               // each at the place that its arguments give
   std::vector<std::string_view> words_;  // scratch buffer
 };
 

@@ -33,9 +33,12 @@ Suspects suspects_among(std::span<const SentScript> unanswered, base::Instant he
   for (const SentScript& one : unanswered) {
     if (one.sent_at < end) candidates.push_back(one);
   }
-  prefer(candidates, &SentScript::is_new_script);
+  // The scripts of one transaction share a position. A new one among them has not waited.
+  if (candidates.size() == 1 || candidates.front().position != candidates.back().position) {
+    prefer(candidates, &SentScript::is_new_script);
+  }
   const bool is_by_name = is_one_script(candidates);
-  prefer(candidates, &SentScript::is_new_call);
+  prefer(candidates, &SentScript::is_rare_call);
 
   Suspects suspects;
   for (const SentScript& one : candidates) {

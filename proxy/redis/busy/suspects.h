@@ -7,7 +7,8 @@
 //
 //   one script among the candidates     that script
 //   one of them was never sent before   that script; it has waited to be the only new one
-//   otherwise                           only the very calls, and of these only the new ones, if any
+//   otherwise                           only the very calls, and of these only the rare ones, if
+//   any
 #pragma once
 
 #include <chrono>
@@ -28,7 +29,7 @@ struct SentScript {
   uint32_t position = 0;  ///< Link::popped() while its reply arrives
   base::Instant sent_at{};
   bool is_new_script = false;
-  bool is_new_call = false;
+  bool is_rare_call = false;
 };
 
 struct Suspects {

@@ -6,6 +6,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/hash.h"
+#include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
 
@@ -118,6 +119,9 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   relay_.requests.forward_quietly(session, *link, load, link->redis.database);
   relay_.requests.select_database(*link, missing->pending.detail);
+  if (wire::Request framed; frame_again(missing->request, framed)) {
+    probe_before_script(relay_, *link, *wire::find_command(framed.name()), framed.arguments);
+  }
   gate_.note_next(*link, missing->request);
   relay_.requests.forward_again(*link, missing->pending, missing->request);
   note_of(relay_.backends.of(*link), missing->name) = loaded_note(relay_.backends.of(*link));
