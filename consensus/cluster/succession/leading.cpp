@@ -140,7 +140,8 @@ bool is_promotable(const Sighting& seen) {
 void crown(Desk& desk, BackendSerial backend, const Sighting& seen) {
   const uint32_t view = desk.shard().view;
   if (!seen.is_replica && seen.view > view) return propose_reign(desk, backend, seen, seen.view);
-  if (!desk.clear(backend)) return;
+  // A view that cannot be read would be written again without end.
+  if ((!seen.is_replica && seen.hides_view) || !desk.clear(backend)) return;
   // A replica refuses to queue a write, so these are two orders.
   desk.order(backend,
              seen.is_replica ? Deed{Detach{}} : Deed{WriteView{desk.mark(view + 1, view + 1)}});
@@ -333,6 +334,9 @@ void Leading::open_shard(Desk& desk) {
     if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
   }
   if (best->is_cluster) return hinder(backend, objection_to_role(*best));
+  if (best->hides_view && !best->capabilities.refusal.empty()) {
+    return hinder(backend, best->capabilities.refusal);
+  }
   if (best->is_replica && !best->settings.is_ours) {
     return hinder(backend, "is a replica of " + best->source +
                                ", so it cannot lead: name its primary first, or send it REPLICAOF "
