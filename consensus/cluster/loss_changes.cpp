@@ -78,6 +78,12 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
     // Its offset covers the commands that it has skipped, so no count can find them.
     findings = {.stage = LossStage::kEstimated,
                 .remark = "the new primary had failed to apply replicated commands"};
+  } else if (cause == LossCause::kRestart &&
+             std::ranges::any_of(before.enlisted, &Enlisted::has_diverged)) {
+    findings = {.stage = LossStage::kEstimated,
+                .remark =
+                    "the primary has restarted, and a replica that may have newer data had "
+                    "failed to apply replicated commands"};
   } else if (cause == LossCause::kDemotion) {
     findings = {.stage = LossStage::kEstimated,
                 .remark = "the primary has been a replica, so its data may have been replaced"};

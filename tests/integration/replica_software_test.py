@@ -89,8 +89,8 @@ class ReplicaSoftware(FaultsTest):
         member.proxy.thaw()
         self.wait_for_objection(member, replica, "has skipped replicated commands")
         self.assertIsNone(self.stage(member, replica))
-        primary.start()  # empty, so the replica has the best data that is left
-        loss, = wait_until(lambda: self.losses(member), "a record")
+        primary.start()  # with the snapshot of the full resync, which lacks the command, too
+        loss, = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")
         self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
 
     def test_an_upgrade_from_7_0_to_8_8_in_the_order_of_the_guide_loses_nothing(self):
