@@ -50,6 +50,10 @@ class IdentityTest(FaultsTest):
             return all(one in text for one in words) and text
         return wait_until(status, f"a status with {words}")
 
+    def adopt(self, member):
+        """The leader's findings reach the map with its next tick."""
+        wait_until(lambda: member.cli("pool", "adopt", "--yes").returncode == 0, "the adoption", 2)
+
     def lose_cluster(self, member):
         member.kill()
         member.lose_disk()
@@ -77,7 +81,7 @@ class Shards(IdentityTest):
         self.assert_never_misses(member)
         self.assertEqual((keys_at(a), keys_at(d)), (keys_at(c), keys_at(b)))
         self.assertEqual((info(b)["role"], info(c)["role"]), ("master", "master"))
-        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.adopt(member)
         self.assert_serves_keys(member)
         self.wait_for_copies(member, [[a, c], [b, d]])
         self.assertEqual((keys_at(a, d), keys_at(b, c)), (set(KEYS), set(KEYS)))
@@ -101,7 +105,7 @@ class Shards(IdentityTest):
         for server in (a, b, c, d):
             self.wait_for_objection(member, server, "of another cluster")
         self.assert_never_misses(member)
-        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.adopt(member)
         self.assert_serves_keys(member)
         self.wait_for_copies(member, shards)
 
@@ -137,7 +141,7 @@ class Shards(IdentityTest):
         a.start()
         b.start()
         self.wait_for_status(member, f"lacks the shard's newest data, which is at {d.address}")
-        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.adopt(member)
         self.assert_serves_keys(member)
 
     def test_data_that_returns_after_its_shard_has_begun_empty_is_kept(self):
@@ -193,7 +197,7 @@ class Shards(IdentityTest):
                     self.assertIn("may have newer keys", member.cli("pool", "adopt", "--yes").stderr)
                     primary.start()
                 self.wait_for_objection(member, primary, "of another cluster")
-                self.ok(member.cli("pool", "adopt", "--yes"))
+                self.adopt(member)
                 self.assert_serves_keys(member)
                 self.lose_cluster(member)
 
@@ -297,7 +301,7 @@ class Quorum(IdentityTest):
         self.wait_for_status(member, f"has the data of {a.address}", f"has the data of {b.address}")
         self.assert_never_misses(member)
         self.assertEqual((ask(a, "DBSIZE"), ask(b, "DBSIZE")), sizes)
-        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.adopt(member)
         # As after any restart of a majority, an operator must accept their files.
         self.wait_for_status(member, "quorate pool recover")
         wait_until(lambda: member.cli("pool", "recover", "--yes").returncode == 0, "the recovery")
@@ -310,7 +314,7 @@ class Quorum(IdentityTest):
         for server in servers:
             self.wait_for_objection(member, server, "of another cluster")
         self.assert_never_misses(member)
-        self.ok(member.cli("pool", "adopt", "--yes"))
+        self.adopt(member)
         self.assert_serves_keys(member)
         self.through(member, "SET", KEYS[0], "new")
         self.assertEqual(self.through(member, "GET", KEYS[0]), b"new")

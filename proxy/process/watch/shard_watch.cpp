@@ -48,8 +48,7 @@ void ShardWatch::on_tick(member::Membership& membership, const control::BackendB
     return losses_.on_not_leading();
   }
   losses_.on_tick(membership, now, io::unix_seconds());
-  // A new leader has not looked at the servers yet, and would take the obstacles out of the map.
-  if (now - not_leading_at_ >= kObstaclePause) note_obstacles(membership, now, io::unix_seconds());
+  note_obstacles(membership, now, io::unix_seconds());
 }
 
 void ShardWatch::publish_facts(const control::BackendBook& backends, base::Instant now) {
@@ -69,8 +68,14 @@ void ShardWatch::note_obstacles(member::Membership& membership, base::Instant no
     const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
     const bool has_notes =
         !pool.shards.empty() || (pool.rules.versioned() && topology_.map().rules >= 3);
-    if (!has_notes || next_notes_.contains(serial)) continue;
+    if (!has_notes) continue;
     const cluster::ServerReport report = report_of_(serial);
+    // `status` advises `pool adopt` at once, and that command reads the map.
+    const cluster::Origin& found = report.foreign.origin;
+    const bool is_urgent = found && found != backend.obstacle.foreign.origin;
+    // A new leader has not looked at the servers yet, and would take the obstacles out of the map.
+    const bool pauses = next_notes_.contains(serial) || now - not_leading_at_ < kObstaclePause;
+    if (pauses && !is_urgent) continue;
     cluster::Obstacle obstacle{replicate::printable(report.obstacle, kObstacleBytes),
                                report.failed_joins, 0, report.foreign,
                                replicate::printable(report.warning, kObstacleBytes)};
