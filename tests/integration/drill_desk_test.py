@@ -353,8 +353,10 @@ class ADrillAlwaysEnds(Drilled):
                 ends = [drill.fault(kind, seconds, **target)["ends_ms"] for kind, target in orders]
 
                 def times(proxy, what):
+                    # The faults of the scene before may have ended just when these began.
+                    since = ends[0] - seconds * (1500 if what == "fault_began" else 500)
                     found = [one["time_ms"] for one in timeline(proxy) if one["kind"] == what
-                             and one["time_ms"] > ends[0] - seconds * 1000 - 100]
+                             and one["time_ms"] > since]
                     return sorted(found) if len(found) == len(ends) else None
                 wait_until(lambda: all(times(one, "fault_began") for one in left), "the faults")
                 leader.kill()

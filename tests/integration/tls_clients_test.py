@@ -143,6 +143,7 @@ class Ends(ListenerTest):
                     wait_until(lambda: not harness.listens(self.at["site"]), "the proxy to drain")
                 client.socket.sendall(client.close_notify())
                 self.assertTrue(client.read() == bulk(value) + (b"" if stops else b"+OK\r\n"))
+        self.assertEqual(self.proxy.process.wait(30), 0)
 
     def test_a_client_that_leaves_in_a_large_reply_or_while_blocked_is_forgotten(self):
         self.on_server("SET", "large", LARGE)

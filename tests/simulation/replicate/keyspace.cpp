@@ -125,10 +125,12 @@ class Interpreter {
     if (equal_ignoring_case(name, "get")) return value == nullptr ? nil() : bulk(*value);
     if (equal_ignoring_case(name, "strlen"))
       return integer(value == nullptr ? 0 : std::ssize(*value));
-    if (equal_ignoring_case(name, "getrange")) {  // from 0 to an index that is not negative
+    if (equal_ignoring_case(name, "getrange")) {  // neither index is negative
+      const auto first = base::parse_integer<size_t>(args_[2]);
       const auto last = base::parse_integer<size_t>(args_[3]);
-      ASSERT(args_[2] == "0" && last);
-      return bulk(value == nullptr ? "" : value->substr(0, *last + 1));
+      ASSERT(first && last && *first <= *last);
+      if (value == nullptr || *first >= value->size()) return bulk("");
+      return bulk(value->substr(*first, *last + 1 - *first));
     }
     if (equal_ignoring_case(name, "getdel")) {
       if (value == nullptr) return nil();

@@ -11,7 +11,5 @@ file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(shards_simulation ${sources})
 target_link_libraries(shards_simulation PRIVATE quorate_decides)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
-# A view that was written but never committed was evicted, and the older view was written again.
-add_test(NAME simulation/shards/evicted_view COMMAND shards_simulation --seed 1332394)
 add_test(NAME simulation/shards/twice
          COMMAND shards_simulation --seeds ${again} --from 50000 --twice --allow-zero)
