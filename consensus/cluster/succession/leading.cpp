@@ -389,6 +389,13 @@ void Leading::verify_servers(Desk& desk) {
            !seen->is_replica && is_promotable(*seen) && objection_to_role(*seen).empty() &&
            objection_to_twin(desk.map(), backend, *seen).empty();
   });
+  if (full == unverified.end()) {
+    full_seen_ = 0;
+  } else {
+    // Only a later look shows that no client had written to the primary when this server came.
+    if (full_seen_ == 0) full_seen_ = desk.moment();
+    if (desk.sound_primary(full_seen_) == nullptr) return desk.hurry(shard.primary.backend);
+  }
   const bool is_current = unverified == shard.unverified && is_provisional == shard.is_provisional;
   if (is_current && full == unverified.end()) return;
   Shard next = shard;

@@ -52,6 +52,7 @@ class Leading {
   Moment began_ = 0;  // 0 while the primary is in order
   base::Instant began_at_{};
   bool is_demoted_ = false;  // the last sighting of the primary showed a replica or foreign data
+  Moment full_seen_ = 0;     // since when a server with keys is seen beside an empty first primary
   std::optional<ShardServer> chosen_;
   BackendSerial hindering_{};
   std::string obstacle_;
