@@ -74,6 +74,25 @@ class Shards(IdentityTest):
         self.wait_for_objection(member, c, f"has the data of {a.address} of pool p")
         return member, a, b, c, d
 
+    def test_an_adoption_does_not_take_the_size_of_another_shard_for_a_loss(self):
+        (a, b), (c, d) = shards = self.shard_servers(2, options=APPENDS)
+        member, = self.found_with_shards(shards)
+        self.write_keys(member)
+        ask(a, "MSET", *range(400))
+        time.sleep(1.5)  # for a look at the sizes
+        stop(a, b, c, d)
+        exchange_files(a, c)
+        for server in (a, b, c, d):
+            server.start()
+        for server in (a, c):
+            self.wait_for_objection(member, server, "has the data of")
+        time.sleep(1.5)  # for a look at the other shard's sizes
+        self.adopt(member)
+        self.assert_serves_keys(member)
+        losses = lambda: member.proxy.status()["pools"][0]["failovers"]["newest"]
+        wait_until(lambda: [one["lost"] == "not known yet" for one in losses()] == [False] * 2, "two records")
+        self.assertEqual([one.get("writes", 0) for one in losses()], [0, 0])
+
     def test_servers_at_each_others_addresses_are_left_alone_until_they_are_adopted(self):
         member, a, b, c, d = self.found_and_exchange("all")
         self.wait_for_status(member, "has the data of", "quorate pool adopt -p p")
@@ -81,6 +100,7 @@ class Shards(IdentityTest):
         self.assert_never_misses(member)
         self.assertEqual((keys_at(a), keys_at(d)), (keys_at(c), keys_at(b)))
         self.assertEqual((info(b)["role"], info(c)["role"]), ("master", "master"))
+        self.assertNotIn("by itself", member.cli("status").stdout)
         self.adopt(member)
         self.assert_serves_keys(member)
         self.wait_for_copies(member, [[a, c], [b, d]])

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "consensus/cluster/adoption.h"
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/account/wording.h"
 
@@ -199,6 +200,12 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   }
   if (first([](const Cause& one) { return one.backend->reach == Reach::kSilent; }) != nullptr) {
     incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
+    return;
+  }
+  const cluster::Pool* agreed = situation.map.find_pool(pool.name);
+  if (agreed != nullptr && !cluster::foreign_servers(situation.map, agreed->serial).empty()) {
+    incident.advice = "first deal with each server that has other data; to see how";
+    incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
   const bool needs_help = first([](const Cause& one) {

@@ -54,7 +54,10 @@ void CacheFollowing::give(const memcached::CacheOrder& order) {
                                  io::monotonic_now());
   }
   Line& line = lines_[order.server];
+  const std::string& address = topology_.map().backends.at(order.server).rules.address;
+  if (line.address != address) visitor_.end(line.visit);
   if (!visitor_.is_open(line.visit)) dial(*topology_.plan().backends[*id], line);
+  line.address = address;
   line.has_order = true;
   std::string requests;
   const size_t count = memcached::append_data_question(requests, line.speech);

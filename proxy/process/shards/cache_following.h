@@ -36,6 +36,7 @@ class CacheFollowing {
     memcached::Speech speech = memcached::Speech::kText;
     bool is_greeted = false;
     bool has_order = false;
+    std::string address{};  ///< `pool adopt` may give the backend another one
   };
 
   void give(const memcached::CacheOrder& order);

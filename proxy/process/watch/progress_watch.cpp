@@ -34,7 +34,11 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
       continue;
     }
     watched_.insert(left.extract(server->serial));
-    look(*server, watched_[server->serial], now);
+    Watched& watched = watched_[server->serial];
+    const std::string& address = agreed->second.rules.address;
+    if (watched.address != address) visitor_.end(watched.visit);
+    look(*server, watched, now);
+    watched.address = address;
   }
   for (const auto& [serial, gone] : left) visitor_.end(gone.visit);
   book_.keep_only(topology.map());

@@ -30,6 +30,7 @@ class ProgressWatch {
     VisitId visit{};
     bool is_asked = false;
     base::Instant next_dial{};
+    std::string address{};  ///< `pool adopt` may give the backend another one
   };
 
   void look(const relay::BackendPlan& server, Watched& watched, base::Instant now);
