@@ -7,8 +7,7 @@
 //
 //   one script among the candidates     that script
 //   one of them was never sent before   that script; it has waited to be the only new one
-//   otherwise                           only the very calls, and of these only the rare ones, if
-//   any
+//   otherwise                           only the very calls; if some are rare, only these
 #pragma once
 
 #include <chrono>
