@@ -16,6 +16,7 @@
 //                     transactions: marks in metas, records, forwarded steps
 //                     (backends/redis/step.h)
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
+//                     link states between proxies (group/connectivity.h)
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

@@ -1,11 +1,11 @@
 // Connectivity: which proxy reaches which members and backends, as far as this proxy knows now.
 //
-// Each member describes its own links in a LinkState, and floods it as OSPF does: a member sends
-// all the link states that it has to all other members. So a proxy learns the state of a member
-// that it cannot reach, as long as any path exists. A link state that nobody renews expires.
+// Each member describes its own links in a LinkState, and floods it (link_states.h). So a proxy
+// learns the state of a member that it cannot reach, as long as any path exists. An observer gets
+// the table of its voter.
 //
 // The table is advice: it chooses who holds a role, and what a proxy reports about itself. No
-// guarantee of consistency depends on it. A proxy of an older release sends no link state.
+// guarantee of consistency depends on it. The table is empty until the cluster uses rules 3.
 #pragma once
 
 #include <algorithm>
@@ -18,12 +18,44 @@
 
 namespace quorate::group {
 
-/// What one proxy reaches. A link counts only if it works in both directions.
+inline constexpr size_t kMaxSummaryIncidents = 8;
+inline constexpr size_t kMaxSummaryTextBytes = 512;
+inline constexpr size_t kMaxSummaryObservers = 8;
+
+/// An incident of one proxy, in the words of its own status.
+struct IncidentSummary {
+  std::string pool{};  ///< empty if the incident concerns the proxy itself
+  bool is_down = false;
+  std::string what{};
+  std::string why{};
+  std::string next{};
+
+  bool operator==(const IncidentSummary&) const = default;
+};
+
+/// What a proxy tells the other proxies about its service.
+struct HealthSummary {
+  std::vector<std::string> pools{};  ///< the pools of its file, sorted; none while it starts
+  std::vector<IncidentSummary> incidents{};  ///< the worst first
+
+  bool operator==(const HealthSummary&) const = default;
+};
+
+struct ObserverHealth {
+  std::string name;
+  HealthSummary health;
+
+  bool operator==(const ObserverHealth&) const = default;
+};
+
+/// What one member reaches. All lists of numbers are sorted. Only voters check the backends.
 struct LinkState {
-  std::vector<raft::MemberId> unreached_members;           ///< sorted
-  std::vector<cluster::BackendSerial> unreached_backends;  ///< sorted; these fail its health checks
-  /// What is wrong with the proxy itself, such as "its disk is full"; usually empty.
-  std::string problem;
+  std::vector<raft::MemberId> unreached_members{};           ///< it does not hear these
+  std::vector<cluster::BackendSerial> unreached_backends{};  ///< these fail its health checks
+  std::vector<cluster::BackendSerial> silent_backends{};     ///< these have missed its last check
+  HealthSummary health{};
+  /// Some of its observers with incidents, and one without.
+  std::vector<ObserverHealth> observers{};
 
   bool reaches(raft::MemberId member) const {
     return !std::ranges::binary_search(unreached_members, member);
@@ -50,6 +82,9 @@ struct Connectivity {
     return (first == nullptr || first->reaches(other)) &&
            (second == nullptr || second->reaches(one));
   }
+  /// Returns the number of voters, other than `except`, whose last check the backend has answered.
+  size_t voters_answered_by(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                            raft::MemberId except) const;
   bool operator==(const Connectivity&) const = default;
 };
 

@@ -65,6 +65,7 @@ void Detector::on_result(const ProbeResult& result, Instant now) {
 void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.probe = watch.expired = 0;
   watch.next = std::max(watch.next, now);
+  watch.is_silent = !result.answered;
   if (result.undecided) {
     watch.failures = 0;
     return;
@@ -74,6 +75,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   if (result.answered) {
     watch.failures = 0;
     watch.answers = std::min(watch.answers, UINT32_MAX - 1) + 1;
+    if (watch.answers >= watch.rules.readmit_count) watch.is_unreached = false;
     watch.latency = result.latency;
     watch.failure.clear();
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
@@ -86,6 +88,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.answers = 0;
   watch.failures = std::min(watch.failures, UINT32_MAX - 1) + 1;
   watch.failure = result.failure;
+  if (watch.failures >= 2) watch.is_unreached = true;
   if (watch.failures == watch.rules.count) {
     news_.push_back({EventKind::kOpinion,
                      watch.address + " fails its health checks: " + watch.failure,
@@ -124,6 +127,13 @@ std::vector<Sight> Detector::sights(Instant now) const {
     sights.push_back({serial, watch.failures, watch.answers, now - watch.seen, watch.run_id});
   }
   return sights;
+}
+
+void Detector::describe(LinkState& state) const {
+  for (const auto& [serial, watch] : watches_) {
+    if (watch.is_unreached) state.unreached_backends.push_back(serial);
+    if (watch.is_silent) state.silent_backends.push_back(serial);
+  }
 }
 
 std::vector<BackendStatus> Detector::status() const {

@@ -40,6 +40,8 @@ class Detector {
   /// Returns the results for the backends that have been probed at least once.
   std::vector<Sight> sights(Instant now) const;
   std::vector<BackendStatus> status() const;
+  /// Sets the backends of `state`.
+  void describe(LinkState& state) const;
 
  private:
   struct Watch {
@@ -51,6 +53,8 @@ class Detector {
     Instant deadline{};    ///< the deadline of the running probe
     uint64_t expired = 0;  ///< the last probe, if it timed out
     bool probed = false;
+    bool is_silent = true;      ///< the last probe has had no answer, or none has ended yet
+    bool is_unreached = false;  ///< from two failures in a row until `readmit_count` replies
     uint32_t failures = 0;
     uint32_t answers = 0;
     Instant seen{};  ///< the end of the last probe

@@ -218,6 +218,43 @@ void Feed::beat(const Leadership& leadership, Instant now) {
   if (observers_.empty()) next_beat_ = base::kNever;
 }
 
+// ---- Link states.
+
+void Feed::on_health(ConnectionId connection, HealthSummary health) {
+  const auto found = observers_.find(connection);
+  if (found != observers_.end()) found->second.health = std::move(health);
+}
+
+void Feed::share(const std::shared_ptr<const Connectivity>& table) {
+  Bytes bytes;
+  for (auto& [id, observer] : observers_) {
+    if (!observer.subscribed || observer.program.rules < 3) continue;
+    if (std::exchange(observer.table, table) == table) continue;
+    if (bytes == nullptr) {
+      Advertisements message;
+      for (const auto& [origin, state] : table->members) {
+        message.all.push_back({.origin = origin, .state = state});
+      }
+      bytes = shared(message);
+    }
+    sent_.push_back({id, bytes});
+  }
+}
+
+std::vector<ObserverHealth> Feed::health() const {
+  std::vector<ObserverHealth> some;
+  const Observer* well = nullptr;
+  for (const auto& [id, observer] : observers_) {
+    if (observer.health.incidents.empty()) {
+      if (well == nullptr && !observer.health.pools.empty()) well = &observer;
+    } else if (some.size() + 1 < kMaxSummaryObservers) {
+      some.push_back({observer.name, {.incidents = {observer.health.incidents.front()}}});
+    }
+  }
+  if (well != nullptr) some.push_back({well->name, well->health});
+  return some;
+}
+
 // ---- For reports.
 
 std::vector<Heard> Feed::sessions(Instant now) const {

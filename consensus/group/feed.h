@@ -61,6 +61,12 @@ class Feed {
   /// Returns true if an observer has reported a new session since the last call.
   bool take_news() { return std::exchange(news_, false); }
 
+  void on_health(ConnectionId connection, HealthSummary health);
+  /// Sends the table to each observer that lacks it.
+  void share(const std::shared_ptr<const Connectivity>& table);
+
+  /// Returns LinkState::observers.
+  std::vector<ObserverHealth> health() const;
   std::vector<Heard> sessions(Instant now) const;
   std::vector<Cohort> cohorts() const;
   std::vector<ObserverStatus> status() const;
@@ -84,6 +90,8 @@ class Feed {
     Index confirmed_index = 0;
     Instant heard{};
     Instant last_beat{};
+    HealthSummary health;
+    std::shared_ptr<const Connectivity> table;  ///< the last one that was sent
   };
   struct Message {
     Index last = 0;

@@ -189,6 +189,10 @@ void Follower::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Ins
   state_->on_traffic(backend, failures_in_a_row, now);
 }
 void Follower::on_time(Instant now) { state_->on_time(now); }
+void Follower::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
+std::shared_ptr<const Connectivity> Follower::connectivity() const {
+  return state_->connectivity();
+}
 void Follower::set_voters(std::vector<std::string> voters) {
   state_->set_voters(std::move(voters));
 }

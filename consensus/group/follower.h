@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "consensus/group/connectivity.h"
 #include "consensus/group/options.h"
 #include "consensus/group/output.h"
 
@@ -52,6 +53,8 @@ class Follower {
   /// Passes consecutive failures of this process's client traffic at a backend on to the voter.
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
+  /// Sets what the other proxies learn about this proxy's service.
+  void set_health(HealthSummary health);
   /// Replaces the initial addresses after a reload of the configuration.
   void set_voters(std::vector<std::string> voters);
 
@@ -63,6 +66,8 @@ class Follower {
 
   const cluster::ClusterMap& map() const;
   std::shared_ptr<const cluster::ClusterMap> published() const;
+  /// Returns the voter's table, which is empty without a voter. Never returns nullptr.
+  std::shared_ptr<const Connectivity> connectivity() const;
   FollowerStatus status(Instant now) const;
 
  private:

@@ -20,6 +20,7 @@ class Follower::State {
   bool on_message(std::string_view bytes, Instant now);
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
+  void set_health(HealthSummary health);
   void set_voters(std::vector<std::string> voters);
   void request(RequestId id, Request what, Instant now);
   FollowerOutput take_output();
@@ -27,6 +28,7 @@ class Follower::State {
 
   const cluster::ClusterMap& map() const { return map_; }
   std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
+  std::shared_ptr<const Connectivity> connectivity() const { return connectivity_; }
   FollowerStatus status(Instant now) const;
 
  private:
@@ -48,6 +50,8 @@ class Follower::State {
   void handle(const Beat& message);
   void handle(const ProposeEnd& message);
   void handle(const Goodbye& message);
+  void handle(Advertisements message);
+  void send_health();
   void take_map(const std::string& bytes);
   bool apply(const FeedEntry& entry);
   void become_outdated(const std::string& why);
@@ -95,6 +99,10 @@ class Follower::State {
   Instant behind_since_;
   std::string outdated_;  ///< FollowerStatus::outdated
   SessionId session_{};
+
+  // Link states.
+  HealthSummary health_;
+  std::shared_ptr<const Connectivity> connectivity_ = std::make_shared<const Connectivity>();
 
   // Requests.
   uint64_t last_request_ = 0;

@@ -61,6 +61,7 @@ void Follower::State::lose() {
   messages_ = 0;
   term_ = 0;
   leader_.reset();
+  if (!connectivity_->members.empty()) connectivity_ = std::make_shared<const Connectivity>();
   check_whether_behind();
   const size_t voters = std::max<size_t>(known_voters().size(), 1);
   if (tries_ < voters) {
@@ -101,6 +102,7 @@ void Follower::State::on_connected(const cluster::Program& program, Instant now)
   }
   send(subscribe);
   confirm();  // keeps the session alive without waiting for the next interval
+  if (health_ != HealthSummary{}) send_health();
   send_waiting();
 }
 
@@ -225,6 +227,22 @@ void Follower::State::handle(const Beat& message) {
 }
 
 void Follower::State::handle(const Goodbye& message) { leave(to_string(message.reason)); }
+
+void Follower::State::handle(Advertisements message) {
+  Connectivity table;
+  for (Advertisement& one : message.all) table.members[one.origin] = std::move(one.state);
+  connectivity_ = std::make_shared<const Connectivity>(std::move(table));
+}
+
+void Follower::State::set_health(HealthSummary health) {
+  if (health == health_) return;
+  health_ = std::move(health);
+  send_health();
+}
+
+void Follower::State::send_health() {
+  if (link_ == Link::kOpen && voters_program_.rules >= 3) send(health_);
+}
 
 void Follower::State::confirm() {
   send(Confirm{messages_, map_.index, session_});

@@ -21,6 +21,7 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/group/connectivity.h"
 #include "consensus/group/options.h"
 #include "consensus/group/output.h"
 #include "consensus/raft/raft.h"
@@ -97,6 +98,8 @@ class Group {
   /// trigger an immediate probe.
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
+  /// Sets what this member's link state says about its service.
+  void set_health(HealthSummary health);
 
   // ---- Requests. The outcome of each request appears in exactly one output.
 
@@ -114,6 +117,8 @@ class Group {
   const cluster::ClusterMap& map() const;
   /// Returns the last published copy of the map.
   std::shared_ptr<const cluster::ClusterMap> published() const;
+  /// Never returns nullptr. The pointer changes only if the table does.
+  std::shared_ptr<const Connectivity> connectivity() const;
   std::optional<MemberId> leader() const;
   SessionId session() const;
   const raft::Configuration& configuration() const;

@@ -1,5 +1,7 @@
 #include "consensus/group/messages.h"
 
+#include <algorithm>
+
 #include "consensus/base/fields.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/mutation.h"
@@ -92,6 +94,37 @@ struct Format {
     io(m.outdated, m.observers);
     io.require(m.observers.size() <= kMaxCohorts);
   }
+
+  static void fields(auto& io, Is<IncidentSummary> auto& m) {
+    io(m.pool, m.is_down, m.what, m.why, m.next);
+    io.require(std::max({m.pool.size(), m.what.size(), m.why.size(), m.next.size()}) <=
+               kMaxSummaryTextBytes);
+  }
+  static void fields(auto& io, Is<HealthSummary> auto& m) {
+    io(m.pools, m.incidents);
+    const auto is_name = [](const std::string& name) {
+      return name.size() <= cluster::kMaxNameBytes;
+    };
+    io.require(m.pools.size() <= cluster::kMaxPools && std::ranges::all_of(m.pools, is_name) &&
+               std::ranges::is_sorted(m.pools) && m.incidents.size() <= kMaxSummaryIncidents);
+  }
+  static void fields(auto& io, Is<ObserverHealth> auto& m) {
+    io(m.name, m.health);
+    io.require(m.name.size() <= cluster::kMaxNameBytes);
+  }
+  static void fields(auto& io, Is<LinkState> auto& m) {
+    io(m.unreached_members, m.unreached_backends, m.silent_backends, m.health, m.observers);
+    io.require(std::ranges::is_sorted(m.unreached_members) &&
+               std::ranges::is_sorted(m.unreached_backends) &&
+               std::ranges::is_sorted(m.silent_backends) &&
+               m.observers.size() <= kMaxSummaryObservers);
+  }
+  static void fields(auto& io, Is<Advertisement> auto& m) {
+    io(m.origin);
+    io.unbounded(m.life);
+    io(m.sequence, m.age, m.state);
+  }
+  static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all); }
 
   // ---- From an observer to its voter.
 

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
 #include "consensus/raft/messages.h"
 
@@ -84,7 +85,22 @@ struct Roster {
   std::vector<Cohort> observers;
 };
 
-using MemberMessage = std::variant<raft::Message, Pulse, Report, Forward, ForwardEnd, Roster>;
+struct Advertisement {
+  MemberId origin{};
+  uint64_t life = 0;      ///< a random number that identifies this run of the origin
+  uint64_t sequence = 0;  ///< increases within one run
+  Duration age{};
+  LinkState state;
+};
+
+/// All fresh link states that the sender has (link_states.h). Needs rules 3. A voter also sends
+/// this message to its observers, whenever its table changes.
+struct Advertisements {
+  std::vector<Advertisement> all;
+};
+
+using MemberMessage =
+    std::variant<raft::Message, Pulse, Report, Forward, ForwardEnd, Roster, Advertisements>;
 
 // ---- From an observer to its voter.
 
@@ -116,7 +132,8 @@ struct Traffic {
   uint32_t failures = 0;
 };
 
-using ObserverMessage = std::variant<Subscribe, Confirm, Propose, Traffic>;
+/// An observer sends its HealthSummary whenever that changes, if the voter knows rules 3.
+using ObserverMessage = std::variant<Subscribe, Confirm, Propose, Traffic, HealthSummary>;
 
 // ---- From a voter to its observer.
 
@@ -166,7 +183,7 @@ struct Goodbye {
 };
 const char* to_string(Goodbye::Reason reason);
 
-using VoterMessage = std::variant<Piece, Changes, Beat, ProposeEnd, Goodbye>;
+using VoterMessage = std::variant<Piece, Changes, Beat, ProposeEnd, Goodbye, Advertisements>;
 
 /// Returns a refusal if `receiver` could not decode the request, which must then not be sent.
 std::optional<Refused> refusal_to_send(const Request& request, const cluster::Program& receiver);

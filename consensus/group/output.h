@@ -91,17 +91,18 @@ struct ProbeResult {
 // ---- Events for the log.
 
 enum class EventKind : uint8_t {
-  kLeader,         ///< the leader has changed or is lost
-  kApplied,        ///< a change of the map
-  kRejected,       ///< a committed change that was refused
-  kSession,        ///< this process's own session began or ended
-  kOpinion,        ///< this voter's health check of a backend has a new result
-  kHeld,           ///< the map refuses the ejection or the return of a backend
-  kFollowing,      ///< this observer has connected to a voter, or lost it
-  kMembership,     ///< the Raft group's members changed
-  kProtocol,       ///< a peer sent an invalid message
-  kUpgradeNeeded,  ///< this program is too old for the cluster
-  kRulesHeld,      ///< some proxies keep the leader from raising the rules
+  kLeader,          ///< the leader has changed or is lost
+  kApplied,         ///< a change of the map
+  kRejected,        ///< a committed change that was refused
+  kSession,         ///< this process's own session began or ended
+  kOpinion,         ///< this voter's health check of a backend has a new result
+  kHeld,            ///< the map refuses the ejection or the return of a backend
+  kFollowing,       ///< this observer has connected to a voter, or lost it
+  kMembership,      ///< the Raft group's members changed
+  kProtocol,        ///< a peer sent an invalid message
+  kUpgradeNeeded,   ///< this program is too old for the cluster
+  kRulesHeld,       ///< some proxies keep the leader from raising the rules
+  kLeaderTransfer,  ///< this leader hands its role to a voter that reaches more
 };
 
 /// The condition of the backend that a kOpinion or kHeld event is about.

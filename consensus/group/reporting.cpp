@@ -20,6 +20,7 @@ void Group::State::begin_to_lead() {
   next_pulse_ = now_;
   jury_.begin(map_, now_);
   census_.begin();
+  placement_ = {};
   next_rules_note_ = now_ + options_.rules_delay;
 }
 

@@ -49,6 +49,7 @@ void Group::State::advance(Instant now) {
   if (gap > 2 * options_.report_interval && !mutated(Mutation::kForgetPauses)) {
     jury_.forgive(gap);
     feed_.forgive(gap);
+    link_states_.forgive(gap);
   }
   now_ = now;
 }
@@ -72,6 +73,7 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
     return false;
   }
   census_.on_message(from, program);
+  link_states_.on_message(from, now_);
   // A lost leader counts as reachable only after a leader's message: it may have restarted.
   const bool is_back = leader_ != from || is_of_leader(*message);
   if (is_back && unreachable_.erase(from) > 0 && leader_ == from) next_retry_ = now_;
@@ -88,6 +90,7 @@ void Group::State::handle(MemberId from, const raft::Message& message) {
 void Group::State::on_connection_lost(MemberId member, Instant now) {
   advance(now);
   raft_.on_connection_lost(member);
+  link_states_.on_connection_lost(member);
   unreachable_.insert(member);
   give_up_forwarded(member);
   finish_event();
@@ -119,6 +122,8 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
       } else if (feed_.subscribed(connection)) {
         start(origin, propose->what);
       }
+    } else if (auto* health = std::get_if<HealthSummary>(&*message)) {
+      feed_.on_health(connection, std::move(*health));
     } else {
       detector_.on_traffic(std::get<Traffic>(*message).backend, now);
     }
@@ -181,6 +186,7 @@ void Group::State::finish_event() {
   for (Event& event : detector_.take_news()) {
     events_.push_back(std::move(event));
     report_wanted_ = deliberate_wanted_ = true;
+    next_flood_ = now_;
   }
   detector_.on_time(now_);
   if (feed_.take_news()) report_wanted_ = true;
@@ -191,6 +197,10 @@ void Group::State::finish_event() {
   if (leads_) watch_rules();
   start_own_requests();
   feed_.pump(map_, {term_, leader_}, now_);
+  if (floods() && now_ >= next_flood_) {
+    flood();
+    feed_.share(link_states_.table());
+  }
 }
 
 void Group::State::watch_leader() {
@@ -291,6 +301,7 @@ Instant Group::State::next_deadline() const {
   Instant next = std::min(raft_.next_deadline(), detector_.next_deadline());
   next = std::min({next, next_retry_, next_expiry_});
   if (leads_) next = std::min(next, next_pulse_);
+  if (floods()) next = std::min(next, std::max(next_flood_, now_));
   if (!outdated_) next = std::min(next, feed_.next_deadline());
   if (leads_ && !outdated_) next = std::min(next, jury_.next_deadline());
   for (const auto& [id, left] : leaving_) next = std::min(next, left.second);
@@ -363,6 +374,7 @@ void Group::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instan
   state_->on_traffic(backend, failures_in_a_row, now);
 }
 void Group::on_time(Instant now) { state_->on_time(now); }
+void Group::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
 void Group::request(RequestId id, Request what, Instant now) {
   state_->request(id, std::move(what), now);
 }
@@ -371,6 +383,7 @@ Output Group::take_output() { return state_->take_output(); }
 Instant Group::next_deadline() const { return state_->next_deadline(); }
 const cluster::ClusterMap& Group::map() const { return state_->map(); }
 std::shared_ptr<const cluster::ClusterMap> Group::published() const { return state_->published(); }
+std::shared_ptr<const Connectivity> Group::connectivity() const { return state_->connectivity(); }
 std::optional<MemberId> Group::leader() const { return state_->leader(); }
 SessionId Group::session() const { return state_->session(); }
 const raft::Configuration& Group::configuration() const { return state_->configuration(); }

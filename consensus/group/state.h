@@ -1,7 +1,8 @@
 // Group::State: the implementation of Group (group.h).
 //
 // The methods are in state.cpp (events and output), applying.cpp (committed entries), requests.cpp
-// (requests to the leader), reporting.cpp (health reports) and upgrading.cpp (releases).
+// (requests to the leader), reporting.cpp (health reports), flooding.cpp (link states) and
+// upgrading.cpp (releases).
 #pragma once
 
 #include <set>
@@ -12,6 +13,8 @@
 #include "consensus/group/feed.h"
 #include "consensus/group/group.h"
 #include "consensus/group/jury.h"
+#include "consensus/group/leader_placement.h"
+#include "consensus/group/link_states.h"
 #include "consensus/group/observer_rights.h"
 
 namespace quorate::group {
@@ -43,11 +46,15 @@ class Group::State {
   std::vector<std::string> rules_wait_for() const;
   void check_invariants() const;
 
+  // flooding.cpp
+  void set_health(HealthSummary health);
+
   // upgrading.cpp
   std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
 
   const cluster::ClusterMap& map() const { return map_; }
   std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
+  const std::shared_ptr<const Connectivity>& connectivity() const { return link_states_.table(); }
   std::optional<MemberId> leader() const { return leader_; }
   SessionId session() const { return session_; }
   const raft::Configuration& configuration() const { return raft_.configuration(); }
@@ -151,6 +158,11 @@ class Group::State {
   bool answers_own_pulse(raft::Term term, int64_t stamp) const;
   void deliberate();
 
+  // flooding.cpp
+  bool floods() const;
+  void flood();
+  void handle(MemberId from, const Advertisements& message);
+
   // upgrading.cpp
   Roster make_roster(int64_t stamp) const;
   void handle(MemberId from, const Roster& message);
@@ -218,6 +230,12 @@ class Group::State {
   Instant next_own_{};
   Index own_index_ = 0;  ///< the index of the last own change; new requests wait for it
   bool name_refused_ = false;
+
+  // Link states.
+  LinkStates link_states_{self_, life_, options_};
+  LeaderPlacement placement_;
+  HealthSummary health_;
+  Instant next_flood_{};
 
   // The contents of the next output.
   std::vector<MemberEnvelope> to_members_;

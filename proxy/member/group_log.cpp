@@ -23,6 +23,7 @@ std::string_view name_of(const group::Event& event) {
     case group::EventKind::kProtocol: return "message refused";
     case group::EventKind::kUpgradeNeeded: return "upgrade needed";
     case group::EventKind::kRulesHeld: return "rules not raised";
+    case group::EventKind::kLeaderTransfer: return "leadership transfer";
   }
   return "?";
 }

@@ -19,6 +19,7 @@
 
 #include "backends/tls/choice.h"
 #include "consensus/cluster/cluster_map.h"
+#include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
 #include "proxy/member/drills/drill_note.h"
 
@@ -46,6 +47,8 @@ struct Upcalls {
   std::function<void(const DrillNote&)> on_drill_note{};
   /// Called when a line for drill notes to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_line{};
+  /// Called when Membership::connectivity() has changed.
+  std::function<void()> on_connectivity{};
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
@@ -124,6 +127,12 @@ class Membership {
   /// Returns true if the membership schedules the probes. Otherwise the pools' intervals apply.
   virtual bool orders_probes() const { return false; }
   virtual void on_traffic(cluster::BackendSerial, uint32_t) {}
+  /// Sets what the other proxies learn about this proxy's service.
+  virtual void set_health(const group::HealthSummary&) {}
+  /// Returns who reaches whom, as far as this proxy knows. Never returns nullptr.
+  virtual std::shared_ptr<const group::Connectivity> connectivity() const {
+    return std::make_shared<const group::Connectivity>();
+  }
 
   /// Returns this process's session, or 0 if the map has none.
   virtual cluster::SessionId session() const { return {}; }

@@ -106,6 +106,15 @@ void Observer::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a
   pump();
 }
 
+void Observer::set_health(const group::HealthSummary& health) {
+  follower_->set_health(health);
+  pump();
+}
+
+std::shared_ptr<const group::Connectivity> Observer::connectivity() const {
+  return follower_->connectivity();
+}
+
 void Observer::pump() {
   again_ = true;
   if (pumping_ || timer_ == nullptr) return;
@@ -125,6 +134,10 @@ void Observer::pump() {
       connect_to_owners();
       port_->expect_new_sessions(*before, *map_);
       if (upcalls_.on_map) upcalls_.on_map(map_);
+    }
+    if (std::exchange(connectivity_, connectivity()) != connectivity() &&
+        upcalls_.on_connectivity) {
+      upcalls_.on_connectivity();
     }
     for (const group::RequestEnd& end : output.ended) {
       auto node = requests_.extract(end.id);

@@ -29,6 +29,8 @@ class Observer final : public Membership {
   void renew_tls(const tls::Choice& choice) override { port_->renew_tls(choice); }
   void request(group::Request request, Answer answer) override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
+  void set_health(const group::HealthSummary& health) override;
+  std::shared_ptr<const group::Connectivity> connectivity() const override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
   void list_members(std::function<void(MemberTable)> answer) override;
@@ -56,6 +58,7 @@ class Observer final : public Membership {
   std::optional<PeerPort> port_;
   std::optional<group::Follower> follower_;
   std::shared_ptr<const cluster::ClusterMap> map_;
+  std::shared_ptr<const group::Connectivity> connectivity_;  ///< as last announced
   std::map<group::RequestId, Answer> requests_;
   std::string problem_;  ///< Standing::problem
   std::string refused_;  ///< why a voter has refused this proxy as too old, or empty

@@ -200,6 +200,14 @@ void Seat::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row
   front().membership->on_traffic(backend, failures_in_a_row);
 }
 
+void Seat::set_health(const group::HealthSummary& health) {
+  front().membership->set_health(health);
+}
+
+std::shared_ptr<const group::Connectivity> Seat::connectivity() const {
+  return front().membership->connectivity();
+}
+
 // ---- Forwards.
 
 Delivery Seat::forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) {

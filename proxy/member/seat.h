@@ -73,6 +73,8 @@ class Seat final : public Membership {
     return voter_.runs() && voter_.membership->orders_probes();
   }
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
+  void set_health(const group::HealthSummary& health) override;
+  std::shared_ptr<const group::Connectivity> connectivity() const override;
   cluster::SessionId session() const override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) override;

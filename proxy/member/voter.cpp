@@ -219,6 +219,16 @@ void Voter::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_ro
   pump();
 }
 
+void Voter::set_health(const group::HealthSummary& health) {
+  if (group_) group_->set_health(health);
+}
+
+std::shared_ptr<const group::Connectivity> Voter::connectivity() const {
+  const bool is_current = group_ && stopped_.empty() && !group_->outdated() &&
+                          group_->configuration().contains(identity_.id);
+  return is_current ? group_->connectivity() : Membership::connectivity();
+}
+
 cluster::SessionId Voter::session() const {
   return group_ && stopped_.empty() ? group_->session() : cluster::SessionId{};
 }
@@ -286,6 +296,10 @@ bool Voter::carry_out(group::Output& output) {
     refused_.clear();
     if (!adopt_cluster()) return false;
     if (upcalls_.on_map) upcalls_.on_map(map_);
+  }
+  if (std::exchange(connectivity_, group_->connectivity()) != group_->connectivity() &&
+      upcalls_.on_connectivity) {
+    upcalls_.on_connectivity();
   }
   for (const group::RequestEnd& end : output.ended) {
     auto node = requests_.extract(end.id);

@@ -50,6 +50,8 @@ class Voter final : public Membership {
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
+  void set_health(const group::HealthSummary& health) override;
+  std::shared_ptr<const group::Connectivity> connectivity() const override;
   cluster::SessionId session() const override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) override;
@@ -126,6 +128,7 @@ class Voter final : public Membership {
   Identity identity_;
   std::map<raft::MemberId, std::string> named_;  ///< names that were on disk at the start
   std::shared_ptr<const cluster::ClusterMap> map_;
+  std::shared_ptr<const group::Connectivity> connectivity_;  ///< as last announced
   std::map<group::RequestId, Answer> requests_;
   uint64_t last_request_ = 0;
   std::set<std::string> proposing_;  ///< proposals of propose_setup() in progress

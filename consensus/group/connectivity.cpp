@@ -1,0 +1,24 @@
+#include "consensus/group/connectivity.h"
+
+#include "consensus/cluster/pool_access.h"
+
+namespace quorate::group {
+
+size_t Connectivity::voters_answered_by(const cluster::ClusterMap& map,
+                                        const cluster::Backend& backend,
+                                        raft::MemberId except) const {
+  size_t count = 0;
+  for (const auto& [id, state] : members) {
+    const auto member = map.members.find(id);
+    const bool checks = member != map.members.end() &&
+                        member->second.role == cluster::MemberRole::kVoter &&
+                        cluster::may_connect(map, id, map.pools.at(backend.pool));
+    if (checks && id != except &&
+        !std::ranges::binary_search(state.silent_backends, backend.serial)) {
+      ++count;
+    }
+  }
+  return count;
+}
+
+}  // namespace quorate::group

@@ -1,0 +1,53 @@
+// Link states: each member floods its own (link_states.h), and the leader hands its role to a voter
+// that reaches more (leader_placement.h).
+#include "consensus/group/state.h"
+
+namespace quorate::group {
+
+void Group::State::set_health(HealthSummary health) { health_ = std::move(health); }
+
+bool Group::State::floods() const {
+  return map_.rules >= 3 && !outdated_ && raft_.configuration().contains(self_);
+}
+
+void Group::State::flood() {
+  next_flood_ = now_ + link_states_.interval();
+  LinkState own{.health = health_, .observers = feed_.health()};
+  detector_.describe(own);
+  const MemberMessage message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
+  const auto bytes = std::make_shared<const std::string>(encode(message));
+  for (const MemberId id : raft_.configuration().members()) {
+    if (id == self_) continue;
+    const cluster::Program* program = census_.program_of(id);
+    if (!link_states_.is_connected(id, now_) || program == nullptr) {
+      // Every release ignores this message, and learns from it which program this member runs.
+      send(id, Report{});
+    } else if (program->rules >= 3) {
+      to_members_.push_back({id, bytes});
+    }
+  }
+  if (!leads_) return;
+  const auto transfer =
+      placement_.step(map_, raft_.configuration(), *link_states_.table(), self_, now_);
+  if (transfer && raft_.transfer_leadership(transfer->target, now_)) {
+    note(EventKind::kLeaderTransfer, "the leadership goes to member " +
+                                         name_of(map_, transfer->target) + ": " + transfer->reason);
+  }
+}
+
+void Group::State::handle(MemberId from, const Advertisements& message) {
+  if (!floods()) return;
+  const std::shared_ptr<const Connectivity> before = link_states_.table();
+  link_states_.on_advertisements(from, message, raft_.configuration(), now_);
+  const LinkState* known = before->find(from);
+  const LinkState* state = link_states_.table()->find(from);
+  if (known == nullptr || state == nullptr) return;
+  // A second opinion soon tells whether the backend or the link has failed.
+  for (const BackendSerial backend : state->silent_backends) {
+    if (!std::ranges::binary_search(known->silent_backends, backend)) {
+      detector_.on_traffic(backend, now_);
+    }
+  }
+}
+
+}  // namespace quorate::group

@@ -1,0 +1,85 @@
+#include "consensus/group/leader_placement.h"
+
+#include <algorithm>
+#include <chrono>
+#include <tuple>
+#include <utility>
+
+#include "consensus/cluster/pool_access.h"
+#include "consensus/raft/quorum.h"
+
+namespace quorate::group {
+namespace {
+
+/// The voters notice a death at different times. Until the last has, it looks like the better
+/// voter.
+constexpr std::chrono::milliseconds kMemberDetectionSkew{150};
+constexpr std::chrono::milliseconds kServerDetectionSkew{450};
+
+struct Fitness {
+  size_t pools = 0;  ///< must be equal, because cluster::better_leader() decides by it
+  size_t primaries = 0;
+  size_t replicas = 0;
+  size_t members = 0;
+  size_t servers = 0;
+
+  auto operator<=>(const Fitness&) const = default;
+};
+
+/// Returns nullopt if the member cannot lead.
+std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
+                                  const raft::Configuration& configuration,
+                                  const Connectivity& table, raft::MemberId member) {
+  const LinkState* state = table.find(member);
+  const auto is_linked = [&](raft::MemberId other) {
+    return table.find(other) != nullptr && table.are_linked(member, other);
+  };
+  if (state == nullptr || !raft::quorum_has(configuration, is_linked)) return std::nullopt;
+  Fitness fitness;
+  fitness.members = std::ranges::count_if(configuration.members(), is_linked);
+  const auto needs_leader = [&](const cluster::Pool& pool) {
+    return (pool.rules.versioned() || !pool.shards.empty()) &&
+           cluster::may_connect(map, member, pool);
+  };
+  for (const auto& [serial, pool] : map.pools) fitness.pools += needs_leader(pool) ? 1 : 0;
+  for (const auto& [serial, backend] : map.backends) {
+    const cluster::Pool& pool = map.pools.at(backend.pool);
+    if (backend.state == cluster::BackendState::kRemoved || !needs_leader(pool) ||
+        !keeps_copies(pool.rules.consistency) || !state->reaches(serial)) {
+      continue;
+    }
+    ++fitness.servers;
+    const cluster::Shard* shard = shard_of(map, backend);
+    if (shard == nullptr || backend.state == cluster::BackendState::kEjected) continue;
+    ++(shard->primary.backend == serial ? fitness.primaries : fitness.replicas);
+  }
+  return fitness;
+}
+
+}  // namespace
+
+std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
+    const cluster::ClusterMap& map, const raft::Configuration& configuration,
+    const Connectivity& table, raft::MemberId leader, base::Instant now) {
+  const auto own = fitness_of(map, configuration, table, leader);
+  auto best = own;
+  raft::MemberId target = leader;
+  for (const raft::MemberId id : configuration.voters) {
+    if (!own || !table.are_linked(leader, id)) continue;
+    const auto other = fitness_of(map, configuration, table, id);
+    if (other > best && other->pools == own->pools) std::tie(best, target) = std::pair(other, id);
+  }
+  if (!own || !best || target == leader) {
+    outdone_since_ = base::kNever;
+    return std::nullopt;
+  }
+  outdone_since_ = std::min(outdone_since_, now);
+  const bool has_more_members = best->members > own->members;
+  if (now - outdone_since_ < (has_more_members ? kMemberDetectionSkew : kServerDetectionSkew)) {
+    return std::nullopt;
+  }
+  outdone_since_ = base::kNever;
+  return Transfer{target, has_more_members ? "it reaches more members" : "it reaches more servers"};
+}
+
+}  // namespace quorate::group
