@@ -89,6 +89,7 @@ void take_info(cluster::Sighting& seen, Fields info) {
   seen.is_syncing = info["master_sync_in_progress"] == "1";
   const std::string_view failover = info["master_failover_state"];
   seen.is_handing_over = !failover.empty() && failover != "no-failover";
+  seen.replicas = number_or_zero<uint64_t>(info["connected_slaves"]);
   seen.history = id_in(info["master_replid"]);
   seen.former_history = id_in(info["master_replid2"]);
   seen.offset =

@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "consensus/cluster/succession/succession.h"
@@ -48,7 +49,9 @@ struct Watch {
 
 class Desk {
  public:
-  Desk(uint64_t number, const std::function<Nonce()>& draw) : number_(number), draw_(draw) {}
+  Desk(uint64_t number, const std::function<Nonce()>& draw,
+       const std::set<BackendSerial>& answering_others)
+      : number_(number), draw_(draw), answering_others_(answering_others) {}
 
   // ---- For Steward.
 
@@ -86,6 +89,8 @@ class Desk {
   /// Returns kRemoved also for a backend that the map has forgotten.
   BackendState state_of(BackendSerial backend) const;
   const Watch& watch(BackendSerial backend) const;
+  /// See Succession::set_answering_others().
+  bool answers_others(BackendSerial backend) const { return answering_others_.contains(backend); }
   /// Returns the server's sighting if its look began after `after`, else nullptr.
   const Sighting* seen(BackendSerial backend, Moment after = 0) const;
   /// Returns the primary's sighting if it shows the process of the map, able to take writes.
@@ -134,6 +139,7 @@ class Desk {
 
   uint64_t number_;
   const std::function<Nonce()>& draw_;
+  const std::set<BackendSerial>& answering_others_;
   const ClusterMap* map_ = nullptr;
   const Pool* pool_ = nullptr;
   const Shard* shard_ = nullptr;

@@ -82,7 +82,20 @@ std::string doubt_about(const Desk& desk, const Sighting& best) {
     return "lacks the shard's newest data, which is at " + other.rules.address +
            ": the shard waits until the servers have their own addresses, or are adopted";
   }
-  if (best.view != 0 || best.keys == 0 || best.run_id == shard.primary.run_id) return {};
+  if (best.run_id == shard.primary.run_id) return {};
+  for (const BackendSerial other : desk.servers()) {
+    const Backend& missed = desk.map().backends.at(other);
+    const std::optional<Miss>& miss = desk.watch(other).miss;
+    if (!miss || missed.by_operator || !shard.find_enlisted(other)) continue;
+    // A process that has refused the connection is gone, unless it answers another voter.
+    const bool runs = desk.answers_others(other);
+    if (best.has_data() ? runs && best.view < shard.view : runs || miss == Miss::kSilent) {
+      return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
+             ", and " + missed.rules.address +
+             " may have the shard's data: the shard waits until that server answers, or is removed";
+    }
+  }
+  if (best.view != 0 || best.keys == 0) return {};
   for (const BackendSerial other : desk.servers()) {
     const Backend& silent = desk.map().backends.at(other);
     if (!desk.watch(other).miss || silent.by_operator || !shard.find_enlisted(other)) continue;

@@ -14,13 +14,25 @@ constexpr std::chrono::milliseconds kLongestEcho{500};
 constexpr size_t kAnswersOfPrimary = 3;
 constexpr std::chrono::milliseconds kWhileAwaited{5};
 
+/// The time for another voter to take the leadership over, if this leader alone misses a replica.
+constexpr std::chrono::seconds kLeaderTransferTime{3};
+
+/// Returns true if only the link between the leader and the replica seems to be broken. A firewall
+/// can refuse a connection, too; but a replica that has died is also missing at its primary.
+bool is_missed_only_here(const Desk& desk, BackendSerial backend) {
+  const Watch& watch = desk.watch(backend);
+  const Sighting* primary = desk.sound_primary();
+  return desk.answers_others(backend) && watch.silent_from > desk.now() - kLeaderTransferTime &&
+         primary != nullptr && primary->replicas >= desk.shard().followers.size();
+}
+
 bool has_fallen_away(const Desk& desk, const Trail& trail, const Follower& follower) {
   const Watch& watch = desk.watch(follower.server.backend);
   if (desk.state_of(follower.server.backend) != BackendState::kUp) return true;
-  if (watch.miss == Miss::kRefused) return true;
-  if (watch.silent_from <= desk.now() - kLongestEcho &&
-      trail.answers_after(watch.silent_from) >= kAnswersOfPrimary) {
-    return true;
+  if (watch.miss == Miss::kRefused ||
+      (watch.silent_from <= desk.now() - kLongestEcho &&
+       trail.answers_after(watch.silent_from) >= kAnswersOfPrimary)) {
+    return !is_missed_only_here(desk, follower.server.backend);
   }
   if (!watch.seen) return false;
   const Sighting& seen = *watch.seen;

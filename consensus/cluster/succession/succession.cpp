@@ -29,7 +29,8 @@ void Succession::match_shards(const ClusterMap& map, Output& output) {
     if (pool.rules.protocol != Protocol::kRedis) continue;
     for (const Shard& shard : pool.shards) {
       if (!numbers_.try_emplace({serial, shard.name}, next_number_).second) continue;
-      stewards_[next_number_] = std::make_unique<Steward>(next_number_, serial, shard.name, draw_);
+      stewards_[next_number_] =
+          std::make_unique<Steward>(next_number_, serial, shard.name, draw_, answering_others_);
       ++next_number_;
     }
   }

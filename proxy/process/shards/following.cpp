@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <set>
 #include <utility>
 #include <variant>
 
@@ -50,6 +51,7 @@ bool Following::follow_term() {
   const uint64_t term = standing.leads && standing.stopped.empty() ? standing.term : 0;
   if (std::exchange(term_, term) != term) {
     errands_.forget_all();
+    table_ = nullptr;
     succession_ = term != 0 ? std::make_unique<cluster::Succession>(member::random_nonce) : nullptr;
   }
   return term != 0;
@@ -60,6 +62,7 @@ void Following::step() {
   const auto map = membership_.map();
   if (!map->cluster) return;  // the marks name the cluster
   const base::Instant now = io::monotonic_now();
+  note_connectivity(*map);
   const cluster::Succession::Output output = succession_->step(*map, now);
   if (output.wake != base::kNever) {
     const auto wait = std::chrono::ceil<std::chrono::milliseconds>(output.wake - now);
@@ -68,6 +71,19 @@ void Following::step() {
   for (const cluster::BackendSerial backend : output.finished) errands_.forget(backend);
   for (const cluster::Errand& errand : output.errands) errands_.run(errand, *map);
   for (const cluster::ShardProposal& proposal : output.proposals) propose(proposal);
+}
+
+void Following::note_connectivity(const cluster::ClusterMap& map) {
+  const auto table = membership_.connectivity();
+  if (table == table_ && map.index == table_index_) return;
+  table_ = table;
+  table_index_ = map.index;
+  const raft::MemberId self{membership_.standing().id};
+  std::set<cluster::BackendSerial> answering;
+  for (const auto& [serial, backend] : map.backends) {
+    if (table->voters_answered_by(map, backend, self) > 0) answering.insert(serial);
+  }
+  succession_->set_answering_others(std::move(answering));
 }
 
 void Following::step_after(uint64_t wait_ms) {

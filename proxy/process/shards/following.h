@@ -42,10 +42,13 @@ class Following {
   /// Returns true if this proxy leads. Replaces the Succession of a term that is over.
   bool follow_term();
   void step();
+  void note_connectivity(const cluster::ClusterMap& map);
   void step_after(uint64_t wait_ms);
   void propose(const cluster::ShardProposal& proposal);
 
   member::Membership& membership_;
+  std::shared_ptr<const group::Connectivity> table_;  ///< the one that `succession_` knows
+  raft::Index table_index_ = 0;                       ///< of the map at that time
   uv_timer_t timer_{};
   bool is_closed_ = false;
   uint64_t term_ = 0;  ///< the term of `succession_`, or 0
