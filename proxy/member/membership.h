@@ -157,7 +157,7 @@ class Membership {
   /// Returns the map, which is empty until the group is known. Never returns nullptr.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;
   virtual Standing standing() const = 0;
-  /// Returns why a voter or learner has no connection to other members, by their names.
+  /// Returns why this proxy has no connection to members that it dials, by their names.
   virtual std::map<std::string, std::string> unreached_members() const { return {}; }
   /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;

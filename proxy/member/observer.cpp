@@ -211,6 +211,12 @@ Standing Observer::standing() const {
   return standing;
 }
 
+std::map<std::string, std::string> Observer::unreached_members() const {
+  std::map<std::string, std::string> members;
+  for (const auto& [id, why] : port_->problems()) members[name_of(*map_, id)] = why;
+  return members;
+}
+
 /// Tries the addresses in turn, because only the leader returns the table.
 void Observer::ask_members(std::vector<std::string> addresses,
                            std::function<void(MemberTable)> answer) {

@@ -44,6 +44,10 @@ admin::Readiness AdminPages::readiness() {
     result.ready = false;
     result.lines.emplace_back("[-]a drill imitates the failure of this proxy");
   }
+  if (const std::string& reason = from_.accountant.unready_reason(); !reason.empty()) {
+    result.ready = false;
+    result.lines.push_back("[-]service: " + reason);
+  }
   if (!is_alone_) {
     const bool known = static_cast<bool>(from_.topology.map().cluster);
     result.ready = result.ready && known;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "consensus/cluster/pool_access.h"
+#include "proxy/control/account/fleet.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/situation.h"
 #include "proxy/control/account/wording.h"
@@ -118,6 +119,11 @@ Finding lost_quorum(const Situation& situation) {
     if (incident.details.size() == kMostUnreached) break;
     incident.details.push_back(fmt::format("member {}  {}", name, reason));
   }
+  if (sight.in_touch_ms != 0) {
+    incident.details.push_back(
+        "what this proxy knows about roles, ejections and other proxies is " +
+        length_text(elapsed_ms(sight.in_touch_ms, situation.now_ms)) + " old");
+  }
   incident.advice = "start the voters again, or mend the network";
   const auto is_about_certificate = [](const std::string& detail) {
     return detail.find("certificate") != std::string::npos;
@@ -170,6 +176,15 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                     .command = "quorate member remove " + member.name + situation.admin_option};
   if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
     incident.details.push_back(member.address + "  " + reason->second);
+  }
+  const cluster::Member* leader = situation.map.find_member(sight.leader);
+  const group::LinkState* state = sight.connectivity.find(member.id);
+  if (leader != nullptr && state != nullptr && !state->reaches(leader->id)) {
+    incident.what = "is cut off from the leader";
+    incident.why = "it runs, and reaches other members";
+    incident.advice = fmt::format("check the network and the firewall between {} and {}",
+                                  member.address, leader->address);
+    incident.command.clear();
   }
   if (situation.imitated.proxies.contains(member.name)) incident.drill = situation.imitated.drill;
   // Without a leader, the sessions in the map say nothing.
@@ -255,6 +270,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   }
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
+  assess_fleet(situation, findings);
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;
     if (incident.drill == 0) continue;

@@ -165,7 +165,7 @@ void BackendBook::on_plan(const cluster::ClusterMap& map, const relay::ServingPl
       sight.pool = pool.name;
       sight.address = is_agreed ? agreed->second.rules.address : backend->label;
       sight.duty = duty;
-      sight.since_ms = now_ms;
+      sight.since_ms = sight.checked_ms = now_ms;
     }
     sight.serial = backend->serial;
     sight.by_operator = is_agreed && agreed->second.by_operator;
@@ -210,6 +210,7 @@ void BackendBook::on_check(cluster::BackendId id, const Check& check, uint64_t n
   if (found == entries_.end()) return;
   Entry& entry = found->second;
   entry.run_id = check.run_id;
+  entry.sight.checked_ms = now_ms;
   entry.sight.since_ms = std::min(entry.sight.since_ms, now_ms);  // the clock may be set back
   if (check.end == Check::End::kAnswered) {
     regain(entry, now_ms, news);

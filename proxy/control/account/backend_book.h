@@ -54,6 +54,7 @@ struct BackendSight {
   uint64_t since_ms = 0;          ///< the beginning of the outage, or of the present duty
   uint64_t missing_since_ms = 0;  ///< the first sign of the latest failure or silence
   uint64_t unable_since_ms = 0;   ///< when is_unable() became true
+  uint64_t checked_ms = 0;        ///< the end of the last health check, or the backend's arrival
   uint64_t drill = 0;             ///< the drill that has caused the outage, or 0
 
   /// Returns true if commands that need this server cannot succeed.

@@ -81,15 +81,6 @@ std::optional<std::string> objection_to_ejection(const Situation& situation,
   return refusal ? refusal->text : std::string();
 }
 
-/// Returns true if the voters have had the time to eject the backend, and nothing has kept them.
-bool fails_only_here(const Situation& situation, const BackendSight& backend) {
-  if (situation.cluster.is_alone || objection_to_ejection(situation, backend) != "") return false;
-  const cluster::DetectionRules& rules =
-      situation.map.pools.at(situation.map.backends.at(backend.serial).pool).rules.detection;
-  const uint64_t checks_ms = (uint64_t{rules.count} + 1) * (rules.interval_ms + rules.deadline_ms);
-  return elapsed_ms(backend.unable_since_ms, situation.now_ms) > kEjectionMs + checks_ms;
-}
-
 bool is_about_script(std::string_view failure) {
   return failure.starts_with("UNKILLABLE") ||
          (failure.starts_with("BUSY") && failure.find(" KILL") != failure.npos);
@@ -219,6 +210,29 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.advice = "an observer does not learn whether copies fail; at a voter, watch";
     incident.command = "quorate backend list";
   }
+}
+
+bool fails_only_here(const Situation& situation, const BackendSight& backend) {
+  const auto agreed = situation.map.backends.find(backend.serial);
+  if (situation.cluster.is_alone || backend.reach != Reach::kFails ||
+      agreed == situation.map.backends.end() || !is_in_service(situation.map, agreed->second)) {
+    return false;
+  }
+  const cluster::DetectionRules& rules =
+      situation.map.pools.at(agreed->second.pool).rules.detection;
+  const uint64_t failing_ms = elapsed_ms(backend.unable_since_ms, situation.now_ms);
+  const auto voters = std::ranges::count_if(situation.map.members, [](const auto& one) {
+    return one.second.role == cluster::MemberRole::kVoter;
+  });
+  const size_t answered =
+      situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {});
+  // Within one interval and deadline, each voter would have missed a dead server at least once.
+  const uint64_t check_ms = uint64_t{rules.interval_ms} + rules.deadline_ms;
+  if (std::cmp_greater_equal(2 * answered, voters) && answered > 0 && failing_ms > check_ms)
+    return true;
+  // Otherwise, the voters have had the time to eject the backend, and nothing has kept them.
+  return objection_to_ejection(situation, backend) == "" &&
+         failing_ms > kEjectionMs + (uint64_t{rules.count} + 1) * check_ms;
 }
 
 std::string why_not_ejected(const Situation& situation, const BackendSight& backend) {

@@ -28,6 +28,9 @@ Finding finding_from(const Situation& situation, const relay::PoolPlan& pool, In
 void advise(const Situation& situation, const relay::PoolPlan& pool, const Causes& causes,
             Incident& incident);
 
+/// Returns true if the backend fails for this proxy, and the voters will not eject it.
+bool fails_only_here(const Situation& situation, const BackendSight& backend);
+
 /// Returns why the map still has the failing backend in service, or "" if that may change soon.
 std::string why_not_ejected(const Situation& situation, const BackendSight& backend);
 

@@ -18,28 +18,31 @@ namespace quorate::control {
 
 enum class IncidentKind : uint8_t {
   // Of a pool.
-  kUnavailable,    ///< some or all keys have no server, or no majority of their servers
-  kNotServed,      ///< this proxy does not know the pool's servers
-  kWritesRefused,  ///< servers answer writes with OOM, READONLY and the like
-  kPrefixRefused,  ///< a rule by prefix leads to a pool that refuses commands
-  kDiscovery,      ///< the seeds do not tell where the servers are
-  kOneCopy,        ///< shards would not survive the loss of a server
-  kFewerCopies,    ///< slots have fewer copies than the pool's `replicas`
-  kDamage,         ///< servers have damaged data
-  kServerSetup,    ///< servers are in use, but their configuration will make something fail
-  kSilent,         ///< servers do not answer, but may only be busy
-  kBackendsOut,    ///< backends are not in use, and no key depends on them
-  kKeyLocked,      ///< a committed transaction cannot write a key, which stays locked
-  kScriptRefused,  ///< scripts have kept servers busy, and are refused
-  kCommandsFail,   ///< commands keep failing, and no other incident says so
+  kUnavailable,       ///< some or all keys have no server, or no majority of their servers
+  kNotServed,         ///< this proxy does not know the pool's servers
+  kWritesRefused,     ///< servers answer writes with OOM, READONLY and the like
+  kPrefixRefused,     ///< a rule by prefix leads to a pool that refuses commands
+  kDiscovery,         ///< the seeds do not tell where the servers are
+  kOneCopy,           ///< shards would not survive the loss of a server
+  kFewerCopies,       ///< slots have fewer copies than the pool's `replicas`
+  kDamage,            ///< servers have damaged data
+  kServerSetup,       ///< servers are in use, but their configuration will make something fail
+  kSilent,            ///< servers do not answer, but may only be busy
+  kBackendsOut,       ///< backends are not in use, and no key depends on them
+  kKeyLocked,         ///< a committed transaction cannot write a key, which stays locked
+  kScriptRefused,     ///< scripts have kept servers busy, and are refused
+  kOwnerUnreachable,  ///< this proxy has no link to the owners of some slots
+  kCommandsFail,      ///< commands keep failing, and no other incident says so
   // Of the cluster.
   kNoQuorum,
   kOutdated,
   kStopped,
   kRemoved,
+  kLinkDown,  ///< two members run, and cannot reach each other
   kMemberDown,
-  kPoolMissing,  ///< a voter's file lacks a pool whose servers may need TLS
-  kCertificate,  ///< a certificate that this proxy uses has expired
+  kProxyImpaired,  ///< another proxy has an incident that this proxy does not have
+  kPoolMissing,    ///< a voter's file lacks a pool whose servers may need TLS
+  kCertificate,    ///< a certificate that this proxy uses has expired
 };
 inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;
 

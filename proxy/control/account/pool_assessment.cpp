@@ -13,6 +13,8 @@ namespace {
 
 /// Commands wait while a shard fails over, or drops a follower. A longer wait is an outage.
 constexpr uint64_t kFailoverMs = 5000;
+/// The result of an older health check is told with its age.
+constexpr uint64_t kOldCheckMs = 3000;
 
 const char* advice_on_write_error(std::string_view code, cluster::Protocol protocol) {
   if (code == "OOM") {
@@ -103,6 +105,7 @@ bool PoolAssessment::is_overdue(cluster::BackendId id) const {
   if (!is_unable(id)) return false;
   const BackendSight& backend = *backends_.at(id);
   return !situation_.cluster.in_touch || !backend.is_unable() ||
+         fails_only_here(situation_, backend) ||
          elapsed_ms(backend.unable_since_ms, situation_.now_ms) > kFailoverMs;
 }
 
@@ -174,6 +177,10 @@ void PoolAssessment::assess_members() {
       incident.advice = "give these keys a server; to see the ring";
       incident.command =
           fmt::format("quorate ring show -p {}{}", pool_.name, situation_.admin_option);
+    } else if (std::ranges::all_of(blockers, [this](auto id) {
+                 return fails_only_here(situation_, *backends_.at(id));
+               })) {
+      incident.why += "; other proxies do not see this failure";
     } else if (pool_.has_followers()) {
       incident.why += lacks_primary ? "; no follower has taken the lead"
                                     : "; replies wait for a follower that is not dropped";
@@ -372,6 +379,11 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
     const BackendSight* backend = backends_.at(id);
     causes.push_back(
         {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
+    const uint64_t age_ms = elapsed_ms(backend->checked_ms, situation_.now_ms);
+    if (backend->in_use && !causes.back().reason.empty() && age_ms > kOldCheckMs) {
+      causes.back().reason = "the connections for commands fail; the last health check was " +
+                             length_text(age_ms) + " ago";
+    }
     if (causes.back().reason.empty()) causes.back().reason = backend->objection;
   }
   return causes;

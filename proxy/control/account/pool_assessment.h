@@ -29,6 +29,7 @@ class PoolAssessment {
   void assess_slots(const cluster::Pool& agreed);
   void refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking, const Ids& ids);
   void assess_owners(const cluster::Pool& agreed);
+  void assess_owner_links(const cluster::Pool& agreed);
   void assess_write_errors();
   void assess_damage();
   void assess_setup();

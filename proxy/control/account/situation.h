@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
+#include "consensus/group/connectivity.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/account/failure_watch.h"
 #include "proxy/control/account/imitated.h"
@@ -29,6 +30,8 @@ struct ClusterSight {
   std::string problem{};  ///< why an observer follows no voter
   /// The members to which this proxy has no connection, by name, with the reason.
   std::map<std::string, std::string> unreached{};
+  group::Connectivity connectivity{};
+  uint64_t in_touch_ms = 0;  ///< the last time at which this proxy had a leader, or 0
 };
 
 struct Situation {

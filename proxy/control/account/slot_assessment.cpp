@@ -112,13 +112,37 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
     if (run.owner == cluster::SessionId{}) unowned += run.count;
   }
   unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
-  if (unowned == 0) return;
+  if (unowned == 0) return assess_owner_links(agreed);
   Incident& incident = add(IncidentKind::kUnavailable, Severity::kDown,
                            "refuses writes of " + slots_text(unowned), Ids())
                            .incident;
   incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
   incident.advice = "wait until a member has taken the slots over; to see the members";
   incident.command = "quorate member list" + situation_.admin_option;
+}
+
+void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
+  const ClusterSight& sight = situation_.cluster;
+  const cluster::Member* self = situation_.map.find_member(sight.self);
+  const group::LinkState* own = self != nullptr ? sight.connectivity.find(self->id) : nullptr;
+  uint32_t slots = 0;
+  std::set<std::string> owners;
+  for (const cluster::SlotRun& run : agreed.slots) {
+    const auto session = situation_.map.sessions.find(run.owner);
+    if (session == situation_.map.sessions.end()) continue;
+    const cluster::MemberId owner = session->second.member;
+    const std::string name = name_of(situation_.map, owner);
+    if (own != nullptr ? own->reaches(owner) : !sight.unreached.contains(name)) continue;
+    slots += run.count;
+    owners.insert(name);
+  }
+  if (slots == 0) return;
+  Incident& incident = add(IncidentKind::kOwnerUnreachable, Severity::kDown,
+                           "refuses writes of " + slots_text(slots), Ids())
+                           .incident;
+  incident.why =
+      "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
+  incident.advice = "start that member again, or check the network between it and this proxy";
 }
 
 void PoolAssessment::assess_damage() {

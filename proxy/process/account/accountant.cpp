@@ -20,6 +20,7 @@ namespace {
 constexpr uint16_t kUsualAdminPort = 9180;
 /// The account is also made this often while nothing happens, for the reasons that only time shows.
 constexpr uint64_t kAssessEveryMs = 400;
+constexpr uint64_t kAssessInIncidentMs = 150;
 /// A proxy that gets no session has caught up when it has been in touch this long, without a lag.
 constexpr uint64_t kWithoutSessionMs = 2000;
 /// The cluster needs this long to recover from a drill's fault.
@@ -182,9 +183,18 @@ void Accountant::on_tick() {
   }
   const bool has_changed = std::exchange(was_in_touch_, standing.in_touch) != standing.in_touch;
   const uint64_t now = now_ms();
-  if (is_stale_ || has_changed || now < assessed_ms_ || now - assessed_ms_ >= kAssessEveryMs) {
+  if (standing.in_touch) in_touch_ms_ = now;
+  const auto table = membership_->connectivity();
+  const bool has_news = !table->members.empty() && std::exchange(connectivity_, table) != table;
+  const uint64_t every_ms = account().incidents.empty() ? kAssessEveryMs : kAssessInIncidentMs;
+  if (is_stale_ || has_changed || has_news || now < assessed_ms_ ||
+      now - assessed_ms_ >= every_ms) {
     fresh_account();
   }
+  // A proxy that starts has incidents that say nothing about the cluster.
+  membership_->set_health(has_caught_up_
+                              ? control::summary_for_peers(account(), from_.topology.plan())
+                              : group::HealthSummary());
   handshakes_.on_counts(tls::Tally::of_process().counts(), io::monotonic_now(), news_);
   publish();
 }
@@ -214,7 +224,9 @@ control::ClusterSight Accountant::cluster_sight(const member::Standing& standing
           .stopped = standing.stopped,
           .outdated = standing.outdated,
           .problem = standing.problem,
-          .unreached = membership_->unreached_members()};
+          .unreached = membership_->unreached_members(),
+          .connectivity = *membership_->connectivity(),
+          .in_touch_ms = in_touch_ms_};
 }
 
 std::string Accountant::problem_of(const relay::PoolPlan& pool,
@@ -264,6 +276,7 @@ const control::Account& Accountant::fresh_account() {
   }
   ledger_.on_findings(control::assess(situation, shares_), !has_caught_up_, situation.now_ms,
                       news_);
+  readiness_.on_account(account(), situation);
   publish();
   is_stale_ = false;
   assessed_ms_ = situation.now_ms;

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "proxy/control/account/backend_book.h"
+#include "proxy/control/account/fleet.h"
 #include "proxy/control/account/ledger.h"
 #include "proxy/control/account/map_story.h"
 #include "proxy/control/account/timeline.h"
@@ -73,6 +74,8 @@ class Accountant {
   const control::Timeline& timeline() const { return from_.timeline; }
   /// Returns why this proxy does not know the pool's servers, or may have old ones; or "".
   std::string problem_of(const relay::PoolPlan& pool, const member::Standing& standing) const;
+  /// Returns why a load balancer should prefer other proxies, or "". See fresh_account().
+  const std::string& unready_reason() const { return readiness_.reason(); }
   bool has_caught_up() const { return has_caught_up_; }
   uint64_t now_ms() const;
 
@@ -96,6 +99,7 @@ class Accountant {
   control::HandshakeLog handshakes_;
   control::KeyShares shares_;
   control::Ledger ledger_;
+  control::ReadinessCheck readiness_;
   control::News news_;
 
   bool has_caught_up_ = false;
@@ -108,6 +112,8 @@ class Accountant {
   uint64_t imitated_ms_ = 0;  ///< the last time at which a fault was active
   bool is_stale_ = true;      ///< true if the next tick must assess again
   bool was_in_touch_ = false;
+  uint64_t in_touch_ms_ = 0;
+  std::shared_ptr<const group::Connectivity> connectivity_;  ///< at the last tick
   uint64_t assessed_ms_ = 0;
 };
 

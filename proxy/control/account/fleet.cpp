@@ -1,0 +1,233 @@
+#include "proxy/control/account/fleet.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "proxy/control/account/wording.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kMaxImpairedObservers = 8;
+/// The time in which the other proxies notice a fault that they share, and tell it.
+constexpr uint64_t kSharedFaultMs = 1000;
+/// The same for a server that has answered another proxy after it has failed here.
+constexpr uint64_t kSharedServerFaultMs = 300;
+
+std::string for_peer(std::string_view text) {
+  return std::string(text.substr(0, group::kMaxSummaryTextBytes));
+}
+
+std::string from_peer(std::string_view text) {
+  std::string shown(text);
+  std::ranges::replace_if(
+      shown, [](unsigned char byte) { return byte < ' ' || byte >= 0x7f; }, '?');
+  return shown;
+}
+
+bool is_explained(const group::IncidentSummary& theirs, const std::vector<Finding>& findings) {
+  return std::ranges::any_of(findings, [&](const Finding& one) {
+    const Incident& own = one.incident;
+    if (one.is_covered || own.pool != theirs.pool) return false;
+    return own.pool.empty() ? own.kind == IncidentKind::kNoQuorum
+                            : own.severity == Severity::kDown || !theirs.is_down;
+  });
+}
+
+/// Returns true if it has added a finding.
+bool assess_proxy(const Situation& situation, const std::string& name,
+                  const group::HealthSummary& health, std::vector<Finding>& findings) {
+  const auto theirs = std::ranges::find_if(
+      health.incidents, [&](const auto& one) { return !is_explained(one, findings); });
+  const bool is_told = std::ranges::any_of(findings, [&](const Finding& one) {
+    return one.incident.member == name && one.incident.kind != IncidentKind::kLinkDown &&
+           one.incident.kind != IncidentKind::kPoolMissing;
+  });
+  if (theirs == health.incidents.end() || name == situation.cluster.self || is_told) return false;
+  const std::string subject = theirs->pool.empty() ? "" : "reports that " + theirs->pool + " ";
+  findings.push_back({{.kind = IncidentKind::kProxyImpaired,
+                       .member = from_peer(name),
+                       .what = from_peer(subject + theirs->what),
+                       .why = from_peer(theirs->why),
+                       .advice = from_peer("at " + name + ", " + theirs->next)},
+                      Certainty::kPassing});
+  return true;
+}
+
+void assess_links(const Situation& situation, const cluster::Member& member,
+                  const group::LinkState& state, std::vector<Finding>& findings) {
+  std::vector<std::string> names;
+  std::vector<std::string> addresses;
+  bool is_drill = situation.imitated.proxies.contains(member.name);
+  for (const cluster::MemberId id : state.unreached_members) {
+    const group::LinkState* other = situation.cluster.connectivity.find(id);
+    const auto known = situation.map.members.find(id);
+    // A member that has just died is unreached, too, but its last link state does not agree.
+    if (id < member.id || other == nullptr || other->reaches(member.id) ||
+        known == situation.map.members.end()) {
+      continue;
+    }
+    names.push_back(known->second.name);
+    addresses.push_back(known->second.address);
+    is_drill = is_drill || situation.imitated.proxies.contains(known->second.name);
+  }
+  if (names.empty()) return;
+  findings.push_back({{.kind = IncidentKind::kLinkDown,
+                       .member = member.name,
+                       .what = "has no link to member " + listed(names),
+                       .why = "both run, but no message passes between them",
+                       .advice = fmt::format("check the network and the firewall between {} and {}",
+                                             member.address, listed(addresses)),
+                       .drill = is_drill ? situation.imitated.drill : 0},
+                      Certainty::kPassing});
+}
+
+/// Returns false for an incident that lies in the servers' data or settings. Only proxies with
+/// traffic see it, but it would hit any other proxy as well.
+bool is_refusal_by_proxy(const Incident& incident) {
+  return incident.severity == Severity::kDown && incident.kind != IncidentKind::kWritesRefused &&
+         incident.kind != IncidentKind::kKeyLocked &&
+         (!incident.pool.empty() || incident.kind == IncidentKind::kCertificate);
+}
+
+/// Compares this proxy's refusals with the service of the other proxies.
+class FleetComparison {
+ public:
+  FleetComparison(const Account& account, const Situation& situation) : situation_(situation) {
+    for (const Incident& incident : account.incidents) {
+      if (is_refusal_by_proxy(incident)) refusals_.push_back(&incident);
+    }
+  }
+
+  struct Better {
+    std::string words;
+    uint64_t wait_ms = kSharedFaultMs;
+  };
+  /// Returns nullopt if this proxy serves everything, or knows that no proxy does.
+  std::optional<Better> find_better() const {
+    if (refusals_.empty() || situation_.cluster.is_alone || situation_.map.rules < 3) return {};
+    std::optional<Better> better;
+    bool is_comparable = false;
+    for (const auto& [id, state] : situation_.cluster.connectivity.members) {
+      const std::string name = name_of(situation_.map, id);
+      if (name == situation_.cluster.self || !has_pools(state.health)) continue;
+      is_comparable = true;
+      if (!serves_all(state.health)) continue;
+      better = {name + " serves everything"};
+      if (reaches_what_fails_here(state)) return Better{better->words, kSharedServerFaultMs};
+    }
+    if (better) return better;
+    // Observers notice a fault late, so they are asked only about pools that no member serves.
+    for (const auto& [id, state] : situation_.cluster.connectivity.members) {
+      for (const group::ObserverHealth& observer : state.observers) {
+        if (!is_comparable && observer.name != situation_.cluster.self &&
+            has_pools(observer.health) && serves_all(observer.health)) {
+          return Better{from_peer(observer.name) + " serves everything"};
+        }
+      }
+    }
+    if (knows_all_voters()) return {};
+    return Better{"the proxies that it cannot reach may serve everything"};
+  }
+  const Incident& worst() const { return *refusals_.front(); }
+
+ private:
+  bool has_pools(const group::HealthSummary& health) const {
+    return !health.pools.empty() && std::ranges::all_of(refusals_, [&](const Incident* own) {
+      return own->pool.empty() || std::ranges::binary_search(health.pools, own->pool);
+    });
+  }
+
+  bool serves_all(const group::HealthSummary& health) const {
+    return std::ranges::none_of(health.incidents, [&](const group::IncidentSummary& theirs) {
+      // An idle proxy has no failed commands, so any trouble in its pool may be the same fault.
+      return theirs.is_down || std::ranges::any_of(refusals_, [&](const Incident* own) {
+               return own->kind == IncidentKind::kCommandsFail && own->pool == theirs.pool;
+             });
+    });
+  }
+
+  bool reaches_what_fails_here(const group::LinkState& state) const {
+    const std::set<cluster::BackendSerial> failing = situation_.backends.failing();
+    return !failing.empty() && std::ranges::none_of(failing, [&](cluster::BackendSerial serial) {
+      return serial == cluster::BackendSerial{} ||
+             std::ranges::binary_search(state.silent_backends, serial);
+    });
+  }
+
+  /// With a leader, an unknown voter is cut off from the majority. A voter whose host refuses the
+  /// connection does not run.
+  bool knows_all_voters() const {
+    const ClusterSight& sight = situation_.cluster;
+    const auto is_gone = [](const std::string& why) { return why.ends_with("connection refused"); };
+    if (sight.in_touch || is_gone(sight.problem)) return true;
+    return std::ranges::all_of(situation_.map.members, [&](const auto& entry) {
+      const cluster::Member& member = entry.second;
+      const auto unreached = sight.unreached.find(member.name);
+      return member.role != cluster::MemberRole::kVoter || member.name == sight.self ||
+             sight.connectivity.find(member.id) != nullptr ||
+             (unreached != sight.unreached.end() && is_gone(unreached->second));
+    });
+  }
+
+  const Situation& situation_;
+  std::vector<const Incident*> refusals_;
+};
+
+}  // namespace
+
+group::HealthSummary summary_for_peers(const Account& account, const relay::ServingPlan& plan) {
+  group::HealthSummary summary;
+  for (const auto& pool : plan.pools) {
+    if (pool != nullptr && summary.pools.size() < cluster::kMaxPools) {
+      summary.pools.push_back(pool->name.substr(0, cluster::kMaxNameBytes));
+    }
+  }
+  std::ranges::sort(summary.pools);
+  for (const Incident& one : account.incidents) {
+    if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
+    summary.incidents.push_back(
+        {.pool = for_peer(one.pool),
+         .is_down = one.severity == Severity::kDown &&
+                    (!one.pool.empty() || one.kind == IncidentKind::kCertificate),
+         .what = one.kind == IncidentKind::kNoQuorum ? "has no leader" : for_peer(one.what),
+         .why = for_peer(one.why),
+         .next = for_peer(one.next())});
+  }
+  return summary;
+}
+
+void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {
+  size_t observers = 0;
+  for (const auto& [id, state] : situation.cluster.connectivity.members) {
+    const auto member = situation.map.members.find(id);
+    if (member == situation.map.members.end() || member->second.name.empty()) continue;
+    assess_links(situation, member->second, state, findings);
+    assess_proxy(situation, member->second.name, state.health, findings);
+    for (const group::ObserverHealth& observer : state.observers) {
+      if (observers == kMaxImpairedObservers) break;
+      const std::string name = observer.name.empty() ? "(an observer)" : observer.name;
+      observers += assess_proxy(situation, name, observer.health, findings) ? 1 : 0;
+    }
+  }
+}
+
+void ReadinessCheck::on_account(const Account& account, const Situation& situation) {
+  const FleetComparison comparison(account, situation);
+  const auto better = comparison.find_better();
+  if (!better) {
+    *this = {};
+    return;
+  }
+  outdone_since_ms_ = std::min(outdone_since_ms_.value_or(situation.now_ms), situation.now_ms);
+  if (reason_.empty() && situation.now_ms - *outdone_since_ms_ < better->wait_ms) return;
+  const Incident& worst = comparison.worst();
+  reason_ = fmt::format("{} {}, and {}", worst.subject(), worst.what, better->words);
+}
+
+}  // namespace quorate::control
