@@ -1,6 +1,6 @@
 // The log: one event per line, as logfmt or JSON, on standard error or in a file that is reopened
-// on SIGHUP. This file formats the fields, and spdlog writes the lines. Any thread may log, but
-// never on the data path.
+// on SIGHUP. Any thread may log, but never on the data path. A thread of its own writes the lines.
+// If the output blocks, 1 MiB of lines waits, and further lines are dropped and counted.
 //
 //   log_info("backend down", {{"pool", "cache"}, {"backend", "10.0.0.1:6379"}});
 //   time=2026-11-21T05:12:09.120Z level=info event="backend down" pool=cache backend=10.0.0.1:6379
@@ -28,6 +28,9 @@ struct LogField {
 
 /// Returns false if the file cannot be opened. The previous log then stays in use.
 bool open_log(const config::LogSettings& settings);
+
+/// Writes `text` to standard error as it is, through the queue of the log.
+void print_error_output(std::string text);
 
 /// For a caller that learns the level and the fields at run time.
 void log_at(config::LogLevel level, std::string_view event, std::span<const LogField> fields);

@@ -661,7 +661,7 @@ void Process::on_signal(int number) {
       return io::log_info("the reload waits for the upgrade");
     }
     const auto outcome = try_reload(false);
-    if (!outcome.diagnostics.empty()) std::cerr << outcome.diagnostics;
+    io::print_error_output(outcome.diagnostics);
     return;
   }
   if (phase_ != Phase::kServing) return stop("second signal");

@@ -7,12 +7,12 @@
 #include <cerrno>
 #include <chrono>
 #include <cstring>
-#include <iostream>
 #include <utility>
 
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/clock.h"
+#include "proxy/io/log.h"
 
 namespace quorate::process::upgrade {
 
@@ -94,7 +94,7 @@ void Successor::on_message(Message message, io::Descriptor /*descriptor*/) {
     upcalls_.send_commit();
   } else if (std::holds_alternative<Serving>(message) && stage_ == Stage::kServing) {
     stage_ = Stage::kNone;
-    std::cerr << program_->output();
+    io::print_error_output(std::string(program_->output()));
     // The child is never reaped: if it ends, the service manager must inherit its exit status.
     program_.reset();
     upcalls_.on_end(std::move(outcome_));
