@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <cstring>
+#include <map>
 #include <memory>
+#include <mutex>
 #include <utility>
 #include <vector>
 
@@ -10,6 +12,48 @@
 #include "backends/io/imitator.h"
 
 namespace quorate::io {
+
+namespace {
+
+/// The last good addresses of each name and port. All threads share them, so a worker that has
+/// never dialed a replica knows the addresses that the health checks have found.
+class KnownAddresses {
+ public:
+  static KnownAddresses& instance() {
+    static KnownAddresses known;
+    return known;
+  }
+
+  std::vector<sockaddr_storage> of(const Endpoint& endpoint) {
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find({endpoint.host, endpoint.port});
+    return found != entries_.end() ? found->second.addresses : std::vector<sockaddr_storage>{};
+  }
+
+  void set(const Endpoint& endpoint, std::vector<sockaddr_storage> addresses) {
+    const std::lock_guard lock(mutex_);
+    entries_[{endpoint.host, endpoint.port}] = {std::move(addresses), ++updates_};
+    if (entries_.size() <= kMaxNames) return;
+    entries_.erase(
+        std::ranges::min_element(entries_, {}, [](const auto& one) { return one.second.update; }));
+  }
+
+ private:
+  static constexpr size_t kMaxNames = 8192;
+  struct Entry {
+    std::vector<sockaddr_storage> addresses;
+    uint64_t update = 0;
+  };
+
+  std::mutex mutex_;
+  std::map<std::pair<std::string, uint16_t>, Entry> entries_;
+  uint64_t updates_ = 0;
+};
+
+/// A lookup gets this long, or a quarter of the timeout, before the last good addresses are used.
+constexpr uint64_t kWaitForDnsMs = 50;
+
+}  // namespace
 
 // An attempt frees itself once neither its timer nor its DNS request can call back.
 class Dialer::Attempt final : public Stream::Listener {
@@ -26,9 +70,7 @@ class Dialer::Attempt final : public Stream::Listener {
     timer_.data = request_.data = this;
     const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     uv_update_time(dialer_.loop_);
-    uv_timer_start(
-        &timer_, [](uv_timer_t* timer) { of(timer).time_out(); },
-        static_cast<uint64_t>(std::max<int64_t>(ms, 1)), 0);
+    time_out_in(static_cast<uint64_t>(std::max<int64_t>(ms, 1)));
     if (const int refusal = imitated_refusal(); refusal != 0) {
       cannot_connect(refusal);
       return finish_soon();
@@ -87,8 +129,15 @@ class Dialer::Attempt final : public Stream::Listener {
     return fault.kind == link::ImitatedFault::Kind::kDead ? UV_ECONNREFUSED : UV_ENETUNREACH;
   }
 
+  void time_out_in(uint64_t ms) {
+    deadline_ms_ = uv_now(dialer_.loop_) + ms;
+    uv_timer_start(
+        &timer_, [](uv_timer_t* timer) { of(timer).time_out(); }, ms, 0);
+  }
+
   void time_out() {
-    why_ = resolving_ ? "the DNS lookup timed out" : "cannot connect: no answer in time";
+    why_ = resolving_ && !has_addresses_ ? "the DNS lookup timed out"
+                                         : "cannot connect: no answer in time";
     if (shaker_) {
       shaker_->give_up({tls::Reason::kTimeout,
                         shaker_->has_heard()
@@ -122,24 +171,48 @@ class Dialer::Attempt final : public Stream::Listener {
     const int status = uv_getaddrinfo(
         dialer_.loop_, &request_,
         [](uv_getaddrinfo_t* request, int result, addrinfo* found) {
-          auto& attempt = *static_cast<Attempt*>(request->data);
-          attempt.resolving_ = false;
-          for (const addrinfo* one = found; one != nullptr && result == 0; one = one->ai_next) {
-            sockaddr_storage& copy = attempt.untried_.emplace_back();
-            std::memcpy(&copy, one->ai_addr, one->ai_addrlen);
-          }
-          uv_freeaddrinfo(found);
-          if (attempt.finished_) return attempt.free_if_done();
-          if (result != 0) attempt.does_not_resolve(result);
-          std::ranges::reverse(attempt.untried_);
-          attempt.try_next();
+          static_cast<Attempt*>(request->data)->on_resolved(result, found);
         },
         endpoint_.host.c_str(), std::to_string(endpoint_.port).c_str(), &hints);
     if (status != 0) {
       resolving_ = false;
       does_not_resolve(status);
-      finish_soon();
+      return finish_soon();
     }
+    if (KnownAddresses::instance().of(endpoint_).empty()) return;
+    uv_timer_start(
+        &timer_, [](uv_timer_t* timer) { of(timer).try_known_addresses(); },
+        std::min(kWaitForDnsMs, time_left_ms() / 4), 0);
+  }
+
+  /// An answer that comes too late for this attempt serves the next one.
+  void on_resolved(int status, addrinfo* found) {
+    resolving_ = false;
+    std::vector<sockaddr_storage> addresses;
+    for (const addrinfo* one = found; one != nullptr && status == 0; one = one->ai_next) {
+      std::memcpy(&addresses.emplace_back(), one->ai_addr, one->ai_addrlen);
+    }
+    uv_freeaddrinfo(found);
+    if (status == 0 || status == UV_EAI_NONAME || status == UV_EAI_NODATA) {
+      KnownAddresses::instance().set(endpoint_, std::move(addresses));
+    }
+    if (finished_) return free_if_done();
+    if (has_addresses_) return;
+    if (status != 0) does_not_resolve(status);
+    try_known_addresses();
+  }
+
+  void try_known_addresses() {
+    has_addresses_ = true;
+    time_out_in(time_left_ms());
+    untried_ = KnownAddresses::instance().of(endpoint_);
+    if (untried_.empty() && why_.empty()) does_not_resolve(UV_EAI_NONAME);
+    std::ranges::reverse(untried_);
+    try_next();
+  }
+
+  uint64_t time_left_ms() const {
+    return deadline_ms_ - std::min(deadline_ms_, uv_now(dialer_.loop_));
   }
 
   void does_not_resolve(int status) {
@@ -199,7 +272,9 @@ class Dialer::Attempt final : public Stream::Listener {
   std::vector<sockaddr_storage> untried_;  // the next address is at the back
   Stream* stream_ = nullptr;               // while it connects
   std::unique_ptr<Handshaker> shaker_;     // has the stream after that
+  uint64_t deadline_ms_ = 0;               // on the clock of the loop
   bool resolving_ = false;
+  bool has_addresses_ = false;  // the attempt no longer waits for the lookup
   bool finished_ = false;
   bool timer_closed_ = false;
 };

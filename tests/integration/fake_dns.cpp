@@ -1,7 +1,9 @@
 // A library for LD_PRELOAD that resolves every name that ends in ".invalid" to the addresses in the
 // file $FAKE_DNS_FILE. The file is read at every call. Without an address, the lookup fails.
+// If the file has the word "silent", DNS does not answer: the lookup fails after two seconds.
 #include <dlfcn.h>
 #include <netdb.h>
+#include <unistd.h>
 
 #include <cstdlib>
 #include <fstream>
@@ -18,7 +20,12 @@ extern "C" int getaddrinfo(const char* name, const char* service, const addrinfo
   *found = nullptr;
   addrinfo** end = found;
   std::ifstream file(path);
-  for (std::string ip; file >> ip && real(ip.c_str(), service, hints, end) == 0;) {
+  for (std::string ip; file >> ip;) {
+    if (ip == "silent") {
+      ::sleep(2);
+      return EAI_AGAIN;
+    }
+    if (real(ip.c_str(), service, hints, end) != 0) break;
     while (*end != nullptr) end = &(*end)->ai_next;
   }
   return *found != nullptr ? 0 : EAI_NONAME;
