@@ -59,6 +59,15 @@ class Redis(Backups):
             self.pipe(address)
             self.same(picture(self.client(address)), wanted)
 
+    def test_a_backup_of_a_quorum_pool_goes_on_while_a_server_restarts(self):
+        servers = [self.redis() for _ in range(3)]
+        proxy = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers]})[0].proxy
+        must(self.client(proxy.address()), [("SET", f"k{i}", i) for i in range(2000)])
+        servers[2].kill()
+        for step in servers[2].start, lambda: None:
+            self.assertIn("saved 2000 keys", self.ok(self.cli(proxy, "backup", self.file)))
+            step()
+
     def test_databases_are_kept_and_existing_keys_stay_unless_they_are_replaced(self):
         single = {"address": self.redis().address, "db": 3}
         proxy = self.quorate({"p": {"backends": self.addresses(2)}, "single": {"backends": [single]}})

@@ -3,8 +3,10 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <new>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -73,14 +75,46 @@ class Backup {
     progress_.begin("saving", expected);
     const uint32_t databases = keyspace.count_databases();
     for (uint32_t database = 0; database < databases; ++database) {
-      keyspace.scan(database, [&](Words& keys) {
+      const auto save_keys = [&](Words& keys) {
         std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
         reader.read(database, keys, [&](const std::vector<Record>& records) {
           for (const Record& record : records) save(database, record);
           progress_.advance(records.size());
         });
         return true;
-      });
+      };
+      if (pool_.endpoint.is_quorum) {
+        list_then_visit(keyspace, database, save_keys);
+      } else {
+        keyspace.scan(database, save_keys);
+      }
+    }
+  }
+
+  /// Lists all keys first, so that a scan that begins again saves and counts no key twice.
+  void list_then_visit(Keyspace& keyspace, uint32_t database,
+                       const std::function<bool(Words&)>& visit) const {
+    constexpr size_t kPiece = size_t{64} << 10;
+    std::optional<File> listing(std::in_place, options_.file, File::Mode::kScratch);
+    const auto add = [&](const Words& keys) {
+      std::string bytes;
+      if (!keys.empty()) append_words(bytes, keys);
+      listing->append(bytes);
+      return true;
+    };
+    keyspace.scan(database, add, [&] { listing.emplace(options_.file, File::Mode::kScratch); });
+    uint64_t offset = 0;
+    Input pages([&](std::string& bytes) {
+      const std::string piece = listing->read(offset, kPiece);
+      offset += piece.size();
+      bytes += piece;
+      return !piece.empty();
+    });
+    while (!pages.at_end()) {
+      Words keys;
+      for (Reply page = pages.reply(); Reply & key : page.elements)
+        keys.push_back(std::move(key.text));
+      visit(keys);
     }
   }
 

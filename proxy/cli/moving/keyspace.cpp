@@ -49,8 +49,11 @@ std::map<uint32_t, uint64_t> Keyspace::sizes() {
   return found;
 }
 
-void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit) {
-  constexpr int kMostRestarts = 3;
+void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
+                    const std::function<void()>& on_restart) {
+  // A server of a quorum pool that restarts gets its slots back in many steps. Each step ends a
+  // scan.
+  constexpr int kMostRestarts = 300;
   int restarts = 0;
   std::string cursor = "0";
   do {
@@ -62,7 +65,13 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit)
       } catch (const PassingTrouble& trouble) {
         const bool have_moved =
             std::string_view(trouble.what()).find("keys have moved") != std::string_view::npos;
-        if (have_moved && restarts++ < kMostRestarts) cursor = "0";
+        // Only a new scan leaves out a server that is down.
+        const bool is_down =
+            std::string_view(trouble.what()).find("cannot be scanned") != std::string_view::npos;
+        if ((have_moved || is_down) && cursor != "0" && restarts++ < kMostRestarts) {
+          cursor = "0";
+          if (on_restart) on_restart();
+        }
         throw;
       }
     });

@@ -31,8 +31,9 @@ class Keyspace {
   std::map<uint32_t, uint64_t> sizes();
 
   /// Passes every key that exists throughout to `visit`, in pages, and some keys twice. Stops if
-  /// `visit` returns false.
-  void scan(uint32_t database, const std::function<bool(Words&)>& visit);
+  /// `visit` returns false. Calls `on_restart` before the scan of a quorum pool begins again.
+  void scan(uint32_t database, const std::function<bool(Words&)>& visit,
+            const std::function<void()>& on_restart = {});
   /// Returns for each key whether it exists.
   std::vector<bool> exist(uint32_t database, const Words& keys);
   /// Writes the records. A record of a key that does not exist deletes the key.
