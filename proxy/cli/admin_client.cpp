@@ -2,13 +2,16 @@
 
 #include <algorithm>
 #include <ostream>
+#include <sstream>
 
 #include "proxy/admin/http_server.h"
+#include "proxy/admin/replies.h"
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/blocking_socket.h"
+#include "proxy/io/untrusted_json.h"
 
 namespace quorate::cli {
 
@@ -53,8 +56,25 @@ std::string add_token(const io::BlockingSocket& socket, const config::Address& a
   return {};
 }
 
-AdminAnswer ask(const std::string& admin, const std::string& head, const std::string& body,
-                bool with_token, base::Duration patience, std::ostream& err) {
+/// Returns why `text` is not the reply to a request that has succeeded, or an empty string.
+std::string problem_with_reply(std::string_view request, const std::string& text) try {
+  const auto json = io::parse_untrusted_json<nlohmann::json>(text);
+  if (request == "GET /api/v1/status") json.get<admin::StatusReply>();
+  if (request == "GET /api/v1/members") json.get<admin::MembersReply>();
+  if (request == "GET /api/v1/drills") json.get<admin::DrillsReply>();
+  if (request == "POST /api/v1/change") json.get<admin::ChangeReply>();
+  if (request == "POST /api/v1/upgrade") json.get<admin::UpgradeReply>();
+  if (request.starts_with("POST /api/v1/reload")) json.get<admin::ReloadReply>();
+  const bool is_wrong = (request.starts_with("GET /readyz") && !text.ends_with("ready\n")) ||
+                        (request == "GET /livez" && json.is_structured()) ||
+                        (request == "POST /api/v1/unpause" && !text.ends_with("paused now\n"));
+  return is_wrong ? "another text was expected" : "";
+} catch (const nlohmann::json::exception& error) {
+  return reason_of(error);
+}
+
+AdminAnswer ask_one(const std::string& admin, const std::string& head, const std::string& body,
+                    bool with_token, base::Duration patience, std::ostream& err) {
   AdminAnswer answer;
   const auto address = admin_endpoint(admin);
   if (!address.ok()) {
@@ -72,6 +92,7 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     if (problem.empty()) {
       request +=
           "Content-Length: " + std::to_string(body.size()) + "\r\nConnection: close\r\n\r\n" + body;
+      answer.was_sent = true;
       problem = exchange(socket, request, answer);
     } else {
       answer.exit_code = kExitFailed;
@@ -87,12 +108,48 @@ AdminAnswer ask(const std::string& admin, const std::string& head, const std::st
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;
   }
+  if (answer.status == 200) problem = problem_with_reply(head, answer.text);
+  if (!problem.empty()) {
+    err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem
+        << "\n";
+    return {.exit_code = kExitFailed, .was_sent = true};
+  }
   answer.exit_code = kExitOk;
-  answer.body = nlohmann::ordered_json::parse(answer.text, nullptr, false);
+  answer.body = io::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
+  return answer;
+}
+
+/// Sends the request once, to the first address of `list` that answers.
+AdminAnswer ask(const std::string& list, const std::string& head, const std::string& body,
+                bool with_token, base::Duration patience, std::ostream& err) {
+  // A proxy that is frozen still accepts connections. The probe keeps a change away from it.
+  const std::string admin = answering_admin(list);
+  AdminAnswer answer = ask_one(admin, head, body, with_token, patience, err);
+  if (answer.exit_code != kExitOk && answer.was_sent && head.starts_with("POST ")) {
+    err << "quorate: the request was sent, and may have taken effect\n";
+  }
   return answer;
 }
 
 }  // namespace
+
+std::string answering_admin(const std::string& list) {
+  constexpr std::chrono::seconds kProbeTimeout{2};
+  size_t begin = 0;
+  for (size_t end = list.find(','); end != std::string::npos; end = list.find(',', begin)) {
+    std::string admin = list.substr(begin, end - begin);
+    std::ostringstream ignored;
+    const AdminAnswer probe = ask_one(admin, "GET /livez", {}, false, kProbeTimeout, ignored);
+    if (probe.status == 200 || probe.exit_code == kExitUsage) return admin;
+    begin = end + 1;
+  }
+  return list.substr(begin);
+}
+
+std::string reason_of(const nlohmann::json::exception& error) {
+  const std::string text = error.what();
+  return text.substr(text.find(' ') + 1);  // after the library's number for the error
+}
 
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
                       base::Duration patience) {

@@ -20,7 +20,15 @@ struct AdminAnswer {
   int status = 0;
   nlohmann::ordered_json body;  ///< is_discarded() if the reply was not JSON
   std::string text;             ///< the raw body
+  bool was_sent = false;
 };
+
+/// Returns the first address of `list`, a value of --admin with commas, at which a proxy answers;
+/// or else the last address. The functions below take such a list, too.
+std::string answering_admin(const std::string& list);
+
+/// Returns what is wrong with a reply, in the words of the JSON library.
+std::string reason_of(const nlohmann::json::exception& error);
 
 /// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,

@@ -11,6 +11,7 @@
 #include <CLI/CLI.hpp>
 
 #include "proxy/cli/admin_access.h"
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/change_command.h"
 #include "proxy/cli/check_command.h"
 #include "proxy/cli/cluster_command.h"
@@ -67,7 +68,10 @@ void add_output_option(CLI::App& command, std::string& form) {
 }
 
 void add_admin_option(CLI::App& command, std::string& admin) {
-  command.add_option("--admin", admin, "admin address of a proxy (on this host, for changes)")
+  command
+      .add_option("--admin", admin,
+                  "admin address of a proxy (on this host, for changes);\nof a list A,B,C the "
+                  "first that answers is used")
       ->capture_default_str();
 }
 
@@ -413,7 +417,10 @@ void add_debug_command(CLI::App& app, DebugZipOptions& options, int& result) {
   add_time_option(*zip, "--timeout", options.timeout,
                   "how long to wait for the proxy (default: 10s)");
   zip->footer("Exit codes: 0 the file has every part, 1 a part is missing.");
-  zip->callback([&] { result = run_debug_zip(options, std::cout, std::cerr); });
+  zip->callback([&] {
+    options.admin = answering_admin(options.admin);
+    result = run_debug_zip(options, std::cout, std::cerr);
+  });
 }
 
 void add_upgrade_command(CLI::App& app, UpgradeOptions& options, std::string& form, int& result) {
@@ -504,7 +511,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   run->add_option("--ready-file", run_options.ready_file,
                   "write the pid and addresses here as JSON once clients are accepted");
   run->add_option(std::string(process::upgrade::kTakeOverOption), run_options.take_over)->group("");
-  run->callback([&] {
+  run->callback([&]() noexcept {
     run_options.command = process::upgrade::own_command({argv, argv + argc});
     result = process::Process(run_options).run();
   });
@@ -572,6 +579,10 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   } catch (const CLI::ParseError& error) {
     const int code = app.exit(error, std::cout, std::cerr);
     return code == 0 ? kExitOk : kExitUsage;
+  } catch (const nlohmann::json::exception& error) {
+    std::cerr << "quorate: the admin port's reply has an unknown form: " << reason_of(error)
+              << "\n";
+    return kExitFailed;
   }
   return result;
 }

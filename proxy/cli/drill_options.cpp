@@ -29,7 +29,8 @@ CLI::App* add_drill_verb(CLI::App& drill, const char* verb, const char* what, Dr
   auto* command = drill.add_subcommand(verb, what);
   add_drill_value(*command, "--admin", "ADDRESS", options->admins,
                   "admin address of a proxy on this host (default: 127.0.0.1:9180);\n"
-                  "repeat it to name other proxies, so that the canaries use them too");
+                  "repeat it to name other proxies, so that the canaries use them too")
+      ->delimiter(',');
   command->callback([options, verb, run, &result] {
     options->verb = verb;
     if (options->admins.empty()) options->admins = {"127.0.0.1:9180"};

@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "proxy/cli/admin_client.h"
 #include "proxy/cli/moving/commands.h"
 #include "proxy/cli/tls_flags.h"
 #include "proxy/config/units.h"
@@ -39,6 +40,7 @@ CLI::App* add_moving_verb(CLI::App& above, const char* verb, const char* what, M
           "how long to wait for a server that fails (default: 30s)")
       ->type_name("TIME");
   command->callback([options, run, &result] {
+    options->admin = answering_admin(options->admin);
     options->is_terminal = ::isatty(STDERR_FILENO) != 0;
     result = run(*options, std::cout, std::cerr);
   });

@@ -18,13 +18,13 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
         << "\n";
     return kExitFailed;
   }
-  err << body["diagnostics"].get<std::string>();
+  err << body.at("diagnostics").get<std::string>();
   if (!body["ok"].get<bool>()) {
     err << "quorate: nothing was changed\n";
     return kExitConfiguration;
   }
-  for (const auto& change : body["changes"]) out << change.get<std::string>() << "\n";
-  if (body["changes"].empty()) err << "no changes\n";
+  for (const auto& change : body.at("changes")) out << change.get<std::string>() << "\n";
+  if (body.at("changes").empty()) err << "no changes\n";
   if (options.dry_run) err << "dry run: nothing was changed\n";
   return kExitOk;
 }

@@ -64,6 +64,7 @@ bool lacks_primary(const Json& pool, const Json& shard) {
 std::string add_copies(const Json& pool, Json& row) {
   std::vector<uint32_t> copies;
   for (const Json& shard : pool.at("shards")) copies.push_back(shard.at("copies"));
+  if (copies.empty()) return "-";
   const auto [fewest, most] = std::ranges::minmax(copies);
   row["shards"] = copies.size();
   row["fewest_copies"] = fewest;

@@ -20,7 +20,8 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 /// Starts a sweep, polls until it ends, and returns the last reply. Prints a failure on `err`.
-AdminAnswer await_sweep(const std::string& admin, Json request, std::ostream& err) {
+AdminAnswer await_sweep(const std::string& list, Json request, std::ostream& err) {
+  const std::string admin = answering_admin(list);  // only this proxy knows the sweep
   using std::chrono::milliseconds;
   for (milliseconds wait{5};; wait = std::min(2 * wait, milliseconds(500))) {
     AdminAnswer answer = admin_post(admin, "/api/v1/strays", request.dump(), err);

@@ -24,7 +24,8 @@ Most other commands talk to the admin port of a proxy that runs.
 constexpr std::string_view kManSurroundings = R"(.SH ENVIRONMENT
 .TP
 .B QUORATE_ADMIN
-The default of the option \fB\-\-admin\fR.
+The default of the option \fB\-\-admin\fR: an address, or several with commas.
+The first one that answers is used.
 .TP
 .BR QUORATE_CACERT ", " QUORATE_CERT ", " QUORATE_KEY
 The defaults of the options \fB\-\-cacert\fR, \fB\-\-cert\fR and \fB\-\-key\fR.
