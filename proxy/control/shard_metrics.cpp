@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "proxy/control/metrics_page.h"
+#include "proxy/control/shard_name.h"
 #include "proxy/control/shard_report.h"
 
 namespace quorate::control {
@@ -81,7 +82,8 @@ void render_servers(MetricsPage& page, const Labelled<ServerFigures>& servers) {
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
                                  const ProgressBook& progress) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
-    return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name), escaped(shard.name));
+    return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name),
+                       escaped(shown_shard_name(shard.name)));
   };
   Labelled<const cluster::Losses*> pools;
   Labelled<ShardFigures> shards;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "proxy/config/address.h"
+#include "proxy/control/shard_name.h"
 #include "proxy/process/consequences.h"
 
 namespace quorate::process {
@@ -16,6 +17,16 @@ namespace {
 using cluster::Backend;
 using cluster::BackendState;
 using cluster::Shard;
+
+/// Returns the shard with this name on the ring, or the only one that is shown under this name.
+const Shard* shard_named(const cluster::Pool& pool, const std::string& name) {
+  if (const Shard* shard = pool.find_shard(name)) return shard;
+  const auto is_meant = [&](const Shard& one) {
+    return control::shown_shard_name(one.name) == name;
+  };
+  if (std::ranges::count_if(pool.shards, is_meant) != 1) return nullptr;
+  return &*std::ranges::find_if(pool.shards, is_meant);
+}
 
 /// Plans one command. A method that returns a string returns an error message, or "" on success.
 class ShardPlanner {
@@ -93,7 +104,8 @@ class ShardPlanner {
     const bool is_copy =
         server.serial == shard.primary.backend || (follower != nullptr && counts(*follower));
     if (is_copy && std::ranges::count_if(shard.followers, counts) == 1) {
-      tell("shard " + shard.name + " then has only one copy of its keys, and cannot fail over");
+      tell("shard " + control::shown_shard_name(shard.name) +
+           " then has only one copy of its keys, and cannot fail over");
     }
   }
 
@@ -151,7 +163,8 @@ class ShardPlanner {
       return "shard " + name + " exists: give --shard " + name +
              " to add the server to it, or another --name for a new shard";
     }
-    command_.text = fmt::format("add shard {} to {}", name, pool_.rules.name);
+    command_.text =
+        fmt::format("add shard {} to {}", control::shown_shard_name(name), pool_.rules.name);
     tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.followers.empty() && follows()) {
       tell(
@@ -164,7 +177,7 @@ class ShardPlanner {
 
   std::string add_servers() {
     // A backend of a pool without shards becomes the first server of its shard.
-    const Shard* shard = pool_.find_shard(request_.shard);
+    const Shard* shard = shard_named(pool_, request_.shard);
     const auto named = backend_named(map_, pool_.rules.name, request_.shard);
     if (shard == nullptr && !named.ok()) {
       return "pool " + pool_.rules.name + " has no shard and no backend \"" + request_.shard + "\"";
@@ -174,9 +187,9 @@ class ShardPlanner {
     std::string name = shard_name_of(known.rules);
     if (std::string problem = add_listed(name, known.rules.weight); !problem.empty())
       return problem;
-    command_.text =
-        fmt::format("add {}{} to shard {} of {}", request_.address,
-                    request_.followers.empty() ? "" : " and the others", name, pool_.rules.name);
+    command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
+                                request_.followers.empty() ? "" : " and the others",
+                                control::shown_shard_name(name), pool_.rules.name);
     tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_followers());
     return {};
   }
@@ -203,7 +216,8 @@ class ShardPlanner {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a follower takes the lead of shard " + shard.name + "; clients see no error");
+      tell("a follower takes the lead of shard " + control::shown_shard_name(shard.name) +
+           "; clients see no error");
       command_.awaits.not_leading = server.rules.address;
       if (server.state == BackendState::kDraining) return {};
     }
@@ -212,7 +226,8 @@ class ShardPlanner {
 
   std::string remove(const Shard& shard, const Backend& server) {
     if (server.serial != shard.primary.backend) {
-      command_.text = "remove " + name_of(server) + " from shard " + shard.name;
+      command_.text =
+          "remove " + name_of(server) + " from shard " + control::shown_shard_name(shard.name);
       note_copies_without(shard, server);
       if (server.state == BackendState::kUp) {
         if (auto problem = then_do(cluster::DrainBackend{server.serial, true}); !problem.empty()) {
@@ -241,13 +256,13 @@ class ShardPlanner {
     if (!request_.force || heir == servers.end()) {
       return name_of(primary) + " leads its shard, and no follower counts. " +
              (heir == servers.end()
-                  ? "Add a server with --shard " + shard.name + " first"
+                  ? "Add a server with --shard " + control::shown_shard_name(shard.name) + " first"
                   : "Wait for a follower, or give up the shard's data with --force") +
              "; --whole-shard removes the shard";
     }
     command_.text = "give up " + name_of(primary) + ", and let " + (*heir)->rules.name + " lead";
-    tell("the keys of shard " + shard.name + " are lost, except for those that " +
-         (*heir)->rules.name +
+    tell("the keys of shard " + control::shown_shard_name(shard.name) +
+         " are lost, except for those that " + (*heir)->rules.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
     Shard next = shard;
@@ -283,11 +298,12 @@ class ShardPlanner {
     if (std::string problem = add_server(request_.address, rules); !problem.empty()) return problem;
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
-      return name_of(old) + " is down, and has the only copy of shard " + shard.name +
+      return name_of(old) + " is down, and has the only copy of shard " +
+             control::shown_shard_name(shard.name) +
              ": start it again, or give up its data with --force";
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
-                                rules.address, shard.name, name_of(old));
+                                rules.address, control::shown_shard_name(shard.name), name_of(old));
     if (follows()) tell(how_it_joins());
     tell("no key moves, and clients see no error");
     if (follows()) command_.awaits.counting.push_back(rules.address);
@@ -298,8 +314,8 @@ class ShardPlanner {
   // ---- A whole shard.
 
   std::string remove_shard(const Shard& shard) {
-    command_.text =
-        fmt::format("remove shard {} from {}, with all its servers", shard.name, pool_.rules.name);
+    command_.text = fmt::format("remove shard {} from {}, with all its servers",
+                                control::shown_shard_name(shard.name), pool_.rules.name);
     std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
     note_moved_keys();
     return problem;
@@ -311,8 +327,9 @@ class ShardPlanner {
     for (cluster::BackendRules& rules : definition.backends) {
       if (shard_name_of(rules) == shard.name) rules.weight = weight;
     }
-    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}", shard.name,
-                                pool_.rules.name, server.rules.weight, weight);
+    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
+                                control::shown_shard_name(shard.name), pool_.rules.name,
+                                server.rules.weight, weight);
     std::string problem = then_do(definition);
     note_moved_keys();
     return problem;
@@ -330,7 +347,7 @@ OrMessage<const Backend*> server_named(const OperatorRequest& request,
                                        const cluster::ClusterMap& map) {
   const auto pool = pool_named(map, request.pool);
   const Shard* shard =
-      request.whole_shard && pool.ok() ? pool.value()->find_shard(request.name) : nullptr;
+      request.whole_shard && pool.ok() ? shard_named(*pool.value(), request.name) : nullptr;
   if (shard != nullptr) return &map.backends.at(shard->primary.backend);
   return backend_named(map, request.pool, request.name);
 }
@@ -341,7 +358,7 @@ OrMessage<const cluster::Pool*> pool_of_new_server(const OperatorRequest& reques
   std::vector<const cluster::Pool*> found;
   if (request.pool.empty() && !request.shard.empty()) {
     for (const auto& [serial, pool] : map.pools) {
-      if (pool.find_shard(request.shard) != nullptr ||
+      if (shard_named(pool, request.shard) != nullptr ||
           backend_named(map, pool.rules.name, request.shard).ok()) {
         found.push_back(&pool);
       }

@@ -4,6 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/control/shard_name.h"
 #include "proxy/control/shard_report.h"
 
 namespace quorate::process {
@@ -25,7 +26,7 @@ Json shard_json(const ShardPages& pages, const cluster::Pool& pool, const cluste
     return pages.map.backends.at(serial).rules.address;
   };
   const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
-  Json json = {{"name", shard.name},
+  Json json = {{"name", control::shown_shard_name(shard.name)},
                {"view", shard.view},
                {"primary", address_of(shard.primary.backend)},
                {"followers", Json::array()},
@@ -60,7 +61,7 @@ Json failover_json(const cluster::Pool& pool, const cluster::Loss& loss) {
   const cluster::LossFindings& found = loss.findings;
   Json json = {{"number", loss.number},
                {"time", found.unix_seconds != 0 ? Json(found.unix_seconds) : Json()},
-               {"shard", loss.shard},
+               {"shard", control::shown_shard_name(loss.shard)},
                {"cause", control::cause_text(loss.cause)},
                {"from", loss.former_address},
                {"to", loss.successor_address},
@@ -97,7 +98,7 @@ void ShardPages::describe(const cluster::Pool& pool, Json& json) const {
 void ShardPages::describe(const cluster::Backend& backend, Json& json) const {
   const cluster::Shard* shard = shard_of(map, backend);
   if (shard == nullptr) return;
-  json["shard"] = shard->name;
+  json["shard"] = control::shown_shard_name(shard->name);
   json["role"] = control::role_in(*shard, backend.serial);
   add_lag(*this, *shard, backend.serial, json);
   const cluster::Obstacle& obstacle = backend.obstacle;

@@ -83,6 +83,9 @@ class Operating(ShardsTest):
     def test_both_servers_of_a_shard_are_replaced_without_a_lost_key_or_an_error(self):
         old, new = self.shard_servers(2)
         a, b, _ = self.found_with_shards([old], names="abc")
+        name = self.shards(a)[0]["name"]
+        self.assertRegex(name, "^s-[0-9a-f]{6}$")
+        self.assertIn(f"to shard {name} of p", self.ok(a.cli("backend", "add", new[0].address, "--shard", name, "--dry-run")))
         self.fill(a)
         with Counter(b) as counter:
             for leaving, coming in zip(old, new):
@@ -91,7 +94,7 @@ class Operating(ShardsTest):
         for server in old:
             server.kill()
         self.wait_for_copies(b, [new])
-        self.assertEqual([shard["name"] for shard in self.shards(b)], [old[0].address])
+        self.assertEqual([shard["name"] for shard in self.shards(b)], [name])
         self.assertEqual(self.found_keys(b), len(KEYS))
         self.assertIn(f'shard = "{old[0].address}" }}', b.cli("status").stderr)
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "proxy/control/account/wording.h"
+#include "proxy/control/shard_name.h"
 
 namespace quorate::control {
 
@@ -223,13 +224,14 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
     const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
     if (lacking.contains(shard_name_of(rules))) ids.insert(id);
   }
-  Incident& incident = add(IncidentKind::kOneCopy, Severity::kDegraded,
-                           "has only one copy of " +
-                               (lacking.size() == 1 ? "shard " + pool_.shards[last].name
-                                                    : fmt::format("{} of {} shards", lacking.size(),
-                                                                  pool_.shards.size())),
-                           ids)
-                           .incident;
+  Incident& incident =
+      add(IncidentKind::kOneCopy, Severity::kDegraded,
+          "has only one copy of " +
+              (lacking.size() == 1
+                   ? "shard " + shown_shard_name(pool_.shards[last].name)
+                   : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
+          ids)
+          .incident;
   if (!ids.empty()) return;
   incident.why = "no second server is in service";
   incident.advice = "add a follower";
