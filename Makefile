@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test check soak format sim group-sim replicate-sim mutations suites \
-  copies-sim shards-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+  copies-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
   bench-upgrade bench-tls deps deps-test clean
 
 define HELP
@@ -16,6 +16,7 @@ make format         format the sources
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
 make copies-sim SEED=n   replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
+make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
 make mutations      plant bugs in Raft, storage, replication and shards, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (80 min)
@@ -68,7 +69,7 @@ format:
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
-group-sim replicate-sim copies-sim shards-sim: %-sim:
+group-sim replicate-sim copies-sim shards-sim partitions-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
 mutations: deps-test
 	$(RELEASE) mutations replicate_mutations && build/mutations && build/replicate_mutations

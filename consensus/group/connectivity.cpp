@@ -21,4 +21,13 @@ size_t Connectivity::voters_answered_by(const cluster::ClusterMap& map,
   return count;
 }
 
+std::set<cluster::BackendSerial> Connectivity::answering_others(const cluster::ClusterMap& map,
+                                                                raft::MemberId self) const {
+  std::set<cluster::BackendSerial> answering;
+  for (const auto& [serial, backend] : map.backends) {
+    if (voters_answered_by(map, backend, self) > 0) answering.insert(serial);
+  }
+  return answering;
+}
+
 }  // namespace quorate::group

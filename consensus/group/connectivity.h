@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -85,6 +86,9 @@ struct Connectivity {
   /// Returns the number of voters, other than `except`, whose last check the backend has answered.
   size_t voters_answered_by(const cluster::ClusterMap& map, const cluster::Backend& backend,
                             raft::MemberId except) const;
+  /// Returns the backends that have answered the last check of a voter other than `self`.
+  std::set<cluster::BackendSerial> answering_others(const cluster::ClusterMap& map,
+                                                    raft::MemberId self) const;
   bool operator==(const Connectivity&) const = default;
 };
 

@@ -3,6 +3,7 @@
 add_subdirectory(copies)
 add_subdirectory(raft)
 add_subdirectory(group)
+add_subdirectory(partitions)
 add_subdirectory(relay)
 add_subdirectory(replicate)
 add_subdirectory(shards)

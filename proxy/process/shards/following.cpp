@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <set>
 #include <utility>
 #include <variant>
 
@@ -79,11 +78,7 @@ void Following::note_connectivity(const cluster::ClusterMap& map) {
   table_ = table;
   table_index_ = map.index;
   const raft::MemberId self{membership_.standing().id};
-  std::set<cluster::BackendSerial> answering;
-  for (const auto& [serial, backend] : map.backends) {
-    if (table->voters_answered_by(map, backend, self) > 0) answering.insert(serial);
-  }
-  succession_->set_answering_others(std::move(answering));
+  succession_->set_answering_others(table->answering_others(map, self));
 }
 
 void Following::step_after(uint64_t wait_ms) {

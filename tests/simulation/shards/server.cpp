@@ -119,6 +119,7 @@ cluster::Sighting Server::look(const cluster::Look& look) const {
           .is_linked = link_ == Link::kUp,
           .is_syncing = link_ == Link::kSyncing || is_loading(),
           .is_handing_over = heir_ != nullptr,
+          .replicas = linked_replicas(),
           .history = std::to_string(data_.history),
           .former_history = former_history_ == 0 ? "" : std::to_string(former_history_),
           .offset = data_.offset,
