@@ -84,6 +84,7 @@ class Follower::State {
   Instant next_try_{};
   Instant heard_{};  ///< the time of the last message, or the start of the attempt to connect
   Instant led_{};    ///< the last time that the voter knew a leader
+  bool is_leaderless_ = false;  ///< the last Beat of any voter has named no leader
   raft::Term term_ = 0;
   std::optional<MemberId> leader_;  ///< as last reported by the voter
   Instant next_confirm_{};

@@ -222,6 +222,7 @@ void Follower::State::handle(const Beat& message) {
   voters_index_ = message.index;
   term_ = message.term;
   leader_ = message.leader;
+  is_leaderless_ = !leader_;
   if (leader_) led_ = now_;
   if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("the voter knows no leader");
 }
@@ -252,7 +253,9 @@ void Follower::State::confirm() {
 void Follower::State::check_whether_behind() {
   const bool hears = link_ == Link::kOpen && heard_anything_ &&
                      now_ <= led_ + interval() * options_.follow_patience;
-  if (hears && has_map_ && outdated_.empty() && map_.index >= voters_index_) {
+  // A new connection proves nothing while no voter knows a leader.
+  const bool stays_behind = is_leaderless_ && behind_since_ != base::kNever;
+  if (hears && !stays_behind && has_map_ && outdated_.empty() && map_.index >= voters_index_) {
     tries_ = 0;
     behind_since_ = base::kNever;
   } else if (behind_since_ == base::kNever) {
