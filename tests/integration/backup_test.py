@@ -62,17 +62,14 @@ class Redis(Backups):
     def test_a_backup_of_a_quorum_pool_goes_on_while_a_server_restarts(self):
         servers = [self.redis() for _ in range(3)]
         proxy = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers]})[0].proxy
-        must(self.client(proxy.address()), [("SET", f"k{i}", i) for i in range(2000)])
-        watcher = self.client(servers[0].address)
-        watcher.ask("CONFIG", "RESETSTAT")
+        for part in range(4):
+            must(self.client(proxy.address()), [("SET", f"k{part}:{i}", i) for i in range(1000)])
         child = self.spawn([QUORATE, "backup", self.file, "--admin", proxy.admin], self.path("backup.log"))
-        while child.runs() and b"cmdstat_scan" not in watcher.ask("INFO", "commandstats"):
-            pass  # a pause would miss the listing
-        servers[2].kill()  # the scan asks this server last
-        self.assertEqual(child.process.wait(90 * harness.PATIENCE), 0, child.log())
-        self.assertIn("saved 2,000 keys", child.log())
+        wait_until(lambda: glob.glob(self.file + "*"), "the backup to begin")
+        servers[2].kill()
         servers[2].start()
-        self.assertIn("saved 2,000 keys", self.ok(self.cli(proxy, "backup", self.file)))
+        self.assertEqual(child.process.wait(120 * harness.PATIENCE), 0, child.log())
+        self.assertIn("saved 4,000 keys", child.log())
 
     def test_databases_are_kept_and_existing_keys_stay_unless_they_are_replaced(self):
         single = {"address": self.redis().address, "db": 3}

@@ -64,6 +64,17 @@ class Import(MovingTest):
         source.ask("DEL", "~q:own")
         self.same(picture(self.client(proxy.address())), picture(source))
 
+    def test_an_import_into_a_quorum_pool_goes_on_while_a_server_restarts(self):
+        server = self.redis()
+        must(self.client(server.address), [("SET", f"k{i}", i) for i in range(2000)])
+        servers = [self.redis() for _ in range(3)]
+        proxy = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers]})[0].proxy
+        child = self.following(proxy, server.address)
+        servers[2].kill()
+        servers[2].start()
+        self.press_enter(child)
+        self.ends(child, 0, f"compared 2,000 keys: pool p equals {server.address}")
+
     def test_deletes_flushes_swaps_and_gaps_are_followed_in_every_database(self):
         server = self.redis()
         proxy, _ = self.redis_pool(2)
