@@ -8,6 +8,7 @@
 #include "proxy/admin/client_data.h"
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
+#include "proxy/admin/replies.h"
 #include "proxy/io/log.h"
 
 namespace quorate::admin {
@@ -126,10 +127,8 @@ void strays(const Call& call) {
 void reload(const Call& call) {
   const bool is_dry_run = call.request.path.ends_with("/check");
   call.commands.reload(is_dry_run, [respond = call.respond](const ReloadOutcome& outcome) {
-    nlohmann::ordered_json body;
-    body["ok"] = outcome.ok;
-    body["changes"] = outcome.changes;
-    body["diagnostics"] = outcome.diagnostics;
+    const auto body = json_of(ReloadReply{
+        .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics});
     respond(json(outcome.ok ? 200 : 409,
                  body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"));
   });

@@ -1,78 +1,454 @@
-// The fields that the replies of the admin port have in every release. The command line reads each
-// reply into its type before it uses the reply. Other fields are ignored, so a release may add
-// some.
+// The types of the admin port's replies, with one reader and one writer. Each type lists its fields
+// once, in fields():
+//
+//   required   every release writes the field
+//   added      the field is always written, but an older release may lack it
+//   optional   the field is left out while it has its default value
+//
+// The reader ignores unknown fields, so a release may add some. The types without an instance of
+// json_of() name only the fields that the command line needs; the pages write more.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/result.h"
+
 namespace quorate::admin {
 
-struct BackendReply {
-  std::string name;
-  std::string address;
-  std::string state;
+struct SlotsReply {
+  uint64_t held = 0;
+  uint64_t wanted = 0;
+
+  void fields(auto& io) {
+    io.required("held", held);
+    io.required("wanted", wanted);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(BackendReply, name, address, state)
+
+struct FiguresReply {
+  std::optional<double> rate{};
+  std::optional<double> error_rate{};
+  std::optional<double> p50_us{};
+  std::optional<double> p99_us{};
+
+  void fields(auto& io) {
+    io.required("rate", rate);
+    io.required("error_rate", error_rate);
+    io.added("p50_us", p50_us);
+    io.added("p99_us", p99_us);
+  }
+};
+
+struct BackendReply {
+  std::string name{};
+  std::string address{};
+  std::string state{};
+  uint64_t weight = 0;
+  std::string zone{};
+  bool spare = false;
+  bool drained = false;
+  bool in_use = false;
+  std::string reason{};
+  uint64_t since_ms = 0;
+  std::string shard{};
+  std::string role{};
+  std::optional<SlotsReply> slots{};
+  std::optional<FiguresReply> figures{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("address", address);
+    io.required("state", state);
+    io.added("weight", weight);
+    io.optional("zone", zone);
+    io.optional("spare", spare);
+    io.optional("drained", drained);
+    io.added("in_use", in_use);
+    io.added("reason", reason);
+    io.added("since_ms", since_ms);
+    io.optional("shard", shard);
+    io.optional("role", role);
+    io.optional("slots", slots);
+    io.added("figures", figures);
+  }
+};
+
+struct ReplicaReply {
+  std::string address{};
+  std::string stage{};
+  std::optional<uint64_t> lag_bytes{};
+  std::optional<uint64_t> lag_ms{};
+
+  void fields(auto& io) {
+    io.required("address", address);
+    io.required("stage", stage);
+    io.optional("lag_bytes", lag_bytes);
+    io.optional("lag_ms", lag_ms);
+  }
+};
+
+struct ShardReply {
+  std::string name{};
+  uint64_t view = 0;
+  std::string primary{};
+  std::vector<ReplicaReply> followers{};
+  uint64_t copies = 0;
+  bool only_one_copy = false;
+  bool fencing = false;
+  std::string removed_unfenced{};
+  std::string heir{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("view", view);
+    io.required("primary", primary);
+    io.required("followers", followers);
+    io.required("copies", copies);
+    io.required("only_one_copy", only_one_copy);
+    io.optional("fencing", fencing);
+    io.optional("removed_unfenced", removed_unfenced);
+    io.optional("heir", heir);
+  }
+};
+
+struct FailoverReply {
+  uint64_t number = 0;
+  std::optional<uint64_t> time{};
+  std::string shard{};
+  std::string cause{};
+  std::string from{};
+  std::string to{};
+  std::string stage{};
+  std::string lost{};
+  std::optional<uint64_t> writes{};
+  std::optional<uint64_t> bytes{};
+  uint64_t keys = 0;
+  std::string member{};
+  std::string file{};
+
+  void fields(auto& io) {
+    io.required("number", number);
+    io.added("time", time);
+    io.required("shard", shard);
+    io.required("cause", cause);
+    io.required("from", from);
+    io.required("to", to);
+    io.required("stage", stage);
+    io.required("lost", lost);
+    io.optional("writes", writes);
+    io.optional("bytes", bytes);
+    io.optional("keys", keys);
+    io.optional("member", member);
+    io.optional("file", file);
+  }
+};
+
+struct FailoversReply {
+  uint64_t count = 0;
+  uint64_t counted_writes = 0;
+  uint64_t estimated_writes = 0;
+  std::vector<FailoverReply> newest{};
+
+  void fields(auto& io) {
+    io.required("count", count);
+    io.required("counted_writes", counted_writes);
+    io.required("estimated_writes", estimated_writes);
+    io.required("newest", newest);
+  }
+};
+
+struct SlotCountsReply {
+  uint64_t total = 0;
+  uint64_t in_place = 0;
+  uint64_t moving = 0;
+  uint64_t waiting = 0;
+  uint64_t held = 0;
+  uint64_t frozen = 0;
+  uint64_t unserved = 0;
+
+  void fields(auto& io) {
+    io.required("total", total);
+    io.required("in_place", in_place);
+    io.required("moving", moving);
+    io.required("waiting", waiting);
+    io.required("held", held);
+    io.required("frozen", frozen);
+    io.added("unserved", unserved);
+  }
+};
+
+struct ReplicationReply {
+  uint64_t replicas = 0;
+  SlotCountsReply slots{};
+  uint64_t owned_slots = 0;
+  uint64_t unowned_slots = 0;
+  std::vector<std::string> warnings{};
+
+  void fields(auto& io) {
+    io.required("replicas", replicas);
+    io.required("slots", slots);
+    io.added("owned_slots", owned_slots);
+    io.added("unowned_slots", unowned_slots);
+    io.added("warnings", warnings);
+  }
+};
 
 struct PoolReply {
-  std::string name;
-  std::string protocol;
+  std::string name{};
+  std::string protocol{};
   uint64_t epoch = 0;
-  std::vector<BackendReply> backends;
+  std::vector<BackendReply> backends{};
+  std::vector<std::string> listen{};
+  std::vector<ShardReply> shards{};
+  std::optional<FailoversReply> failovers{};
+  std::optional<ReplicationReply> replication{};
+  std::vector<std::string> warnings{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("protocol", protocol);
+    io.required("epoch", epoch);
+    io.required("backends", backends);
+    io.optional("listen", listen);
+    io.optional("shards", shards);
+    io.optional("failovers", failovers);
+    io.optional("replication", replication);
+    io.optional("warnings", warnings);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(PoolReply, name, protocol, epoch, backends)
 
 struct ClusterReply {
-  std::string role;
+  std::string role{};
+  std::string name{};
+  std::string member{};
+  bool in_touch = false;
+  bool leads = false;
+  std::optional<uint64_t> term{};
   uint64_t applied = 0;
+  std::optional<uint64_t> behind{};
+  uint64_t epoch = 0;
+  std::optional<uint64_t> rules{};
+  std::vector<std::string> rules_wait_for{};
+  std::vector<std::string> differences{};
+
+  void fields(auto& io) {
+    io.required("role", role);
+    io.optional("name", name);
+    io.optional("member", member);
+    io.optional("in_touch", in_touch);
+    io.added("leads", leads);
+    io.added("term", term);
+    io.required("applied", applied);
+    io.added("behind", behind);
+    io.required("epoch", epoch);
+    io.added("rules", rules);
+    io.optional("rules_wait_for", rules_wait_for);
+    io.optional("differences", differences);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ClusterReply, role, applied)
+
+struct IncidentReply {
+  std::string severity{};
+  std::string subject{};
+  std::string what{};
+  std::string why{};
+  uint64_t since_ms = 0;
+  std::string next{};
+  std::string command{};
+  std::vector<std::string> details{};
+
+  void fields(auto& io) {
+    io.required("severity", severity);
+    io.required("subject", subject);
+    io.required("what", what);
+    io.required("why", why);
+    io.required("since_ms", since_ms);
+    io.required("next", next);
+    io.added("command", command);
+    io.added("details", details);
+  }
+};
+
+struct IncidentsReply {
+  std::string headline{};
+  uint64_t now_ms = 0;
+  std::vector<IncidentReply> incidents{};
+
+  void fields(auto& io) {
+    io.required("headline", headline);
+    io.required("now_ms", now_ms);
+    io.required("incidents", incidents);
+  }
+};
 
 struct StatusReply {
-  ClusterReply cluster;
-  std::vector<PoolReply> pools;
+  std::string version{};
+  ClusterReply cluster{};
+  std::vector<PoolReply> pools{};
+  std::optional<IncidentsReply> account{};
+
+  void fields(auto& io) {
+    io.required("version", version);
+    io.required("cluster", cluster);
+    io.required("pools", pools);
+    io.added("account", account);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(StatusReply, cluster, pools)
 
 struct MemberReply {
-  std::string name;
-  std::string address;
-  std::string state;
+  std::string name{};
+  uint64_t id = 0;
+  std::string address{};
+  std::string state{};
+  std::optional<uint64_t> applied{};
+  std::optional<uint64_t> behind{};
+  std::optional<double> last_contact{};
+  std::optional<std::string> release{};
+  std::string zone{};
+  std::optional<double> down_seconds{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("id", id);
+    io.required("address", address);
+    io.required("state", state);
+    io.added("applied", applied);
+    io.added("behind", behind);
+    io.added("last_contact", last_contact);
+    io.added("release", release);
+    io.added("zone", zone);
+    io.optional("down_seconds", down_seconds);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(MemberReply, name, address, state)
 
 struct MembersReply {
-  std::vector<MemberReply> members;
+  uint64_t term = 0;
+  std::vector<std::string> rules_wait_for{};
+  std::vector<MemberReply> members{};
+
+  void fields(auto& io) {
+    io.required("term", term);
+    io.added("rules_wait_for", rules_wait_for);
+    io.required("members", members);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(MembersReply, members)
 
 struct ChangeReply {
   bool ok = false;
-  std::string what;
-  std::vector<std::string> consequences;
+  std::string what{};
+  std::vector<std::string> consequences{};
+  std::string pool{};
+  uint64_t index = 0;
+  uint64_t epoch = 0;
+
+  void fields(auto& io) {
+    io.required("ok", ok);
+    io.required("what", what);
+    io.required("consequences", consequences);
+    io.optional("pool", pool);
+    io.optional("index", index);
+    io.optional("epoch", epoch);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ChangeReply, ok, what, consequences)
+
+struct SweptServerReply {
+  std::string address{};
+  uint64_t keys = 0;
+  uint64_t strays = 0;
+  uint64_t returning = 0;
+  uint64_t leaving = 0;
+  uint64_t deleted = 0;
+  bool partial = false;
+  std::string problem{};
+
+  void fields(auto& io) {
+    io.required("address", address);
+    io.required("keys", keys);
+    io.required("strays", strays);
+    io.required("returning", returning);
+    io.required("leaving", leaving);
+    io.required("deleted", deleted);
+    io.added("partial", partial);
+    io.required("problem", problem);
+  }
+};
+
+struct SweepReply {
+  bool ok = false;
+  uint64_t id = 0;
+  std::string pool{};
+  bool done = false;
+  std::optional<std::vector<SweptServerReply>> servers{};
+
+  void fields(auto& io) {
+    io.required("ok", ok);
+    io.required("id", id);
+    io.required("pool", pool);
+    io.required("done", done);
+    io.optional("servers", servers);
+  }
+};
 
 struct ReloadReply {
   bool ok = false;
-  std::vector<std::string> changes;
-  std::string diagnostics;
+  std::vector<std::string> changes{};
+  std::string diagnostics{};
+
+  void fields(auto& io) {
+    io.required("ok", ok);
+    io.required("changes", changes);
+    io.required("diagnostics", diagnostics);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(ReloadReply, ok, changes, diagnostics)
 
 struct UpgradeReply {
+  uint64_t old_pid = 0;
+  std::string old_release{};
   uint64_t new_pid = 0;
-  std::string new_release;
+  std::string new_release{};
+  uint64_t clients_moved = 0;
+  uint64_t clients_staying = 0;
+
+  void fields(auto& io) {
+    io.required("old_pid", old_pid);
+    io.required("old_release", old_release);
+    io.required("new_pid", new_pid);
+    io.required("new_release", new_release);
+    io.required("clients_moved", clients_moved);
+    io.required("clients_staying", clients_staying);
+  }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(UpgradeReply, new_pid, new_release)
+
+struct DrillReply {
+  uint64_t number = 0;
+  std::string verdict{};
+  std::string title{};
+  std::string by{};
+
+  void fields(auto& io) {
+    io.required("number", number);
+    io.required("verdict", verdict);
+    io.added("title", title);
+    io.added("by", by);
+  }
+};
 
 struct DrillsReply {
-  std::vector<nlohmann::json> drills;
+  std::vector<DrillReply> drills{};
+
+  void fields(auto& io) { io.required("drills", drills); }
 };
-NLOHMANN_DEFINE_TYPE_NON_INTRUSIVE(DrillsReply, drills)
+
+/// Returns the reply, or which field is missing or has another type.
+template <class Reply>
+base::Result<Reply, std::string> read_reply(const nlohmann::ordered_json& json);
+
+template <class Reply>
+nlohmann::ordered_json json_of(Reply reply);
 
 }  // namespace quorate::admin

@@ -9,6 +9,7 @@
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
+#include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 #include "proxy/io/blocking_socket.h"
 #include "proxy/io/untrusted_json.h"
@@ -26,7 +27,8 @@ std::string exchange(io::BlockingSocket& socket, const std::string& request, Adm
   std::string line;
   if (problem.empty()) problem = socket.receive_line(kLongestLine, line);
   if (!problem.empty()) return problem;
-  if (line.size() >= 12) answer.status = std::atoi(line.substr(9, 3).c_str());
+  if (!line.starts_with("HTTP/") || line.size() < 12) return "this port does not speak HTTP";
+  answer.status = std::atoi(line.substr(9, 3).c_str());
   size_t length = 0;
   while (true) {
     line.clear();
@@ -56,21 +58,27 @@ std::string add_token(const io::BlockingSocket& socket, const config::Address& a
   return {};
 }
 
-/// Returns why `text` is not the reply to a request that has succeeded, or an empty string.
-std::string problem_with_reply(std::string_view request, const std::string& text) try {
-  const auto json = io::parse_untrusted_json<nlohmann::json>(text);
-  if (request == "GET /api/v1/status") json.get<admin::StatusReply>();
-  if (request == "GET /api/v1/members") json.get<admin::MembersReply>();
-  if (request == "GET /api/v1/drills") json.get<admin::DrillsReply>();
-  if (request == "POST /api/v1/change") json.get<admin::ChangeReply>();
-  if (request == "POST /api/v1/upgrade") json.get<admin::UpgradeReply>();
-  if (request.starts_with("POST /api/v1/reload")) json.get<admin::ReloadReply>();
+template <class Reply>
+std::string problem_as(const AdminAnswer& answer) {
+  const auto reply = admin::read_reply<Reply>(answer.body);
+  return reply.ok() ? "" : reply.error();
+}
+
+/// Returns why `answer` is not the reply to a request that has succeeded, or an empty string.
+std::string problem_with_reply(std::string_view request, const AdminAnswer& answer) {
+  if (request == "GET /api/v1/status") return problem_as<admin::StatusReply>(answer);
+  if (request == "GET /api/v1/members") return problem_as<admin::MembersReply>(answer);
+  if (request == "GET /api/v1/drills") return problem_as<admin::DrillsReply>(answer);
+  if (request == "POST /api/v1/change") return problem_as<admin::ChangeReply>(answer);
+  if (request == "POST /api/v1/strays") return problem_as<admin::SweepReply>(answer);
+  if (request == "POST /api/v1/upgrade") return problem_as<admin::UpgradeReply>(answer);
+  if (request.starts_with("POST /api/v1/reload")) return problem_as<admin::ReloadReply>(answer);
+  const std::string& text = answer.text;
   const bool is_wrong = (request.starts_with("GET /readyz") && !text.ends_with("ready\n")) ||
-                        (request == "GET /livez" && json.is_structured()) ||
+                        (request == "GET /livez" && text != "ok\n") ||
+                        (request.starts_with("GET /api/v1/export") && !text.starts_with('#')) ||
                         (request == "POST /api/v1/unpause" && !text.ends_with("paused now\n"));
-  return is_wrong ? "another text was expected" : "";
-} catch (const nlohmann::json::exception& error) {
-  return reason_of(error);
+  return is_wrong ? "it answered " + excerpt_of(answer) : "";
 }
 
 AdminAnswer ask_one(const std::string& admin, const std::string& head, const std::string& body,
@@ -108,14 +116,14 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;
   }
-  if (answer.status == 200) problem = problem_with_reply(head, answer.text);
+  answer.body = io::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
+  if (answer.status == 200) problem = problem_with_reply(head, answer);
   if (!problem.empty()) {
     err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem
         << "\n";
     return {.exit_code = kExitFailed, .was_sent = true};
   }
   answer.exit_code = kExitOk;
-  answer.body = io::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
   return answer;
 }
 
@@ -123,8 +131,11 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
 AdminAnswer ask(const std::string& list, const std::string& head, const std::string& body,
                 bool with_token, base::Duration patience, std::ostream& err) {
   // A proxy that is frozen still accepts connections. The probe keeps a change away from it.
-  const std::string admin = answering_admin(list);
+  const std::string admin = answering_admin(list, with_token);
   AdminAnswer answer = ask_one(admin, head, body, with_token, patience, err);
+  if (answer.exit_code == kExitUnreachable && admin != list && list.ends_with(admin)) {
+    err << "quorate: no address of " << list << " answers\n";
+  }
   if (answer.exit_code != kExitOk && answer.was_sent && head.starts_with("POST ")) {
     err << "quorate: the request was sent, and may have taken effect\n";
   }
@@ -133,17 +144,22 @@ AdminAnswer ask(const std::string& list, const std::string& head, const std::str
 
 }  // namespace
 
-std::string answering_admin(const std::string& list) {
+std::string answering_admin(const std::string& list, bool needs_token) {
   constexpr std::chrono::seconds kProbeTimeout{2};
   size_t begin = 0;
   for (size_t end = list.find(','); end != std::string::npos; end = list.find(',', begin)) {
     std::string admin = list.substr(begin, end - begin);
     std::ostringstream ignored;
-    const AdminAnswer probe = ask_one(admin, "GET /livez", {}, false, kProbeTimeout, ignored);
+    const AdminAnswer probe = ask_one(admin, "GET /livez", {}, needs_token, kProbeTimeout, ignored);
     if (probe.status == 200 || probe.exit_code == kExitUsage) return admin;
     begin = end + 1;
   }
   return list.substr(begin);
+}
+
+std::string excerpt_of(const AdminAnswer& answer) {
+  constexpr size_t kMaxBytes = 200;
+  return config::printable(answer.text.substr(0, std::min(answer.text.find('\n'), kMaxBytes)));
 }
 
 std::string reason_of(const nlohmann::json::exception& error) {
@@ -179,7 +195,8 @@ std::string at(const nlohmann::ordered_json& object, const char* key) {
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err) {
   if (answer.exit_code != kExitOk) return answer.exit_code;
   if (answer.status == 200 && answer.body.is_object()) return kExitOk;
-  err << "quorate: " << admin << " answered " << answer.status << ": " << answer.text << "\n";
+  err << "quorate: " << admin << " answered " << answer.status << ": " << excerpt_of(answer)
+      << "\n";
   return kExitFailed;
 }
 

@@ -24,8 +24,12 @@ struct AdminAnswer {
 };
 
 /// Returns the first address of `list`, a value of --admin with commas, at which a proxy answers;
-/// or else the last address. The functions below take such a list, too.
-std::string answering_admin(const std::string& list);
+/// or else the last address. With `needs_token`, only a proxy whose token this user has counts. The
+/// functions below take such a list, too.
+std::string answering_admin(const std::string& list, bool needs_token = false);
+
+/// Returns the beginning of the body, made safe for a terminal.
+std::string excerpt_of(const AdminAnswer& answer);
 
 /// Returns what is wrong with a reply, in the words of the JSON library.
 std::string reason_of(const nlohmann::json::exception& error);

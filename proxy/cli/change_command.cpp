@@ -67,8 +67,8 @@ int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ost
   const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", body.dump(), err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   if (!answer.body.is_object() || !answer.body.contains("ok")) {
-    err << "quorate: " << options.admin << " answered " << answer.status << ": " << answer.text
-        << "\n";
+    err << "quorate: " << options.admin << " answered " << answer.status << ": "
+        << excerpt_of(answer) << "\n";
     return kExitFailed;
   }
   answered = answer.body;

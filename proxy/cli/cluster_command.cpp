@@ -75,26 +75,29 @@ void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
     const Json& kinds = client.at("by_kind");
     clients.add({at(client, "pool"), at(client, "address"), at(client, "id"), at(client, "name"),
                  at(client, "user"), size(client.at("bytes")),
-                 std::max_element(kinds.begin(), kinds.end()).key()});
+                 kinds.empty() ? "-" : std::max_element(kinds.begin(), kinds.end()).key()});
   }
   out << "\n";
   clients.write(form, out);
 }
 
 /// Prints the slot counts of the replicated pools, if there are any.
-void write_replication(const Json& status, OutputForm form, std::ostream& out) {
+void write_replication(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
                "OWNED-HERE", "UNOWNED"});
   bool some = false;
-  for (const Json& pool : status.at("pools")) {
-    if (!pool.contains("replication")) continue;
+  for (const admin::PoolReply& pool : status.pools) {
+    if (!pool.replication) continue;
     some = true;
-    const Json& replication = pool.at("replication");
-    const Json& slots = replication.at("slots");
-    table.add({at(pool, "name"), at(replication, "replicas"), at(slots, "in_place"),
-               at(slots, "moving"), at(slots, "waiting"), at(slots, "held"), at(slots, "frozen"),
-               at(slots, "unserved"), at(replication, "owned_slots"),
-               at(replication, "unowned_slots")});
+    const admin::ReplicationReply& replication = *pool.replication;
+    const admin::SlotCountsReply& slots = replication.slots;
+    std::vector<std::string> cells = {pool.name};
+    for (const uint64_t count :
+         {replication.replicas, slots.in_place, slots.moving, slots.waiting, slots.held,
+          slots.frozen, slots.unserved, replication.owned_slots, replication.unowned_slots}) {
+      cells.push_back(std::to_string(count));
+    }
+    table.add(std::move(cells));
   }
   if (!some) return;
   out << "\n";
@@ -166,8 +169,9 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   table.write(kForm, out);
   out << "\n";
   write_backend_table(status, out);
-  write_shards(status, kForm, out);
-  write_replication(status, kForm, out);
+  const admin::StatusReply reply = admin::read_reply<admin::StatusReply>(status).value();
+  write_shards(reply, kForm, out);
+  write_replication(reply, kForm, out);
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_rules_note(cluster, err);

@@ -7,6 +7,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/load.h"
+#include "proxy/control/shard_name.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -42,7 +43,9 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
       const auto first =
           std::ranges::find(pool.backends, member.name, &config::BackendSettings::shard_name);
       ring.members.push_back(member);
-      ring.servers.push_back({first->name, first->address.text(), "-"});
+      ring.servers.push_back(
+          {first->name, first->address.text(), "-",
+           pool.has_shards() ? control::shown_shard_name(member.name) : member.name});
     }
     rings.push_back(std::move(ring));
   }
@@ -65,7 +68,8 @@ PoolRing ring_of(const nlohmann::ordered_json& pool) {
                             .weight = member.at("weight"),
                             .on_ring = member.at("on_ring"),
                             .zone = member.at("zone")});
-    ring.servers.push_back({member.at("server"), member.at("address"), member.at("state")});
+    ring.servers.push_back({member.at("server"), member.at("address"), member.at("state"),
+                            member.value("shard", ring.members.back().name)});
   }
   for (const auto& rule : pool.value("prefixes", nlohmann::ordered_json::array())) {
     ring.prefixes.push_back({.prefix = rule.at("prefix"), .pool = rule.value("pool", "")});

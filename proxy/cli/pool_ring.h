@@ -17,6 +17,7 @@ struct RingServer {
   std::string name;
   std::string address;
   std::string state;
+  std::string place;  ///< the name of its member of the ring, as people see it
 };
 
 /// The backends that hold one slot of a replicated pool.

@@ -2,6 +2,7 @@
 
 #include <ostream>
 
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/exit_code.h"
 
@@ -12,19 +13,20 @@ int run_reload(const ReloadOptions& options, std::ostream& out, std::ostream& er
   const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
   const AdminAnswer answer = admin_post(options.admin, path, {}, err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
-  const auto& body = answer.body;
-  if (answer.status == 401 || body.is_discarded() || !body.contains("ok")) {
-    err << "quorate: " << options.admin << " answered " << answer.status << ": " << answer.text
-        << "\n";
+  const auto read = admin::read_reply<admin::ReloadReply>(answer.body);
+  if (!read.ok()) {
+    err << "quorate: " << options.admin << " answered " << answer.status << ": "
+        << excerpt_of(answer) << "\n";
     return kExitFailed;
   }
-  err << body.at("diagnostics").get<std::string>();
-  if (!body["ok"].get<bool>()) {
+  const admin::ReloadReply& reply = read.value();
+  err << reply.diagnostics;
+  if (!reply.ok) {
     err << "quorate: nothing was changed\n";
     return kExitConfiguration;
   }
-  for (const auto& change : body.at("changes")) out << change.get<std::string>() << "\n";
-  if (body.at("changes").empty()) err << "no changes\n";
+  for (const auto& change : reply.changes) out << change << "\n";
+  if (reply.changes.empty()) err << "no changes\n";
   if (options.dry_run) err << "dry run: nothing was changed\n";
   return kExitOk;
 }

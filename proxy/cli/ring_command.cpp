@@ -140,13 +140,13 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
       const auto& member = ring.members[i];
       const RingServer& server = ring.servers[i];
       const std::string epoch = ring.epoch ? std::to_string(*ring.epoch) : "-";
-      table.add({ring.name, epoch, member.name, std::to_string(member.weight),
+      table.add({ring.name, epoch, server.place, std::to_string(member.weight),
                  member.zone.empty() ? "-" : member.zone, server.state,
                  member.on_ring ? "yes" : "no", percent(keys[i], kSampledKeys), server.name,
                  server.address});
       json.push_back({{"pool", ring.name},
                       {"epoch", ring.epoch ? Json(*ring.epoch) : Json(nullptr)},
-                      {"place", member.name},
+                      {"place", server.place},
                       {"weight", member.weight},
                       {"zone", member.zone},
                       {"state", server.state},

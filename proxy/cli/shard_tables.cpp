@@ -8,6 +8,7 @@
 #include <ostream>
 #include <vector>
 
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/table.h"
 
@@ -17,31 +18,24 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-bool has_shards(const Json& status) {
-  const Json& pools = status.at("pools");
-  return std::any_of(pools.begin(), pools.end(),
-                     [](const Json& pool) { return pool.contains("shards"); });
-}
-
-std::string followers_text(const Json& shard) {
+std::string followers_text(const admin::ShardReply& shard) {
   std::string text;
-  for (const Json& follower : shard.at("followers")) {
-    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", at(follower, "address"),
-                        at(follower, "stage"));
+  for (const admin::ReplicaReply& follower : shard.followers) {
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", follower.address, follower.stage);
   }
   return text.empty() ? "-" : text;
 }
 
-std::string shard_note(const Json& shard) {
-  if (shard.contains("heir")) return at(shard, "heir") + " takes over";
-  if (shard.at("copies") == 0) return "does not serve";
-  if (shard.value("only_one_copy", false)) return "only one copy";
-  return shard.value("fencing", false) ? "fences proxies with an old map" : "-";
+std::string shard_note(const admin::ShardReply& shard) {
+  if (!shard.heir.empty()) return shard.heir + " takes over";
+  if (shard.copies == 0) return "does not serve";
+  if (shard.only_one_copy) return "only one copy";
+  return shard.fencing ? "fences proxies with an old map" : "-";
 }
 
-std::string utc_text(const Json& unix_seconds) {
-  if (!unix_seconds.is_number()) return "-";
-  const auto time = unix_seconds.get<std::time_t>();
+std::string utc_text(std::optional<uint64_t> unix_seconds) {
+  if (!unix_seconds) return "-";
+  const auto time = static_cast<std::time_t>(*unix_seconds);
   std::tm parts{};
   char text[64];
   if (::gmtime_r(&time, &parts) == nullptr) return "-";
@@ -72,22 +66,22 @@ std::string add_copies(const Json& pool, Json& row) {
   return fewest == most ? std::to_string(most) : fmt::format("{}-{}", fewest, most);
 }
 
-void write_shards(const Json& status, OutputForm form, std::ostream& out) {
-  if (!has_shards(status)) return;
+void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
+  if (std::ranges::all_of(status.pools, [](const auto& pool) { return pool.shards.empty(); }))
+    return;
   Table shards({"POOL", "SHARD", "VIEW", "PRIMARY", "FOLLOWERS", "COPIES", "NOTE"});
   Table failovers({"POOL", "FAILOVER", "TIME", "SHARD", "CAUSE", "FROM", "TO", "LOST"});
   bool has_failovers = false;
-  for (const Json& pool : status.at("pools")) {
-    if (!pool.contains("shards")) continue;
-    for (const Json& shard : pool.at("shards")) {
-      shards.add({at(pool, "name"), at(shard, "name"), at(shard, "view"), at(shard, "primary"),
-                  followers_text(shard), at(shard, "copies"), shard_note(shard)});
+  for (const admin::PoolReply& pool : status.pools) {
+    for (const admin::ShardReply& shard : pool.shards) {
+      shards.add({pool.name, shard.name, std::to_string(shard.view), shard.primary,
+                  followers_text(shard), std::to_string(shard.copies), shard_note(shard)});
     }
-    for (const Json& one : pool.at("failovers").at("newest")) {
+    if (!pool.failovers) continue;
+    for (const admin::FailoverReply& one : pool.failovers->newest) {
       has_failovers = true;
-      failovers.add({at(pool, "name"), at(one, "number"), utc_text(one.at("time")),
-                     at(one, "shard"), at(one, "cause"), at(one, "from"), at(one, "to"),
-                     at(one, "lost")});
+      failovers.add({pool.name, std::to_string(one.number), utc_text(one.time), one.shard,
+                     one.cause, shown(one.from), shown(one.to), shown(one.lost)});
     }
   }
   out << "\n";

@@ -7,6 +7,7 @@
 
 #include <nlohmann/json_fwd.hpp>
 
+#include "proxy/admin/replies.h"
 #include "proxy/cli/output_form.h"
 
 namespace quorate::cli {
@@ -20,6 +21,6 @@ bool lacks_primary(const nlohmann::ordered_json& pool, const nlohmann::ordered_j
 std::string add_copies(const nlohmann::ordered_json& pool, nlohmann::ordered_json& row);
 
 /// Prints the shards and the newest failovers, if there are any.
-void write_shards(const nlohmann::ordered_json& status, OutputForm form, std::ostream& out);
+void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out);
 
 }  // namespace quorate::cli

@@ -21,13 +21,13 @@ using Json = nlohmann::ordered_json;
 
 /// Starts a sweep, polls until it ends, and returns the last reply. Prints a failure on `err`.
 AdminAnswer await_sweep(const std::string& list, Json request, std::ostream& err) {
-  const std::string admin = answering_admin(list);  // only this proxy knows the sweep
+  const std::string admin = answering_admin(list, true);  // only this proxy knows the sweep
   using std::chrono::milliseconds;
   for (milliseconds wait{5};; wait = std::min(2 * wait, milliseconds(500))) {
     AdminAnswer answer = admin_post(admin, "/api/v1/strays", request.dump(), err);
     if (!answer.body.is_object()) answer.body = Json::object();
     if (answer.exit_code == kExitOk && answer.status != 200) {
-      err << "quorate: " << answer.body.value("text", answer.text) << "\n";
+      err << "quorate: " << answer.body.value("text", excerpt_of(answer)) << "\n";
       answer.exit_code = kExitFailed;
     }
     if (answer.exit_code != kExitOk || answer.body.value("done", true)) return answer;

@@ -11,7 +11,7 @@ int run_unpause(const UnpauseOptions& options, std::ostream& out, std::ostream& 
   const AdminAnswer answer = admin_post(options.admin, "/api/v1/unpause", options.pool, err);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   if (answer.status != 200) {
-    err << "quorate: " << answer.text;
+    err << "quorate: " << excerpt_of(answer) << "\n";
     return kExitFailed;
   }
   out << answer.text;

@@ -19,8 +19,8 @@ int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& 
     return kExitFailed;
   }
   if (!body.is_object() || !body.contains("ok")) {
-    err << "quorate: " << options.admin << " answered " << answer.status << ": " << answer.text
-        << "\n";
+    err << "quorate: " << options.admin << " answered " << answer.status << ": "
+        << excerpt_of(answer) << "\n";
     return kExitFailed;
   }
   if (options.form == OutputForm::kJson) {

@@ -7,9 +7,11 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/admin/replies.h"
 #include "proxy/config/expiry.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/metrics.h"
+#include "proxy/control/shard_name.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/process/desk/drill_watch.h"
@@ -143,10 +145,13 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
   json["consistency"] = to_string(pool.rules.consistency);
   json["replicas"] = pool.rules.replicas;
   json["warnings"] = page.copies.warnings(page.map, pool);
-  json["slots"] = {{"total", cluster::kSlots},      {"in_place", motion.slots.in_place},
-                   {"moving", motion.slots.moving}, {"waiting", motion.slots.waiting},
-                   {"held", motion.slots.held},     {"frozen", motion.slots.frozen},
-                   {"unserved", motion.unserved}};
+  json["slots"] = admin::json_of(admin::SlotCountsReply{.total = cluster::kSlots,
+                                                        .in_place = motion.slots.in_place,
+                                                        .moving = motion.slots.moving,
+                                                        .waiting = motion.slots.waiting,
+                                                        .held = motion.slots.held,
+                                                        .frozen = motion.slots.frozen,
+                                                        .unserved = motion.unserved});
   uint32_t owned = 0;
   uint32_t unowned = 0;
   replicate::SweepProgress sweep;
@@ -358,6 +363,8 @@ std::string ring_json(const cluster::ClusterMap& map) {
                                  {"refuses", one.refuses},
                                  {"server", server.rules.name},
                                  {"address", server.rules.address}});
+      if (!pool.shards.empty())
+        json["members"].back()["shard"] = control::shown_shard_name(one.member.name);
     }
     if (pool.rules.versioned()) {
       json["replicas"] = pool.rules.replicas;

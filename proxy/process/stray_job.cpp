@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/admin/replies.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/io/untrusted_json.h"
@@ -17,7 +18,7 @@ namespace {
 constexpr uint64_t kKeysForPlan = 1'000'000;
 constexpr std::chrono::seconds kSweepPatience{10};
 
-StrayJob::Answer stray_answer(int status, nlohmann::json body) {
+StrayJob::Answer stray_answer(int status, nlohmann::ordered_json body) {
   body["ok"] = status == 200;
   return {status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
 }
@@ -122,21 +123,21 @@ void StrayJob::begin(const relay::PoolPlan& pool, std::vector<StrayFinder> finde
 
 StrayJob::Answer StrayJob::progress() {
   asked_at_ = io::monotonic_now();
-  const bool is_done = is_done_;
-  nlohmann::json body = {{"id", id_}, {"pool", pool_name_}, {"done", is_done}};
-  if (!is_done) return stray_answer(200, body);
-  body["servers"] = nlohmann::json::array();
-  for (const SweptServer& server : servers_) {
-    body["servers"].push_back({{"address", server.label},
-                               {"keys", server.counts.keys},
-                               {"strays", server.counts.strays},
-                               {"returning", server.counts.returning},
-                               {"leaving", server.counts.leaving},
-                               {"deleted", server.counts.deleted},
-                               {"partial", server.is_partial},
-                               {"problem", server.problem}});
+  admin::SweepReply reply{.ok = true, .id = id_, .pool = pool_name_, .done = is_done_};
+  if (reply.done) {
+    auto& servers = reply.servers.emplace();
+    for (const SweptServer& server : servers_) {
+      servers.push_back({.address = server.label,
+                         .keys = server.counts.keys,
+                         .strays = server.counts.strays,
+                         .returning = server.counts.returning,
+                         .leaving = server.counts.leaving,
+                         .deleted = server.counts.deleted,
+                         .partial = server.is_partial,
+                         .problem = server.problem});
+    }
   }
-  return stray_answer(200, body);
+  return stray_answer(200, admin::json_of(std::move(reply)));
 }
 
 void StrayJob::on_plan(const relay::ServingPlan& plan) {

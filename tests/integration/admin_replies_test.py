@@ -1,5 +1,7 @@
 """The command line with wrong replies of the admin port, and with a list of addresses."""
 
+import json
+
 import harness
 from fakes import Speaks
 from harness import QUORATE, Test, run
@@ -15,11 +17,19 @@ class AdminReplies(Test):
         for body in b'{"ok":true}', b"<html>", b'{"pools":[1],"cluster":2,"members":[3]}':
             admin = self.answering(body)
             for words in ("status", "backend list", "pool list", "member list", "backend strays", "top", "health",
-                          "ring show", "drill list", "pool export"):
+                          "ring show", "drill list", "pool export", "top -o json", "drill show 1"):
                 done = run(QUORATE, *words.split(), "--admin", admin)
                 self.assertIn(done.returncode, (1, 4), (words, body, done.stderr))
                 self.assertEqual(done.stdout, "")
-                self.assertIn(admin, done.stderr)
+                self.assertRegex(done.stderr, "^quorate: ")
+
+    def test_the_error_names_the_field_that_is_wrong(self):
+        status = self.redis_pool(1)[0].status()
+        self.assertEqual(run(QUORATE, "pool", "list", "--admin", self.answering(json.dumps(status).encode())).returncode, 0)
+        status["pools"][0]["backends"][0]["weight"] = "heavy"
+        done = run(QUORATE, "status", "--admin", self.answering(json.dumps(status).encode()))
+        self.assertEqual((done.returncode, done.stdout), (1, ""))
+        self.assertIn(".pools[].backends[].weight is not a whole number", done.stderr)
 
     def test_the_first_address_at_which_a_proxy_answers_is_used(self):
         proxy, _ = self.redis_pool(1)

@@ -30,7 +30,12 @@ std::string drill_date(int64_t ms) {
 
 DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
   const auto answer = ports.get_with_client_data(fmt::format("/api/v1/drills/{}", number));
-  if (answer.ok()) return json_text(answer.value());
+  if (answer.ok()) {
+    std::string report = json_text(answer.value());
+    if (drill::read_heading(report)) return report;
+    return base::Failure{
+        DrillProblem{.text = "the admin port's reply is not the report of a drill"}};
+  }
   if (answer.error().exit_code != kExitFailed) return base::Failure{answer.error()};
   return base::Failure{DrillProblem{
       .text = fmt::format("no report of drill {} is kept; see `quorate drill list`", number)}};
@@ -97,6 +102,9 @@ int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream&
 int run_drill_stop(const DrillOptions& options, std::ostream& out, std::ostream& err) {
   const auto answer = AdminPorts(options.admins).order({{"do", "stop"}, {"by", operator_name()}});
   if (!answer.ok()) return complain(answer.error(), err);
+  if (field<std::string>(answer.value(), "text").empty()) {
+    return complain({.text = "the admin port's reply does not say that the drill has ended"}, err);
+  }
   out << (options.output == "json" ? json_text(answer.value())
                                    : config::printable(at(answer.value(), "text")))
       << "\n";

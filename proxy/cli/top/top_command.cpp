@@ -72,8 +72,9 @@ int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std:
       err << "quorate: there is no pool \"" << config::printable(options.pool) << "\"\n";
       return kExitFailed;
     }
+    const std::string picture = top_picture(answer.body, rows);  // also checks the reply
     if (options.form != OutputForm::kJson) {
-      out << top_picture(answer.body, rows);
+      out << picture;
     } else {
       out << answer.body.dump(options.count.value_or(1) == 1 ? 2 : -1) << "\n";
     }
