@@ -83,6 +83,9 @@ class Group {
 
   [[nodiscard]] bool on_message(MemberId from, const cluster::Program& program,
                                 std::string_view bytes, Instant now);
+  /// Returns true if a message has proved that the log lacks entries which this member has
+  /// acknowledged. The caller must then stop the member, and take no more output.
+  bool was_set_back() const;
   /// Messages to `member` were lost, or cannot be delivered.
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);

@@ -4,6 +4,7 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/cluster_codec.h"
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/mutation.h"
 #include "consensus/raft/jumps.h"
 
@@ -19,6 +20,31 @@ bool is_of_leader(const MemberMessage& message) {
   return from_raft != nullptr && (std::holds_alternative<raft::Heartbeat>(*from_raft) ||
                                   std::holds_alternative<raft::AppendEntries>(*from_raft) ||
                                   std::holds_alternative<raft::InstallSnapshot>(*from_raft));
+}
+
+/// Returns true if the message shows something that this member has done, and has forgotten.
+bool proves_set_back(const raft::Message& message, MemberId self, const cluster::Nonce& nonce,
+                     Index last_index) {
+  // A heartbeat commits only entries that its receiver has acknowledged.
+  if (const auto* heartbeat = std::get_if<raft::Heartbeat>(&message)) {
+    return heartbeat->commit_index > last_index;
+  }
+  const auto* append = std::get_if<raft::AppendEntries>(&message);
+  const auto counts_starts = [](const cluster::Nonce& one) {
+    return (one.high & ~cluster::kMostStarts) == cluster::kStartsTag;
+  };
+  if (append == nullptr || !counts_starts(nonce)) return false;
+  for (const raft::EntryRef& entry : append->entries) {
+    const auto* command = std::get_if<raft::Command>(&entry->data);
+    if (command == nullptr || entry->index <= last_index) continue;
+    const auto change = cluster::decode_change(command->bytes);
+    const auto* open = change ? std::get_if<cluster::OpenSession>(&change.value()) : nullptr;
+    if (open != nullptr && open->member == self && open->nonce != nonce &&
+        counts_starts(open->nonce) && open->nonce.high >= nonce.high) {
+      return true;
+    }
+  }
+  return false;
 }
 
 }  // namespace
@@ -71,6 +97,10 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
                                    " sent an absurd term or index; its term is " +
                                    std::to_string(raft::term_of(*of_raft)));
     return false;
+  }
+  if (of_raft != nullptr &&
+      proves_set_back(*of_raft, self_, process_.nonce, raft_.log().last_index())) {
+    was_set_back_ = true;
   }
   census_.on_message(from, program);
   link_states_.on_message(from, now_);
@@ -352,6 +382,7 @@ bool Group::on_message(MemberId from, const cluster::Program& program, std::stri
                        Instant now) {
   return state_->on_message(from, program, bytes, now);
 }
+bool Group::was_set_back() const { return state_->was_set_back(); }
 void Group::on_connection_lost(MemberId member, Instant now) {
   state_->on_connection_lost(member, now);
 }

@@ -27,6 +27,7 @@ class Group::State {
   // state.cpp
   bool on_message(MemberId from, const cluster::Program& program, std::string_view bytes,
                   Instant now);
+  bool was_set_back() const { return was_set_back_; }
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);
   void restrict_observer(ConnectionId connection, const std::string& name) {
@@ -210,6 +211,7 @@ class Group::State {
   // Membership.
   raft::Configuration seen_configuration_;
   std::map<MemberId, std::pair<std::string, Instant>> leaving_;  ///< address, time to disconnect
+  bool was_set_back_ = false;
   bool peers_changed_ = true;
   bool removed_ = false;
 

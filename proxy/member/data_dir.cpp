@@ -1,10 +1,13 @@
 #include "proxy/member/data_dir.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <utility>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
 #include "proxy/io/log.h"
+#include "proxy/member/named_members.h"
 
 namespace quorate::member {
 
@@ -42,6 +45,15 @@ std::optional<std::string> bootstrap(const config::ClusterSettings& settings, Da
            ": the identity file exists, but the log is gone. Remove the member "
            "from the cluster, empty the folder and join again";
   }
+  if (found.identity && found.identity->name != settings.member) {
+    // A member may get a new name, but not the name of a newer or older member of its log.
+    for (const auto& [id, name] : named_in(found.durable)) {
+      if (name != settings.member || id == found.identity->id) continue;
+      return settings.data_dir + " is the data_dir of member " + found.identity->name +
+             ", or a copy of it. Use the data_dir of " + name +
+             "; if it is lost, remove the member from the cluster, empty the folder and join again";
+    }
+  }
   if (found.identity) return std::nullopt;
   if (!founder) {
     if (blank) return std::nullopt;  // join() will request a member number
@@ -59,6 +71,27 @@ std::optional<std::string> bootstrap(const config::ClusterSettings& settings, Da
   const storage::Status done = write_identity(*found.directory, *found.identity);
   if (!done) return storage::to_string(done.error());
   return std::nullopt;
+}
+
+/// Returns the new count, once it is on the disk.
+storage::Result<uint64_t> count_start(storage::Directory& directory) {
+  const std::string name = "starts";
+  const auto names = directory.list();
+  if (!names) return base::Failure{names.error()};
+  uint64_t starts = 1;
+  if (std::ranges::find(names.value(), name) != names.value().end()) {
+    const auto text = directory.read(name);
+    if (!text) return base::Failure{text.error()};
+    starts += std::strtoull(text.value().c_str(), nullptr, 10);
+  }
+  auto file = directory.create(name + ".new");
+  if (!file) return base::Failure{file.error()};
+  storage::Status done = file.value()->append(std::to_string(starts) + "\n");
+  if (done) done = file.value()->sync();
+  if (done) done = directory.rename(name + ".new", name);
+  if (done) done = directory.sync();
+  if (!done) return base::Failure{done.error()};
+  return starts;
 }
 
 }  // namespace
@@ -81,7 +114,40 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
   found.durable = std::move(opened.value().durable);
   if (auto why = group::Group::problem_with(found.durable)) return base::Failure{*why};
   if (auto why = bootstrap(settings, found)) return base::Failure{*why};
+  const auto starts = count_start(*found.directory);
+  if (!starts) return base::Failure{storage::to_string(starts.error())};
+  found.starts = starts.value();
   return found;
+}
+
+storage::Status mark_as_set_back(storage::Directory& directory) {
+  const auto file = directory.create(std::string(kSetBackFile));
+  if (!file) return base::Failure{file.error()};
+  return directory.sync();
+}
+
+bool is_marked_as_set_back(storage::Directory& directory) {
+  const auto names = directory.list();
+  return names && std::ranges::find(names.value(), kSetBackFile) != names.value().end();
+}
+
+std::optional<storage::Error> try_disk(storage::Directory& directory) {
+  // Room for many entries, so that the member does not stop again at once.
+  constexpr size_t kRoomBytes = 256 << 10;
+  const std::string name = "write-test";
+  auto file = directory.create(name);
+  if (!file) return file.error();
+  storage::Status done = file.value()->append(std::string(kRoomBytes, 'x'));
+  if (done) done = file.value()->sync();
+  const storage::Status removed = directory.remove(name);
+  if (done) done = removed;
+  return done ? std::nullopt : std::optional(done.error());
+}
+
+std::string disk_failure(const storage::Error& error) {
+  const bool is_full = error.kind == storage::ErrorKind::kFull;
+  return std::string(is_full ? cluster::kDiskIsFull : cluster::kDiskFailed) + ": " +
+         storage::to_string(error);
 }
 
 std::vector<config::Founder> founders_by_name(const config::ClusterSettings& settings) {

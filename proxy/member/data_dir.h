@@ -21,11 +21,22 @@ struct DataDir {
   std::unique_ptr<storage::Storage> storage;
   raft::Durable durable;
   std::optional<Identity> identity;  ///< a newcomer has none
+  uint64_t starts = 0;               ///< how often the log has been opened, including this time
 };
 
 /// Returns the contents, or an error message for the operator. Writes those of a new founder.
 base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Directory> directory,
                                                  const config::ClusterSettings& settings);
+
+/// An empty file of this name says that the directory was set back to an earlier state.
+inline constexpr std::string_view kSetBackFile = "set-back";
+storage::Status mark_as_set_back(storage::Directory& directory);
+bool is_marked_as_set_back(storage::Directory& directory);
+
+/// Returns why the disk takes no writes, or nullopt. Writes, syncs and removes a file.
+std::optional<storage::Error> try_disk(storage::Directory& directory);
+/// Returns the text for Standing::stopped.
+std::string disk_failure(const storage::Error& error);
 
 /// Returns the founders in the order of their member numbers, which begin with 1.
 std::vector<config::Founder> founders_by_name(const config::ClusterSettings& settings);

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "proxy/member/data_dir.h"
+
 namespace quorate::member {
 
 DiskThread::DiskThread(std::unique_ptr<storage::Directory> directory,
@@ -54,7 +56,7 @@ bool DiskThread::write_all(const std::vector<raft::Persist>& orders) {
   }
   if (done) done = storage_->sync();
   if (!done) {
-    mailbox_.post([upcalls = upcalls_, why = storage::to_string(done.error())] {
+    mailbox_.post([upcalls = upcalls_, why = disk_failure(done.error())] {
       if (upcalls->on_failed) upcalls->on_failed(why);
     });
     return false;

@@ -203,6 +203,10 @@ void PeerPort::on_established(PeerLink& link) {
   }
   switch (link.purpose()) {
     case Purpose::kMember: {
+      if (raft::number(remote.member) != 0 && remote.member != link.member()) {
+        return lose(link,
+                    "member " + remote.name + " has answered at the address of another member");
+      }
       if (!members_.on_established(link.member())) return;
       io::log_info("member connected", {{"member", remote.name}, {"address", link.address()}});
       return;
@@ -212,7 +216,9 @@ void PeerPort::on_established(PeerLink& link) {
       if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
-    case Purpose::kIncoming: return expect(remote.member);
+    case Purpose::kIncoming:
+      if (upcalls_.on_accepted) upcalls_.on_accepted(remote);
+      return expect(remote.member);
     case Purpose::kDrill: return;
   }
 }

@@ -47,6 +47,8 @@ class PeerPort final : private io::Stream::Listener {
   struct Upcalls {
     std::function<bool(const peer::Hello& from, std::string_view bytes)> on_member_message;
     std::function<void(raft::MemberId member)> on_member_lost;
+    /// Called when a peer that has dialed this port has proved the secret.
+    std::function<void(const peer::Hello& from)> on_accepted;
     /// Called when messages to a member found no connection. Forwards are not affected, and the
     /// member may be connected again by now.
     std::function<void(raft::MemberId member)> on_undelivered;

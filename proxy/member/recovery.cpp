@@ -6,6 +6,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/raft/jumps.h"
 #include "consensus/storage/storage.h"
+#include "proxy/member/data_dir.h"
 #include "proxy/member/identity_file.h"
 #include "proxy/version.h"
 
@@ -169,6 +170,8 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
     done = opened.value().storage->append(lower);
     if (done) done = opened.value().storage->sync();
   }
+  // The member is alone in its new group, so its forgotten votes do not matter any more.
+  if (done && is_marked_as_set_back(directory)) done = directory.remove(std::string(kSetBackFile));
   if (!done) return Failure{storage::to_string(done.error())};
   return report;
 }

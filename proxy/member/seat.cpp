@@ -1,11 +1,17 @@
 #include "proxy/member/seat.h"
 
+#include <chrono>
 #include <tuple>
 #include <utility>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/storage/posix_directory.h"
+#include "proxy/io/log.h"
 #include "proxy/member/data_dir.h"
 #include "proxy/member/observer.h"
+#include "proxy/member/own_program.h"
+#include "proxy/member/peer_port.h"
+#include "proxy/member/random.h"
 #include "proxy/member/voter.h"
 
 namespace quorate::member {
@@ -44,7 +50,15 @@ Seat::~Seat() = default;
 std::string Seat::start(bool succeeds) {
   if (!succeeds) {
     const auto opened = open_log();
-    return opened ? std::string() : opened.error();
+    if (opened) return {};
+    if (const auto directory = storage::open_directory(settings_.data_dir);
+        directory && stopped_.empty()) {
+      if (const auto error = try_disk(*directory.value())) stopped_ = disk_failure(*error);
+    }
+    if (stopped_.empty()) return opened.error();
+    io::log_error("member stopped; the pools are still served", {{"why", stopped_}});
+    follow_and_refuse_peers();
+    return {};
   }
   // With another directory, two processes would vote as this member.
   const auto directory = storage::open_directory(settings_.data_dir);
@@ -61,8 +75,12 @@ base::Result<bool, std::string> Seat::open_log() {
     if (directory.error().kind == storage::ErrorKind::kLocked && observer_.runs()) return false;
     return base::Failure{storage::to_string(directory.error())};
   }
+  if (is_marked_as_set_back(*directory.value())) stopped_ = cluster::kSetBack;
+  if (is_set_back()) return base::Failure{stopped_};
   auto found = read_data_dir(std::move(directory).value(), settings_);
   if (!found) return base::Failure{found.error()};
+  if (refusing_port_) refusing_port_->close();
+  must_step_aside_ = false;
   voter_ = {};
   ++voters_started_;
   guests_ = 0;
@@ -78,6 +96,45 @@ base::Result<bool, std::string> Seat::open_log() {
 void Seat::close_log() {
   forwards_as_observer_ = false;
   end(voter_);
+}
+
+void Seat::step_aside() {
+  follow_and_refuse_peers();
+  close_log();
+  // No reply to the Voter's forwards can arrive any more.
+  const auto map = map_;
+  for (const auto& [id, member] : map->members) upcalls_.on_member_lost(id);
+}
+
+void Seat::follow_and_refuse_peers() {
+  follow();
+  // The refusal comes before the proof of the secret, so it names no file.
+  std::string_view reason = cluster::kDiskFailed;
+  if (stopped_.starts_with(cluster::kDiskIsFull)) reason = cluster::kDiskIsFull;
+  if (is_set_back()) reason = cluster::kSetBack;
+  peer::Local local;
+  local.hello.cluster = settings_.name;
+  local.hello.name = settings_.member;
+  local.hello.program = own_program(settings_);
+  local.secret = settings_.secret;
+  local.objection = [reason](const peer::Hello&) { return std::string(reason); };
+  refusing_port_ = std::make_unique<PeerPort>(loop_, buffer_, std::move(local), settings_.tls,
+                                              random_number(), PeerPort::Upcalls{});
+  if (refusing_port_->listen(peer_socket_()) != 0) refusing_port_->close();
+}
+
+bool Seat::is_set_back() const { return stopped_ == cluster::kSetBack; }
+
+bool Seat::has_working_disk() {
+  if (disk_test_.valid()) {
+    if (disk_test_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+    if (disk_test_.get()) return true;
+  }
+  disk_test_ = std::async(std::launch::async, [path = settings_.data_dir] {
+    const auto directory = storage::open_directory(path);
+    return directory && !try_disk(*directory.value());
+  });
+  return false;
 }
 
 void Seat::follow() {
@@ -102,6 +159,7 @@ void Seat::end(Part& part) {
 }
 
 void Seat::close() {
+  if (refusing_port_) refusing_port_->close();
   for (Part* part : {&voter_, &observer_}) {
     part->open.clear();
     end(*part);
@@ -129,6 +187,11 @@ Upcalls Seat::upcalls_for(Part& part) {
   upcalls.on_map = [this](std::shared_ptr<const cluster::ClusterMap> map) {
     on_map(std::move(map));
   };
+  upcalls.on_stopped = [this](const std::string& why) {
+    must_step_aside_ = why.starts_with(cluster::kDiskFailed) || why == cluster::kSetBack;
+    if (must_step_aside_ || !stopped_.empty()) stopped_ = why;
+    upcalls_.on_stopped(why);
+  };
   upcalls.on_events = [this, &part](const std::vector<group::Event>& events) {
     // Both parts apply the same changes, and a new Voter first repeats its whole log.
     if (!observer_.runs() || &part == &front()) upcalls_.on_events(events);
@@ -149,6 +212,7 @@ Upcalls Seat::upcalls_for(Part& part) {
 void Seat::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool has_session = voter_.runs() && voter().session() != cluster::SessionId{};
   has_caught_up_ = has_caught_up_ || has_session;
+  if (has_session) stopped_.clear();
   if (std::tie(map->generation, map->index) >= std::tie(map_->generation, map_->index)) {
     map_ = std::move(map);
   } else if (!has_session) {
@@ -166,6 +230,7 @@ void Seat::define(const std::vector<cluster::DefinePool>& seeds) {
 
 void Seat::renew_tls(const tls::Choice& choice) {
   if (settings_.tls && choice) settings_.tls = choice;
+  if (refusing_port_) refusing_port_->renew_tls(choice);
   for (const Part* part : {&voter_, &observer_}) {
     if (part->runs()) part->membership->renew_tls(choice);
   }
@@ -268,7 +333,11 @@ cluster::SessionId Seat::session() const {
   return !observer_.runs() || map_->sessions.contains(session) ? session : cluster::SessionId{};
 }
 
-Standing Seat::standing() const { return front().membership->standing(); }
+Standing Seat::standing() const {
+  Standing standing = front().membership->standing();
+  if (!stopped_.empty()) standing.stopped = stopped_;
+  return standing;
+}
 
 std::map<std::string_view, uint64_t> Seat::refusals() const {
   return front().membership->refusals();

@@ -5,6 +5,11 @@
 //   old process   Voter ─follow()─► both ─close_log()─► Observer
 //   new process   follow(): Observer ─open_log()─► both ─stop_following()─► Voter
 //
+// A member whose disk has failed, or whose data_dir was set back, follows as an Observer too. Its
+// peer port tells the reason to the other proxies.
+//
+//   Voter ─step_aside()─► Observer ─open_log(), once the disk takes writes─► both ─► Voter
+//
 // With both parts the newer map counts, and each forward gets its reply from the part that sent it.
 // The seat decides nothing about the order of these steps: process::Changeover does.
 #pragma once
@@ -13,6 +18,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <future>
 #include <map>
 #include <memory>
 #include <optional>
@@ -29,6 +35,7 @@
 
 namespace quorate::member {
 
+class PeerPort;
 class Voter;
 
 class Seat final : public Membership {
@@ -52,6 +59,16 @@ class Seat final : public Membership {
   void forward_as_observer() { forwards_as_observer_ = true; }
   /// REQUIRES: the Voter runs.
   void stop_following();
+
+  /// Returns true if the Voter has stopped for a reason that an Observer does not share.
+  bool must_step_aside() const { return voter_.runs() && must_step_aside_; }
+  /// Replaces the Voter by the Observer. REQUIRES: must_step_aside().
+  void step_aside();
+  /// Returns why this member has given up its vote, or an empty text.
+  const std::string& stopped() const { return stopped_; }
+  bool is_set_back() const;
+  /// Returns true if a test write has succeeded since the last call; else starts one on a thread.
+  bool has_working_disk();
 
   bool has_log() const { return voter_.runs(); }
   /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
@@ -113,6 +130,7 @@ class Seat final : public Membership {
   /// Returns the Voter's id of the connection, or 0 if an earlier Voter had the connection.
   uint64_t link_of(uint64_t way_back) const;
   static void end(Part& part);
+  void follow_and_refuse_peers();
 
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
@@ -125,6 +143,10 @@ class Seat final : public Membership {
   Part observer_;
   std::shared_ptr<const cluster::ClusterMap> map_;
   PeerFaults faults_;
+  std::string stopped_;  ///< lasts until a new Voter has a session
+  bool must_step_aside_ = false;
+  std::unique_ptr<PeerPort> refusing_port_;  ///< stays after its close(), like a Part
+  std::future<bool> disk_test_;
   uint16_t voters_started_ = 0;  ///< the high bits of each `way_back`
   bool has_caught_up_ = false;   ///< the Voter has been alone, or has had a session
   bool forwards_as_observer_ = false;

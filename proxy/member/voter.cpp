@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/raft/jumps.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
@@ -97,14 +98,15 @@ void Voter::begin(DataDir found) {
 void Voter::start_group(const raft::Durable& durable) {
   disk_.emplace(
       std::move(waiting_->directory), std::move(waiting_->storage), mailbox_,
-      DiskThread::Upcalls{
-          .on_persisted =
-              [this](uint64_t sequence) {
-                if (!stopped_.empty()) return;
-                group_->on_persisted(sequence, io::monotonic_now());
-                pump();
-              },
-          .on_failed = [this](const std::string& why) { stop_member("the disk failed: " + why); }});
+      DiskThread::Upcalls{.on_persisted =
+                              [this](uint64_t sequence) {
+                                if (!stopped_.empty()) return;
+                                group_->on_persisted(sequence, io::monotonic_now());
+                                pump();
+                              },
+                          .on_failed = [this](const std::string& why) { stop_member(why); }});
+  cluster::Nonce nonce = random_nonce();
+  if (waiting_->starts <= cluster::kMostStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
   waiting_.reset();
   named_ = named_in(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {
@@ -118,7 +120,7 @@ void Voter::start_group(const raft::Durable& durable) {
   port_->local().hello.cluster_id = wire(identity_.cluster);
   const group::Self self{.name = settings_.member,
                          .address = own_address_,
-                         .nonce = random_nonce(),
+                         .nonce = nonce,
                          .wants_session = true,
                          .coordinator = settings_.role == config::MemberRole::kVoter,
                          .program = own_program(settings_),
@@ -137,6 +139,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
   PeerPort::Upcalls upcalls;
   upcalls.on_member_message = [this](const peer::Hello& from, std::string_view bytes) {
     return !group_ || group_->on_message(from.member, from.program, bytes, monotonic_now());
+  };
+  upcalls.on_accepted = [this](const peer::Hello& from) {
+    if (dialed_.contains(from.member) && !from.address.empty()) heard_[from.member] = from.address;
   };
   upcalls.on_member_lost = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
@@ -254,6 +259,13 @@ void Voter::flush_forwards() {
 void Voter::pump() {
   again_ = true;
   if (pumping_ || !group_ || !stopped_.empty()) return;
+  if (group_->was_set_back()) {
+    if (const storage::Status done = mark_as_set_back(*directory_); !done) {
+      io::log_error("cannot mark data_dir as set back; do not start this member with it again",
+                    {{"why", storage::to_string(done.error())}});
+    }
+    return stop_member(std::string(cluster::kSetBack));
+  }
   pumping_ = true;
   while (std::exchange(again_, false) && stopped_.empty()) {
     group::Output output = group_->take_output();
@@ -278,7 +290,15 @@ bool Voter::carry_out(group::Output& output) {
   if (output.map != nullptr && output.map->rules > map_->rules) {
     port_->review_peers([this](const peer::Hello& remote) { return objection_to_release(remote); });
   }
-  if (output.peers) port_->set_members(*output.peers);
+  if (output.peers) {
+    // The Raft configuration keeps a member's first address for good.
+    for (auto& [id, address] : *output.peers) {
+      if (dialed_.contains(id)) address = dialed_.at(id);
+    }
+    dialed_ = std::move(*output.peers);
+    std::erase_if(heard_, [this](const auto& one) { return !dialed_.contains(one.first); });
+    port_->set_members(dialed_);
+  }
   for (const group::MemberEnvelope& one : output.to_members) {
     port_->outbox().send_to_member(one.to, *one.bytes);
   }
@@ -291,6 +311,11 @@ bool Voter::carry_out(group::Output& output) {
   for (const group::ConnectionId connection : output.close) port_->close_observer(connection);
   if (upcalls_.on_events && !output.events.empty()) upcalls_.on_events(output.events);
   if (output.map != nullptr) {
+    for (const auto& [id, member] : output.map->members) {
+      const auto before = map_->members.find(id);
+      if (before != map_->members.end() && before->second.address != member.address)
+        heard_.erase(id);
+    }
     port_->expect_new_sessions(*map_, *output.map);
     if (std::exchange(map_, output.map)->members != output.map->members) port_->review_names();
     refused_.clear();
@@ -333,7 +358,7 @@ void Voter::arm_timer() {
 void Voter::stop_member(const std::string& why) {
   if (!stopped_.empty()) return;
   stopped_ = why;
-  io::log_error("member stopped; the pools are served with the last agreed map", {{"why", why}});
+  io::log_error("member stopped; the pools are still served", {{"why", why}});
   port_->close();
   uv_timer_stop(timer_);
   uv_timer_stop(setup_timer_);

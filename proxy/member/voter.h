@@ -7,7 +7,7 @@
 // name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h).
 //
 // The member stops if the disk fails. A stopped member closes its connections, acknowledges nothing
-// more, and notifies the process.
+// more, and notifies the process. Seat tells what happens then.
 #pragma once
 
 #include <uv.h>
@@ -96,6 +96,7 @@ class Voter final : public Membership {
   bool adopt_cluster();
   void propose(const std::string& what, const cluster::Change& change);
   void join();
+  void find_moved_members();
   void ask_next(const Question& question, std::function<void(std::string, std::string)> done);
   void warn_once(const std::string& why);
 
@@ -131,7 +132,10 @@ class Voter final : public Membership {
   std::shared_ptr<const group::Connectivity> connectivity_;  ///< as last announced
   std::map<group::RequestId, Answer> requests_;
   uint64_t last_request_ = 0;
-  std::set<std::string> proposing_;  ///< proposals of propose_setup() in progress
+  std::set<std::string> proposing_;               ///< proposals of propose_setup() in progress
+  std::map<raft::MemberId, std::string> dialed_;  ///< the peers, at their newest addresses
+  std::map<raft::MemberId, std::string> heard_;   ///< the addresses in the members' own hellos
+  base::Instant next_search_{};
   bool asking_ = false;
   size_t next_joined_ = 0;  ///< index of the next address in settings_.join
   std::string last_warning_;

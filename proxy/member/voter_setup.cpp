@@ -1,9 +1,11 @@
 // Voter: founding and joining a cluster, and the answers to the peers that do so.
+#include <chrono>
 #include <string_view>
 #include <utility>
 #include <variant>
 
 #include "consensus/group/observer_rights.h"
+#include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/own_program.h"
@@ -32,6 +34,37 @@ void Voter::tick() {
   if (!stopped_.empty()) return;
   if (!group_ || !group_->configuration().contains(identity_.id)) join();
   if (group_) propose_setup();
+  if (group_ && stopped_.empty()) find_moved_members();
+}
+
+/// Dials an unreached member at the address in its last hello, or else in the map. Without a
+/// leader, this member also calls at the file's addresses. A member there learns the caller's
+/// address from the hello and dials back, which tells its own address.
+void Voter::find_moved_members() {
+  const auto unreached = port_->problems();
+  if (unreached.empty()) return;
+  for (const auto& [id, why] : unreached) {
+    const auto agreed = map_->members.find(id);
+    if (heard_.contains(id)) {
+      dialed_[id] = heard_.at(id);
+    } else if (agreed != map_->members.end() && !agreed->second.address.empty()) {
+      dialed_[id] = agreed->second.address;
+    }
+  }
+  port_->set_members(dialed_);
+  const base::Instant now = io::monotonic_now();
+  if (group_->leader() || !identity_.cluster || now < next_search_) return;
+  next_search_ = now + std::chrono::seconds(1);
+  std::set<std::string> addresses;
+  for (const config::Founder& one : settings_.bootstrap) addresses.insert(one.address.text());
+  for (const config::Address& one : settings_.join) addresses.insert(one.text());
+  addresses.erase(own_address_);
+  for (const auto& [id, address] : dialed_) {
+    if (!unreached.contains(id)) addresses.erase(address);
+  }
+  for (const std::string& address : addresses) {
+    port_->ask(address, encode(Question(ListMembers{})), [](const auto&, const auto&) {});
+  }
 }
 
 /// Returns false if the member had to stop. Stores the cluster's id before a handshake shows it.
@@ -44,7 +77,7 @@ bool Voter::adopt_cluster() {
   }
   identity_.cluster = map_->cluster;
   if (const storage::Status done = write_identity(*directory_, identity_); !done) {
-    stop_member("the disk failed: " + storage::to_string(done.error()));
+    stop_member(disk_failure(done.error()));
     return false;
   }
   port_->local().hello.cluster_id = wire(identity_.cluster);
@@ -95,8 +128,7 @@ void Voter::join() {
                       if (!registered) return warn_once(registered.error());
                       identity_ = registered.value();
                       const auto done = write_identity(*directory_, identity_);
-                      if (!done)
-                        return stop_member("the disk failed: " + storage::to_string(done.error()));
+                      if (!done) return stop_member(disk_failure(done.error()));
                       start_group(raft::Durable(waiting_->durable));
                     });
   }

@@ -135,9 +135,8 @@ MemberTable Voter::with_programs(MemberTable table) const {
 void Voter::list_members(std::function<void(MemberTable)> answer) {
   if (!group_ || !stopped_.empty() || !group_->leader()) return answer({});
   if (group_->status().leads) return answer(table());
-  const auto& addresses = group_->configuration().addresses;
-  const auto leader = addresses.find(*group_->leader());
-  if (leader == addresses.end()) return answer({});
+  const auto leader = dialed_.find(*group_->leader());
+  if (leader == dialed_.end()) return answer({});
   port_->ask(
       leader->second, encode(Question(ListMembers{})),
       [this, answer = std::move(answer)](const std::string& text, const std::string& problem) {

@@ -428,7 +428,9 @@ std::string cluster_line(const member::Standing& standing, bool known) {
   if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
   if (!standing.stopped.empty()) {
     return "[!]" + who + "this member has stopped (" + standing.stopped +
-           "); serving with the last agreed map, " + at;
+           (standing.in_touch ? "); following as an observer, "
+                              : "); serving with the last agreed map, ") +
+           at;
   }
   if (standing.role == "removed") {
     return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";

@@ -302,7 +302,11 @@ bool Process::start_membership() {
             forwarding_.on_member_lost(member);
             changeover_->on_member_lost(member);
           },
-      .on_stopped = [this](const std::string&) { publish_facts(); },
+      .on_stopped =
+          [this](const std::string&) {
+            publish_facts();
+            if (changeover_) changeover_->on_map();
+          },
       .on_drill_note =
           [this](const member::DrillNote& note) {
             drills_.on_note(note);

@@ -317,8 +317,6 @@ class Disks(ClusterTest):
         self.assertEqual(victim.get("/readyz")[0], 200)
         client = Resp(victim.proxy.address())
         self.assertEqual(client.ask("SET", "k", "v"), b"OK")
-        refused = victim.cli("backend", "eject", server.address, "--force", "--yes")
-        self.assertEqual(refused.returncode, 5)
         # Without the limit, the member restarts from its saved state.
         victim.proxy.expects_end = True
         victim.end()

@@ -17,7 +17,9 @@ function conditionOf(row) {
 }
 
 function standing(cluster) {
-  if (cluster.stopped) return state('down', `This member has stopped: ${cluster.stopped}`);
+  if (cluster.stopped) {
+    return state(cluster.in_touch ? 'degraded' : 'down', `This member has stopped: ${cluster.stopped}`);
+  }
   if (cluster.outdated) return state('degraded', cluster.outdated);
   if (!cluster.in_touch) {
     return state('down', 'The quorum is lost, or this proxy is cut off. ' +

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "consensus/cluster/pool_access.h"
+#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/account/fleet.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/situation.h"
@@ -143,6 +144,27 @@ Finding lost_quorum(const Situation& situation) {
   return {std::move(incident), Certainty::kPassing};
 }
 
+/// Returns false unless `text` tells why the member has given up its vote. Else explains that.
+bool explain_stop(std::string_view text, const std::string& name, const Situation& situation,
+                  Incident& incident) {
+  if (text.find(cluster::kSetBack) != std::string_view::npos) {
+    incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
+    incident.advice = fmt::format(
+        "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + situation.admin_option;
+  } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
+    incident.why = text.substr(at);
+    incident.advice = fmt::format(
+        "make room in the data_dir of {}, or repair its disk; it then votes again by itself", name);
+    incident.command.clear();
+  } else {
+    return false;
+  }
+  incident.what = "does not vote";
+  return true;
+}
+
 Finding out_of_touch(const Situation& situation) {
   const ClusterSight& sight = situation.cluster;
   const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
@@ -154,8 +176,16 @@ Finding out_of_touch(const Situation& situation) {
                    Certainty::kAgreed};
   };
   if (!sight.stopped.empty()) {
-    return agreed(IncidentKind::kStopped, sight.stopped,
-                  "remove the reason, and restart this proxy");
+    Finding finding =
+        agreed(IncidentKind::kStopped, sight.stopped, "remove the reason, and restart this proxy");
+    Incident told{.kind = IncidentKind::kStopped};
+    if (!explain_stop(sight.stopped, sight.self, situation, told)) return finding;
+    if (!sight.in_touch) {
+      told.severity = Severity::kDown;
+      told.what = finding.incident.what;
+    }
+    finding.incident = std::move(told);
+    return finding;
   }
   if (!sight.outdated.empty()) {
     return agreed(IncidentKind::kOutdated, sight.outdated, "upgrade this proxy");
@@ -175,6 +205,9 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                     .advice = "start it again; if it is lost for good",
                     .command = "quorate member remove " + member.name + situation.admin_option};
   if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
+    if (explain_stop(reason->second, member.name, situation, incident)) {
+      return {std::move(incident), Certainty::kAgreed};
+    }
     incident.details.push_back(member.address + "  " + reason->second);
   }
   const cluster::Member* leader = situation.map.find_member(sight.leader);
@@ -222,7 +255,8 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   const ClusterSight& sight = situation.cluster;
   std::vector<Finding> findings;
   if (sight.is_alone) return findings;
-  if (!sight.in_touch || sight.is_removed) findings.push_back(out_of_touch(situation));
+  if (!sight.in_touch || sight.is_removed || !sight.stopped.empty())
+    findings.push_back(out_of_touch(situation));
   // The leader ends the session of a member that it does not hear.
   std::set<cluster::MemberId> heard;
   for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);

@@ -1,5 +1,6 @@
 #include "proxy/process/changeover/changeover.h"
 
+#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -15,6 +16,7 @@ constexpr uint64_t kChangeoverStepMs = 1;
 /// A forward may wait for a lock or for a slow server. No command waits for this time.
 constexpr base::Duration kLastForwardsTime = std::chrono::seconds(10);
 constexpr base::Duration kLogRetry = std::chrono::seconds(1);
+constexpr base::Duration kLongestDiskPause = std::chrono::seconds(30);
 
 }  // namespace
 
@@ -128,6 +130,7 @@ void Changeover::wake() {
 bool Changeover::is_busy() const {
   if (on_left_ || on_following_ || on_seated_) return true;
   if (member_ == nullptr) return false;
+  if (member_->parts.seat.must_step_aside()) return true;
   const bool is_steady =
       stage_ == Stage::kSeated ? !has_given_up_ : stage_ == Stage::kFollowing && !wants_seat_;
   return !is_steady || member_->calls.has_questions() || member_->arrival.is_under_way();
@@ -157,6 +160,7 @@ void Changeover::step_seat(base::Instant now) {
     stage_ = stage;
     deadline_ = now + limit;
   };
+  if (seat.must_step_aside() && !is_giving_up() && !on_seated_) step_aside(now);
   if (has_given_up_ && !has_departed_ && !is_giving_up() && seat.has_log()) {
     seat.follow();
     enter(Stage::kFindingVoter, member_->parts.patience);
@@ -200,7 +204,24 @@ void Changeover::step_seat(base::Instant now) {
   }
 }
 
+/// The pause doubles while the disk fails again and again, so that the member does not flap.
+void Changeover::step_aside(base::Instant now) {
+  member_->parts.seat.step_aside();
+  const bool is_repeated = now < stepped_aside_at_ + 2 * kLongestDiskPause;
+  disk_pause_ = std::clamp(is_repeated ? 2 * disk_pause_ : kLogRetry, kLogRetry, kLongestDiskPause);
+  stepped_aside_at_ = now;
+  retry_at_ = now + disk_pause_;
+  stage_ = Stage::kFollowing;
+  member_->arrival.on_map(now);
+  member_->parts.publish_plan();
+}
+
 void Changeover::open_log(base::Instant now) {
+  if (member::Seat& seat = member_->parts.seat; !seat.stopped().empty()) {
+    if (on_seated_ || seat.is_set_back()) return end_seating(seat.stopped());
+    retry_at_ = now + kLogRetry;
+    if (!seat.has_working_disk()) return;
+  }
   const auto opened = member_->parts.seat.open_log();
   if (!opened && on_seated_) return end_seating(opened.error());
   if (!opened) {

@@ -100,6 +100,7 @@ class Changeover {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
   }
   void step_seat(base::Instant now);
+  void step_aside(base::Instant now);
   void open_log(base::Instant now);
   void end_seating(const std::string& problem);
   void step_leaving(base::Instant now);
@@ -108,6 +109,8 @@ class Changeover {
   std::unique_ptr<Member> member_;  ///< only with a seat
   Stage stage_ = Stage::kSeated;
   base::Instant deadline_{};
+  base::Instant stepped_aside_at_{};
+  base::Duration disk_pause_{};
   std::optional<base::Instant> retry_at_;  ///< set while the old process fails to open its log
   bool has_given_up_ = false;
   bool wants_seat_ = true;

@@ -1,0 +1,21 @@
+// The reasons for which a member gives up its vote and follows its cluster as an observer. They are
+// part of the peer protocol: the member refuses its peers with these words.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace quorate::cluster {
+
+/// The member votes again as soon as its disk takes writes.
+inline constexpr std::string_view kDiskFailed = "the disk failed";
+inline constexpr std::string_view kDiskIsFull = "the disk failed: it is full";
+/// The member has forgotten entries, and perhaps votes. It never votes under its id again.
+inline constexpr std::string_view kSetBack = "data_dir was set back to an earlier state";
+
+/// A member counts its starts in data_dir. The high half of its nonce is this tag plus the count,
+/// so the log tells of each start that a data_dir has forgotten. Older releases draw all bits.
+inline constexpr uint64_t kStartsTag = uint64_t{0x5354415254} << 24;
+inline constexpr uint64_t kMostStarts = (uint64_t{1} << 24) - 1;
+
+}  // namespace quorate::cluster

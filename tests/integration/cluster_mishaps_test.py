@@ -1,0 +1,167 @@
+"""A member's disk fills, its data_dir is set back or mixed up, and members get new addresses."""
+
+import os
+import resource
+import shutil
+
+import harness
+from cluster import ClusterTest
+from harness import HOST, free_port, run, wait_until
+from resp import Resp
+
+UNLIMITED = resource.RLIM_INFINITY
+
+
+class Mishaps(ClusterTest):
+    def setUp(self):
+        super().setUp()
+        self.pool = {"backends": [self.redis().address]}
+        self.added = 0
+
+    def commit(self, through):
+        """Returns once the cluster has agreed on one more change."""
+        def done():
+            self.added += 1
+            return through.change(do="member add", name=f"n{self.added}", address="127.0.0.1:1")[0] == 200
+        wait_until(done, "a change to be agreed")
+
+    def wait_until_applied(self, member, leader):
+        index = leader.standing()["applied"]
+        wait_until(lambda: member.standing()["applied"] >= index, f"{member.name} to follow")
+
+    def wait_for_status(self, member, text):
+        wait_until(lambda: text in member.cli("status").stdout, f"{member.name} to say: {text}")
+
+    def wait_for_stop(self, member, text):
+        wait_until(lambda: text in member.standing().get("stopped", ""), f"{member.name} to stop")
+
+    def test_a_leader_with_a_full_disk_follows_and_then_votes_again(self):
+        self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
+                                  "replicas": 3, "consistency": "quorum"}}
+        members = self.found("abc", self.pool)
+        victim = self.leader(members)
+        rest = [one for one in members if one is not victim]
+        self.commit(victim)
+        # A file size limit simulates a full disk.
+        resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (1, UNLIMITED))
+        self.commit(rest[0])
+        self.wait_for_stop(victim, "the disk failed")
+        self.commit(rest[0])
+        self.wait_until_applied(victim, rest[0])
+        wait_until(lambda: Resp(victim.proxy.address("q")).ask("SET", "k", "v") == b"OK", "a quorum write")
+        for one in (*members, self.join("o", rest, self.pool, role="observer")):
+            self.wait_for_status(one, f"make room in the data_dir of {victim.name}")
+        resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (UNLIMITED, UNLIMITED))
+        wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
+        self.assertEqual(victim.standing()["role"], "voter")
+        rest[0].kill()
+        self.commit(victim)
+
+    def test_a_member_starts_with_a_full_disk(self):
+        if run("unshare", "-m", "true").returncode != 0:
+            self.skipTest("a small file system needs the rights of root")
+        a, b, c = self.found("abc", self.pool)
+        c.kill()
+        saved = shutil.copytree(c.data_dir, self.path("saved"))
+        c.program = self.path("with-a-full-disk")
+        with open(c.program, "w") as file:
+            file.write(f"""#!/bin/sh
+                exec unshare -m sh -c 'mount -t tmpfs -o size=2m small {c.data_dir}; cp {saved}/* {c.data_dir}
+                    cat /dev/zero >{c.data_dir}/filler 2>/dev/null; exec "$@"' - {harness.QUORATE} "$@"
+                """)
+        os.chmod(c.program, 0o755)
+        c.start()
+        self.commit(c)
+        for one in (a, b, c):
+            self.wait_for_status(one, "the disk failed: it is full")
+        os.remove(f"/proc/{c.proxy.pid}/root{c.data_dir}/filler")
+        wait_until(lambda: "stopped" not in c.standing(), "it to vote again")
+        a.kill()
+        self.commit(c)
+
+    def set_back(self):
+        """Returns the leader, another member, and an ended member with an earlier data_dir."""
+        members = self.found("abc", self.pool)
+        leader = self.leader(members)
+        other, victim = (one for one in members if one is not leader)
+        self.commit(leader)
+        self.wait_until_applied(victim, leader)
+        victim.kill()
+        shutil.copytree(victim.data_dir, self.path("snapshot"))
+        self.commit(leader)
+        victim.start()
+        victim.proxy.wait_until_ready()
+        for _ in range(3):
+            self.commit(victim)
+            self.wait_until_applied(victim, leader)
+        victim.kill()
+        victim.lose_disk()
+        shutil.copytree(self.path("snapshot"), victim.data_dir)
+        return leader, other, victim
+
+    def test_a_member_that_was_set_back_never_votes_and_its_hint_works(self):
+        leader, other, victim = self.set_back()
+        victim.start()
+        self.wait_for_stop(victim, "set back")
+        victim.kill()
+        victim.start()
+        self.assertIn("set back", victim.standing()["stopped"])
+        self.commit(leader)
+        self.wait_until_applied(victim, leader)
+        for one in (victim, other):
+            self.wait_for_status(one, f"stop {victim.name}, remove it, empty its data_dir")
+        victim.end()
+        self.ok(leader.cli("member", "remove", victim.name, "--yes"))
+        victim.lose_disk()
+        again = self.join(victim.name, [leader, other], self.pool)
+        self.wait_for_voters([leader, other, again], "abc")
+
+    def test_a_new_leader_also_shows_that_a_member_was_set_back(self):
+        leader, other, victim = self.set_back()
+        leader.kill()
+        other.kill()
+        self.leader([leader.start(), other.start()])
+        self.wait_for_stop(victim.start(), "set back")
+
+    def test_a_copy_of_another_members_data_dir_is_refused(self):
+        a, b, c = self.found("abc", self.pool)
+        wait_until(lambda: set(a.members()) == set("abc"), "all names")
+        self.commit(a)
+        self.wait_until_applied(b, a)
+        b.kill()
+        c.kill()
+        c.lose_disk()
+        shutil.copytree(b.data_dir, c.data_dir)
+        done = run(harness.QUORATE, "run", "--config", c.config, env=self.env)
+        self.assertEqual(done.returncode, 1)
+        self.assertIn("is the data_dir of member b", done.stderr)
+
+    def move(self, member):
+        member.kill()
+        member.peer = member.cluster["listen"] = f"{HOST}:{free_port()}"
+
+    def test_all_members_get_new_addresses_and_then_one_does(self):
+        founders = self.found("abc", self.pool)
+        members = [*founders, self.join("d", founders, self.pool)]
+        self.wait_for_voters(members, "abcd")
+        observer = self.join("o", founders, self.pool, role="observer")
+        for moved in (members, members[:1]):
+            for one in moved:
+                self.move(one)
+            observer.kill()
+            for one in (*moved, observer):
+                if "join" in one.cluster:
+                    one.cluster["join"] = [founder.peer for founder in founders]
+                else:
+                    one.cluster["bootstrap"] = [f"{founder.name}={founder.peer}" for founder in founders]
+                one.write_config()
+                one.start()
+            for one in members:
+                self.commit(one)
+                wait_until(lambda: one.members().get(one.name, {}).get("address") == one.peer,
+                           "the new address to be stored")
+            self.wait_until_applied(observer, members[0])
+
+
+if __name__ == "__main__":
+    harness.main()
