@@ -136,6 +136,14 @@ groups:
           summary: 'The cluster has had {{ $value }} elections in 15 minutes'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateLeaderUnstable.md
 
+      - alert: QuorateHostOverloaded
+        expr: quorate_cluster_incidents{kind="overloaded"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The host of proxy {{ $labels.instance }} is overloaded'
+          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHostOverloaded.md
+
       - alert: QuorateClientsRefused
         expr: |
           sum by (job, pool) (increase(quorate_clients_refused_total[5m]))

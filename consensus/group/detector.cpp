@@ -88,7 +88,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.answers = 0;
   watch.failures = std::min(watch.failures, UINT32_MAX - 1) + 1;
   watch.failure = result.failure;
-  if (watch.failures >= 2) watch.is_unreached = true;
+  if (watch.failures >= 2 * multiplier_) watch.is_unreached = true;
   if (watch.failures == watch.rules.count) {
     news_.push_back({EventKind::kOpinion,
                      watch.address + " fails its health checks: " + watch.failure,
@@ -124,7 +124,8 @@ std::vector<Sight> Detector::sights(Instant now) const {
   std::vector<Sight> sights;
   for (const auto& [serial, watch] : watches_) {
     if (!watch.probed) continue;
-    sights.push_back({serial, watch.failures, watch.answers, now - watch.seen, watch.run_id});
+    sights.push_back(
+        {serial, watch.failures / multiplier_, watch.answers, now - watch.seen, watch.run_id});
   }
   return sights;
 }

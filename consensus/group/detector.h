@@ -26,6 +26,8 @@ class Detector {
   void follow(const cluster::ClusterMap& map, Instant now);
   /// Stops all probing.
   void rest();
+  /// Makes sights() report one failure for each `multiplier` failed probes (local_health.h).
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 
   void on_result(const ProbeResult& result, Instant now);
   void on_traffic(BackendSerial backend, Instant now);
@@ -70,6 +72,7 @@ class Detector {
   std::map<BackendSerial, Watch> watches_;
   std::map<uint64_t, BackendSerial> under_way_;
   uint64_t last_probe_ = 0;
+  uint32_t multiplier_ = 1;
   Instant next_ = base::kNever;  ///< nothing is due before this time
   std::vector<ProbeOrder> orders_;
   std::vector<Event> news_;

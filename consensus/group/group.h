@@ -101,6 +101,8 @@ class Group {
   /// trigger an immediate probe.
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
+  /// Reports that a timer of this process has fired `delay` late (local_health.h).
+  void on_local_delay(Duration delay, Instant now);
   /// Sets what this member's link state says about its service.
   void set_health(HealthSummary health);
 

@@ -229,7 +229,8 @@ void Jury::judge_sessions(const cluster::ClusterMap& map, Instant now,
   for (const auto& [id, session] : map.sessions) {
     if (proposed_.contains(id)) continue;
     const bool optional = session.ttl_ms != 0;
-    const Duration time = optional ? milliseconds(session.ttl_ms) : options_.session_timeout;
+    const Duration time =
+        optional ? milliseconds(session.ttl_ms) : options_.session_timeout * multiplier_;
     const Instant end = heard_.at(id).when + time;
     if (now <= end) {
       wake_at(end + Duration(1));

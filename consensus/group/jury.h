@@ -41,6 +41,8 @@ class Jury {
   void follow(const cluster::ClusterMap& map, Instant now);
   /// Extends the timeouts by `gap`, a time during which the leader was stalled.
   void forgive(Duration gap);
+  /// Multiplies session_timeout while the leader is slow itself (local_health.h).
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
   /// REQUIRES: the report answers a Pulse of this leadership, sent at `stamp`.
   void on_report(MemberId from, const Report& report, Instant stamp, Instant now);
   void heard(SessionId session, Instant when, Index confirmed);
@@ -94,6 +96,7 @@ class Jury {
   void wake_at(Instant when) { next_deadline_ = std::min(next_deadline_, when); }
 
   Options options_;
+  uint32_t multiplier_ = 1;
   std::map<BackendSerial, Case> cases_;
   struct Hearing {
     Instant when{};

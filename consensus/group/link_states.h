@@ -30,6 +30,8 @@ class LinkStates {
                          const raft::Configuration& configuration, Instant now);
   /// Extends the timeouts by `gap`, a time during which this process was stalled.
   void forgive(Duration gap);
+  /// Multiplies the silence after which a member counts as unreached (local_health.h).
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 
   /// Completes `own` with the members that this member does not hear, and expires old states.
   /// Returns the message for the other members. Must be called once per interval().
@@ -50,13 +52,14 @@ class LinkStates {
     Instant sent{};  ///< when its origin has sent it
   };
 
-  Duration dead_interval() const { return 2 * election_timeout_; }
+  Duration dead_interval() const { return 2 * election_timeout_ * multiplier_; }
   bool is_fresh(Instant sent, Instant now) const { return now - sent < 3 * election_timeout_; }
   void publish(Instant now);
 
   MemberId self_;
   uint64_t life_;
   Duration election_timeout_;
+  uint32_t multiplier_ = 1;
   uint64_t sequence_ = 0;
   std::map<MemberId, Neighbor> neighbors_;
   /// An expired entry stays, so that a late copy of it is not taken for news.

@@ -78,6 +78,11 @@ void Group::State::advance(Instant now) {
     link_states_.forgive(gap);
   }
   now_ = now;
+  const uint32_t multiplier = local_health_.multiplier(now);
+  detector_.set_multiplier(multiplier);
+  jury_.set_multiplier(multiplier);
+  link_states_.set_multiplier(multiplier);
+  raft_.set_multiplier(multiplier);
 }
 
 // ---- Events.
@@ -405,6 +410,7 @@ void Group::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instan
   state_->on_traffic(backend, failures_in_a_row, now);
 }
 void Group::on_time(Instant now) { state_->on_time(now); }
+void Group::on_local_delay(Duration delay, Instant now) { state_->on_local_delay(delay, now); }
 void Group::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
 void Group::request(RequestId id, Request what, Instant now) {
   state_->request(id, std::move(what), now);

@@ -15,6 +15,7 @@
 #include "consensus/group/jury.h"
 #include "consensus/group/leader_placement.h"
 #include "consensus/group/link_states.h"
+#include "consensus/group/local_health.h"
 #include "consensus/group/observer_rights.h"
 
 namespace quorate::group {
@@ -39,6 +40,7 @@ class Group::State {
   void on_probe(const ProbeResult& result, Instant now);
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
   void on_time(Instant now);
+  void on_local_delay(Duration delay, Instant now) { local_health_.on_delay(delay, now); }
   void request(RequestId id, Request request, Instant now);
   void read(raft::ReadId id, Instant now);
   Output take_output();
@@ -193,6 +195,7 @@ class Group::State {
   ObserverRights rights_;
   Detector detector_;
   Jury jury_;
+  LocalHealth local_health_;
   Census census_;
 
   // Leadership.

@@ -12,7 +12,7 @@ namespace quorate::raft {
 
 Instant Raft::draw_election_deadline() {
   const auto spread = static_cast<uint64_t>(options_.election_timeout.count());
-  return now_ + options_.election_timeout + Duration(random_.below(spread));
+  return now_ + options_.election_timeout * multiplier_ + Duration(random_.below(spread));
 }
 
 Instant Raft::election_deadline() const {

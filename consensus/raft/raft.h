@@ -48,6 +48,8 @@ class Raft {
   /// REQUIRES: `message` has passed decode_message or was made by another Raft.
   void on_message(MemberId from, Message message, Instant now);
   void on_time(Instant now);
+  /// Multiplies the times after which this member campaigns, or steps down as the leader.
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
   /// Reports that every order up to `sequence` is on disk. If the disk fails, the member must stop.
   void on_persisted(uint64_t sequence, Instant now);
   /// Saves a snapshot and compacts the log. `state` is the state after applying entry `index`.
@@ -201,6 +203,7 @@ class Raft {
 
   MemberId self_;
   Options options_;
+  uint32_t multiplier_ = 1;
   base::Random random_;
   Instant now_;
 

@@ -108,7 +108,7 @@ bool Raft::hears_quorum() const {
   return quorum_has(log_.configuration(), [&](MemberId id) {
     if (id == self_) return true;
     const Instant heard = leading.progress.at(id).last_contact;
-    return now_ - heard < 2 * options_.election_timeout;
+    return now_ - heard < 2 * options_.election_timeout * multiplier_;
   });
 }
 

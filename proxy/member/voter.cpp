@@ -84,8 +84,13 @@ base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
 void Voter::begin(DataDir found) {
   directory_ = found.directory.get();
   uv_timer_start(
-      setup_timer_, [](uv_timer_t* timer) { static_cast<Voter*>(timer->data)->tick(); }, 1,
-      kSetupIntervalMs);
+      setup_timer_,
+      [](uv_timer_t* timer) {
+        auto& voter = *static_cast<Voter*>(timer->data);
+        voter.measure_delay();
+        voter.tick();
+      },
+      1, kSetupIntervalMs);
   if (found.identity) {
     identity_ = *found.identity;
     const raft::Durable durable = std::move(found.durable);
@@ -334,6 +339,13 @@ bool Voter::carry_out(group::Output& output) {
     if (upcalls_.on_probe_order) upcalls_.on_probe_order(order);
   }
   return stopped_.empty();
+}
+
+/// Uses the setup timer, because each event starts the group's timer anew.
+void Voter::measure_delay() {
+  const base::Instant now = io::monotonic_now();
+  if (group_) group_->on_local_delay(now - tick_due_.value_or(now), now);
+  tick_due_ = now + std::chrono::milliseconds(kSetupIntervalMs);
 }
 
 void Voter::arm_timer() {

@@ -88,6 +88,7 @@ class Voter final : public Membership {
   void pump();
   bool carry_out(group::Output& output);
   void arm_timer();
+  void measure_delay();
   void stop_member(const std::string& why);
 
   // Founding and joining (voter_setup.cpp).
@@ -145,6 +146,7 @@ class Voter final : public Membership {
   bool again_ = false;
   uv_timer_t* timer_ = nullptr;  ///< the group's deadline
   uv_timer_t* setup_timer_ = nullptr;
+  std::optional<base::Instant> tick_due_;
 };
 
 }  // namespace quorate::member

@@ -239,6 +239,19 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="overloaded"}', values: 0 1x10}
+    alert_rule_test:
+      - {alertname: QuorateHostOverloaded, eval_time: 4m, exp_alerts: []}
+      - alertname: QuorateHostOverloaded
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", kind: "overloaded"}
+            exp_annotations:
+              summary: 'The host of proxy a:9180 is overloaded'
+              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHostOverloaded.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_clients_refused_total{job="quorate",instance="a:9180",pool="p"}', values: 0x5 3x5}
       - {series: 'quorate_client_limits_reached_total{job="quorate",instance="a:9180",pool="p",limit="max_memory"}', values: 4x11}
     alert_rule_test:

@@ -1,8 +1,9 @@
-"""A proxy goes on with its work while its log or its DNS is stuck."""
+"""A proxy goes on with its work while its log or its DNS is stuck, or its host is overloaded."""
 
 import fcntl
 import os
 import signal
+import time
 
 from harness import HOST, QUORATE, Quorate, main, wait_until
 from resp import Resp
@@ -66,6 +67,28 @@ class OwnTroubles(ShardsTest):
         self.primary_of(member, servers).kill()
         wait_until(lambda: ask("SET", "after", "v") == b"OK", "a write at the new primary")
         self.assertEqual(ask("GET", "before"), b"v")
+
+    def test_a_starved_host_says_so_and_ejects_no_server_that_starves_with_it(self):
+        server = self.redis()
+        (member,) = self.found("a", {"backends": [server.address, self.redis().address]})
+
+        def starve():
+            member.proxy.freeze()
+            time.sleep(0.2)
+            member.proxy.thaw()
+            time.sleep(0.03)
+        for _ in range(12):
+            starve()
+        wait_until(lambda: starve() or "this host is overloaded" in member.cli("status").stdout, "the incident")
+
+        # Four failed probes would eject a server on a quiet host. This voter needs many more.
+        server.kill()
+        for _ in range(6):
+            starve()
+        server.start()
+        self.assertNotIn('"ejected"', member.get("/api/v1/timeline")[1])
+        server.kill()
+        wait_until(lambda: member.state(server.address) == "ejected", "a dead server to be ejected", 40)
 
     def with_fake_dns(self):
         """Returns a script that runs a Redis server, which can then resolve its primary's name."""

@@ -277,6 +277,14 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   return findings;
 }
 
+Finding overload() {
+  return {{.kind = IncidentKind::kOverloaded,
+           .what = "runs late",
+           .why = "this host is overloaded",
+           .advice = "move other work away from this host, or give the proxy more CPU",
+           .details = {"a slow voter waits longer before it accuses a server or a proxy"}}};
+}
+
 Finding expired_certificate(const Situation& situation) {
   const std::vector<std::string>& expired = situation.expired_certificates;
   return {{.kind = IncidentKind::kCertificate,
@@ -304,6 +312,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   }
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
+  if (situation.is_overloaded) findings.push_back(overload());
   assess_fleet(situation, findings);
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;

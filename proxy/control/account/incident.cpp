@@ -29,6 +29,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
     {"commands_fail", "commands fail", "commands succeed again"},
     {"no_quorum", "quorum lost", "quorum regained"},
+    {"overloaded", "host is overloaded", "host is no longer overloaded"},
     {"outdated", "proxy is outdated", "proxy is no longer outdated"},
     {"stopped", "member stopped", "member runs again"},
     {"removed", "member was removed", "member is in the cluster again"},

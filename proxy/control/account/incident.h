@@ -35,6 +35,7 @@ enum class IncidentKind : uint8_t {
   kCommandsFail,      ///< commands keep failing, and no other incident says so
   // Of the cluster.
   kNoQuorum,
+  kOverloaded,  ///< the host does not run this proxy in time
   kOutdated,
   kStopped,
   kRemoved,

@@ -47,6 +47,7 @@ struct Situation {
   std::vector<std::string> expired_certificates{};
   std::vector<cluster::BusyScripts> busy_scripts{};
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
+  bool is_overloaded = false;
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

@@ -175,6 +175,9 @@ void Accountant::on_reports(const std::vector<control::WorkerReport>& reports) {
 }
 
 void Accountant::on_tick() {
+  const base::Instant tick = io::monotonic_now();
+  local_health_.on_delay(tick - tick_due_.value_or(tick), tick);
+  tick_due_ = tick + std::chrono::milliseconds(100);
   const member::Standing standing = membership_->standing();
   if (has_caught_up_) {
     note_leader(standing);
@@ -266,6 +269,7 @@ const control::Account& Accountant::fresh_account() {
       .expired_certificates = control::expired_certificates(from_.settings, io::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
       .locked_keys = from_.upkeep.copy_alarms().locked_keys(from_.topology.map()),
+      .is_overloaded = local_health_.is_overloaded(io::monotonic_now()),
       .imitated = imitated_,
       .config_file = config_file_,
       .admin_option = admin_option_,

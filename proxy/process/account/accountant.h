@@ -9,11 +9,13 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
+#include "consensus/group/local_health.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/account/fleet.h"
 #include "proxy/control/account/ledger.h"
@@ -62,6 +64,7 @@ class Accountant {
   void on_probe(const ProbeResult& result);
   void on_no_connection(cluster::BackendId backend, std::string_view refusal);
   void on_reports(const std::vector<control::WorkerReport>& reports);
+  /// REQUIRES: a call every 100 ms.
   void on_tick();
 
   /// Returns the account of this moment.
@@ -101,6 +104,8 @@ class Accountant {
   control::Ledger ledger_;
   control::ReadinessCheck readiness_;
   control::News news_;
+  group::LocalHealth local_health_;
+  std::optional<base::Instant> tick_due_;
 
   bool has_caught_up_ = false;
   uint64_t old_changes_ = 0;

@@ -1,6 +1,7 @@
 // The scheduling of a voter's probes, and the counting of their results.
 #include "consensus/group/detector.h"
 
+#include "consensus/group/local_health.h"
 #include "tests/unit/consensus/cluster/maps.h"
 
 namespace quorate::group {
@@ -45,6 +46,26 @@ TEST_CASE("probes are an interval apart, and each failure and each answer begins
   CHECK(watcher.sight().failures == 0);
   CHECK(watcher.sight().answers == 1);
   CHECK(watcher.detector.take_news().size() == 1);
+}
+
+TEST_CASE("a voter whose timers are often late needs more failures to accuse a backend") {
+  Watcher watcher;
+  LocalHealth health;
+  health.on_delay(1h, watcher.now);
+  for (int i = 0; i < 100; ++i) health.on_delay(5ms, watcher.now);
+  CHECK(health.multiplier(watcher.now) == 1);
+  CHECK_FALSE(health.is_overloaded(watcher.now));
+  for (int i = 0; i < 100; ++i) health.on_delay(80ms, watcher.now);
+  CHECK(health.multiplier(watcher.now) == 7);
+  CHECK(health.multiplier(watcher.now + 11s) == 1);
+  CHECK(health.is_overloaded(watcher.now + 9s));
+  CHECK_FALSE(health.is_overloaded(watcher.now + 11s));
+
+  watcher.detector.set_multiplier(7);
+  for (uint32_t i = 1; i <= 14; ++i) {
+    watcher.answer(watcher.next(), false);
+    CHECK(watcher.sight().failures == i / 7);
+  }
 }
 
 TEST_CASE("a probe without an answer fails at its deadline, and a late answer changes nothing") {
