@@ -170,7 +170,7 @@ void Failover::close_stale_links(Backend& backend) {
   for (Link* link : open_links_of(backend)) {
     if (!backend.renewal.is_stale(link->opening())) continue;
     if (link->is_feed()) {
-      losses_.drop(*link, LinkLoss::kClosed);  // the subscribers get an error
+      losses_.drop(*link, LinkLoss::kClosed);  // the subscribers are closed
     } else if (link->kind() == link::LinkKind::kPinned) {
       const bool ends_soon = !link->pendings().empty() && !link->pendings().back().is_blocking;
       if (!ends_soon) {

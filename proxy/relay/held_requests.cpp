@@ -239,6 +239,7 @@ void HeldRequests::give_up(HeldRequest& held) {
   Session* session = clients_.find_live(pending.owner);
   if (session == nullptr) return;
   ++pools_[backend.pool()].counters.own_errors;
+  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, held.answer);
   if (pending.shape == kSilent || !clients_.hang_up(*session)) answer(pending, held.answer);
 }
 

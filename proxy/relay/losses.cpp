@@ -103,9 +103,10 @@ void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd en
   if (session == nullptr) return;
   ++pools_[session->pool].counters.own_errors;
   const bool is_silent = pending.shape == kSilent;
-  if (!is_silent && clients_.hang_up(*session)) return;
+  if (!is_silent && !pending.is_blocking && clients_.hang_up(*session)) return;
   scratch_.clear();
   dialects_.of(*session).append_end(scratch_, backend, pending, end);
+  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, scratch_);
   output_.answer(*session, pending.slot, scratch_, is_silent);
 }
 

@@ -3,6 +3,7 @@
 //   not yet given to the socket   certainly not executed: queued for the next connection, or failed
 //   a read that was sent          retried once, or failed
 //   a write that was sent         unknown: the client gets -INDETERMINATE, and nothing is retried
+//   a command that blocks         in place of an error, its client is closed
 //
 // In a shard, the requests that may be retried are held for its primary, whoever that will be.
 //

@@ -92,15 +92,29 @@ void Output::push_now(Session& session, std::string_view message) {
   check_subscriber_output(session);
 }
 
-void Output::end_session(base::SlabId id, std::string_view error, bool is_lost) {
+void Output::end_session(base::SlabId id, std::string_view error) {
   Session* session = clients_.find_live(id);
   if (session == nullptr || session->closing) return;
   ++pools_[session->home].counters.own_errors;
   session->closing = true;
   clients_.decide_on_reading(*session);
-  if (is_lost && clients_.hang_up(*session, true)) return turn_.attend(*session);
   meter_.on_resumed(*session);  // the error answers no command, so nobody has waited for it
   fill_slot(*session, session->slots.open(), error.data(), error.size(), true);
+}
+
+void Output::close_listener(base::SlabId id) {
+  Session* session = clients_.find_live(id);
+  if (session == nullptr || session->closing) return;
+  ++pools_[session->home].counters.own_errors;
+  session->closing = true;
+  clients_.decide_on_reading(*session);
+  turn_.attend(*session);
+}
+
+void Output::close_blocked(Session& session, uint32_t slot, std::string_view error) {
+  session.closing = true;
+  clients_.decide_on_reading(session);
+  answer(session, slot, error, true);
 }
 
 void Output::pace(Session& session) {

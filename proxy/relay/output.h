@@ -56,9 +56,14 @@ class Output {
   void push(base::SlabId id, std::string_view message);
   /// Sends a message ahead of all queued messages. REQUIRES: no reply has begun to leave.
   void push_now(Session& session, std::string_view message);
-  /// Closes the client after its open replies and `error`. `is_lost` means that the reason is a
-  /// lost backend: a pool with close_on_failure then sends no error.
-  void end_session(base::SlabId id, std::string_view error, bool is_lost = false);
+  /// Closes the client after its open replies and `error`.
+  void end_session(base::SlabId id, std::string_view error);
+  /// Closes a subscriber or a monitor whose backend is lost, after its open replies. It gets no
+  /// error, because client libraries reconnect only after a closed connection.
+  void close_listener(base::SlabId id);
+  /// Closes a blocked client in the same way. `slot` belongs to the blocking command.
+  /// `error` is only counted.
+  void close_blocked(Session& session, uint32_t slot, std::string_view error);
 
   /// Drops `count` bytes that the socket has taken from the session's output.
   void on_sent(Session& session, size_t count);

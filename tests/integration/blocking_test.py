@@ -256,7 +256,7 @@ class ManyBackends(harness.Test):
             second.send("BLPOP", self.queues[1], "0")
             wait_until(lambda: self.listed().count(b"flags=b") == 2, "both to be blocked")
             self.servers[0].kill()
-            self.assertIn(b"INDETERMINATE", first.read())
+            self.assertTrue(first.at_end())
             self.client().rpush(self.queues[1], "x")
             self.assertEqual(second.read(), [self.queues[1].encode(), b"x"])
 
@@ -265,7 +265,7 @@ class ManyBackends(harness.Test):
             client.send("BLPOP", self.queues[0], "0")
             wait_until(lambda: self.listed().count(b"flags=b") == 1, "it to be blocked")
             self.servers[0].freeze()
-            self.assertIn(b"INDETERMINATE", client.read())
+            self.assertTrue(client.at_end())
             self.servers[0].thaw()
 
     def test_nobody_waits_for_ever_on_a_backend_that_is_not_used_any_more(self):
@@ -286,7 +286,8 @@ class ManyBackends(harness.Test):
             client.send("BLPOP", queue, "0")
             wait_until(lambda: self.listed().count(b"flags=b") == 1, "it to be blocked")
             change(f'"{server.address}", ', "")
-            self.assertIn(b"INDETERMINATE", client.read())
+            self.assertTrue(client.at_end())
+        with Resp(self.proxy.address()) as client:
             client.ask("RPUSH", queue, "x")
             self.assertEqual(client.ask("BLPOP", queue, "0"), [queue.encode(), b"x"])
 

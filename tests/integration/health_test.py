@@ -221,7 +221,7 @@ class Failover(HealthTest):
                 self.assertIn("READONLY", repr(client.ask_all(commands)))
                 self.assertNotIn("READONLY", repr(client.ask_all(commands)))
                 self.assertEqual(self.client(new.address).ask("EXISTS", "k"), 1)
-                self.assertIn(b"messages may have been missed", subscriber.read())
+                self.assertTrue(subscriber.at_end())
                 wait_until(lambda: direct.ask("CLIENT", "LIST").count(b"\n") == 1,
                            "all workers and the prober to leave the old primary")
 

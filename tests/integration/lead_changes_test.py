@@ -156,7 +156,7 @@ class Failure(Case):
         listener.ask("SUBSCRIBE", "news")
         reader.send("XREAD", "BLOCK", 0, "STREAMS", "stream", 0)
         self.primary_of(self.members[0], self.servers[0]).kill()
-        self.assertIn(b"messages may have been missed", listener.read())
+        self.assertTrue(listener.at_end())
         wait_until(lambda: not isinstance(client.ask("GET", "n"), Error), "a read")
         self.assertEqual(client.ask_all([["INCR", "n"], ["GET", "n"], ["XADD", "stream", "1-1", "f", "v"]]),
                          [1, b"1", b"1-1"])

@@ -230,9 +230,6 @@ class ManyBackends(harness.Test):
             client.send("SUBSCRIBE", channel)
             self.assertEqual(client.read(), [b"subscribe", channel.encode(), 1])
         self.servers[0].kill()
-        said = clients[0].read()
-        self.assertIsInstance(said, Error)
-        self.assertIn(b"messages may have been missed", said)
         self.assertTrue(clients[0].at_end())
         with Resp(self.proxy.address()) as other:
             for client, (channel,) in list(zip(clients, by_owner))[1:]:

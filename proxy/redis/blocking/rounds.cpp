@@ -101,7 +101,7 @@ void Rounds::on_no_reply(link::Backend& backend, const link::Pending& pending, R
     return relay_.leads.schedule_soon(*session);  // the step is repeated
   }
   ++relay_.pools[session->pool].counters.own_errors;
-  if (relay_.clients.hang_up(*session)) return;
+  session->closing = session->blocked->is_silent = true;  // as in Output::close_blocked()
   std::string error;
   relay_.dialects.of(*session).append_end(error, backend, pending, outcome);
   end(*session, error);

@@ -165,10 +165,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
   if (relay_.leads.is_led(backend) && backend.available()) return;  // a hand-over: see revive()
-  std::string error;
-  wire::append_error(
-      error, "ERR backend " + backend.label() + " lost: what it is told is not shown any more");
-  relay_.output.end_session(session.id, error, true);
+  relay_.output.close_listener(session.id);
 }
 
 void Monitors::revive() {

@@ -528,20 +528,12 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
 }
 
 void Subscriptions::close_affected_subscribers(const Backend& backend) {
-  const std::string error =
-      "ERR backend " + backend.label() + " lost: messages may have been missed";
   for_each_topic(backend.pool(), [&](const Topic& topic) {
-    if (!topic.subscribers.empty() && has_home(topic, relay_.leads.lead_of(backend)))
-      end_subscribers(topic, error);
+    if (topic.subscribers.empty() || !has_home(topic, relay_.leads.lead_of(backend))) return;
+    for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
+      relay_.output.close_listener(topic.subscribers[place].session);
+    }
   });
-}
-
-void Subscriptions::end_subscribers(const Topic& topic, std::string_view error) {
-  bytes_.clear();
-  wire::append_error(bytes_, error);
-  for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
-    relay_.output.end_session(topic.subscribers[place].session, bytes_, true);
-  }
 }
 
 // --- replies and messages on feeds ---

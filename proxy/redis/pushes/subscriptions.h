@@ -202,7 +202,6 @@ class Subscriptions final : public Receiver {
   void on_answered(Feed& feed, std::string_view error);
   void on_feed_reply(Feed& feed, link::Backend& backend, std::string_view reply);
   void deliver(link::Link& feed, const Topic& topic, std::string_view message);
-  void end_subscribers(const Topic& topic, std::string_view error);
 
   Core& relay_;
   // A tree, because clients can choose names that all have the same std::hash.

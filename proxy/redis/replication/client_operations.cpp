@@ -168,8 +168,13 @@ void ClientOperations::finish(base::SlabId id, replicate::End end, std::string_v
   for (const auto& running : operation->tracked) tracked_.finish(running, reply, found);
   if (Session* client = relay_.clients.find(operation->client)) {
     room_.note_reply(*client, reply);
-    if (!has_run && is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]]
-      relay_.clients.hang_up(*client);
+    if (!has_run && is_fault_of_pool(reply) && !operation->is_silent) [[unlikely]] {
+      if (operation->kind == Kind::kPop && client->blocked != nullptr) {
+        client->closing = client->blocked->is_silent = true;  // as in Output::close_blocked()
+      } else {
+        relay_.clients.hang_up(*client);
+      }
+    }
   }
   const bool got_nothing = reply == "_\r\n";
   reply_.clear();
