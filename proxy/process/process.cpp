@@ -98,16 +98,20 @@ void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
   }
 }
 
-/// Adds a warning to the command for each server that will get no password after the change.
-void warn_of_passwords(OperatorCommand& command, const config::Settings& settings,
-                       cluster::ClusterMap map) {
+/// Returns an objection if the command adds a server that would get none of its pool's passwords.
+std::string objection_to_logins(const OperatorCommand& command, const config::Settings& settings,
+                                cluster::ClusterMap map) {
+  const std::vector<std::string> before = control::withheld_passwords(settings, map);
   for (const group::Request& step : command.steps) {
     const auto* change = std::get_if<cluster::Change>(&step);
-    if (change == nullptr || !cluster::apply(map, map.index + 1, *change)) return;
+    if (change == nullptr || !cluster::apply(map, map.index + 1, *change)) break;
   }
-  for (std::string& warning : control::withheld_passwords(settings, map)) {
-    command.consequences.push_back(std::move(warning));
+  for (const std::string& warning : control::withheld_passwords(settings, map)) {
+    if (std::ranges::find(before, warning) == before.end()) {
+      return warning + "; then repeat this command";
+    }
   }
+  return {};
 }
 
 }  // namespace
@@ -623,10 +627,10 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
   OperatorCommand& command = parsed.value();
-  for (const std::string& why : {resolver_.objection_to(command), objection_to_removal(command)}) {
+  for (const std::string& why : {resolver_.objection_to(command), objection_to_removal(command),
+                                 objection_to_logins(command, settings_, topology_.map())}) {
     if (!why.empty()) return answer(409, outcome_json({}, "invalid", why));
   }
-  warn_of_passwords(command, settings_, topology_.map());
   operator_steps_->carry_out(std::move(command), std::move(answer));
 }
 

@@ -185,14 +185,15 @@ class Passwords(QuorumTest):
         for command in (("replace", "x"), ("add",)):
             new = Listener()
             self.addCleanup(new.close)
-            plan = self.ok(voter.cli("backend", *command, new.address, "--dry-run"))
-            self.ok(voter.cli("backend", *command, new.address, "--yes"))
-            wait_until(lambda: new.words, "a probe")
-            self.assertNotIn(b"hush", new.words)
-            self.assertIn(f"{new.address} is sent no password", plan)
+            for how in ("--dry-run", "--yes"):
+                done = voter.cli("backend", *command, new.address, how)
+                self.assertNotEqual(done.returncode, 0)
+                self.assertIn(f"{new.address} is sent no password", done.stderr)
+            self.assertFalse(new.words)
         voter.pools["p"]["password_hosts"] = ["127.0.0.0/8"]
         voter.write_config()
         self.ok(voter.proxy.reload())
+        self.ok(voter.cli("backend", "add", new.address, "--yes"))
         wait_until(lambda: b"hush" in new.words, "the password")
 
 

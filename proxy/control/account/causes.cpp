@@ -100,10 +100,23 @@ void advise_of_script(const BackendSight& backend, Incident& incident) {
   }
 }
 
+bool lacks_password(const Situation& situation, const BackendSight& backend) {
+  return backend.failure.find("NOAUTH") != std::string::npos &&
+         std::ranges::any_of(situation.plan.backends, [&](const auto& one) {
+           return one != nullptr && one->serial == backend.serial && one->password.empty();
+         });
+}
+
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                        const BackendSight& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
-  if (is_about_login(failure)) {
+  if (is_about_login(failure) && lacks_password(situation, backend)) {
+    incident.advice = fmt::format(
+        "this server is sent no password; list it with its password in backends, or add its host "
+        "to password_hosts, in {} and in the file of each other proxy, then",
+        situation.config_file);
+    incident.command = "quorate reload" + situation.admin_option;
+  } else if (is_about_login(failure)) {
     incident.advice = fmt::format("correct the password in {}, then", situation.config_file);
     incident.command = "quorate reload" + situation.admin_option;
   } else if (failure.starts_with("does not speak")) {
@@ -178,6 +191,11 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   if (const auto* busy =
           first([](const Cause& one) { return is_about_script(one.backend->failure); })) {
     return advise_of_script(*busy, incident);
+  }
+  // A server that refuses the login runs, and may be the replacement of one that is gone.
+  if (const auto* locked = first(
+          [](const Cause& one) { return is_gone(one) && is_about_login(one.backend->failure); })) {
+    return advise_of_failure(situation, pool, *locked, true, incident);
   }
   if (const BackendSight* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;

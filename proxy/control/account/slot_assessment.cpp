@@ -154,8 +154,11 @@ void PoolAssessment::assess_damage() {
   if (causes.empty()) return;
   Incident& incident =
       add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", causes).incident;
-  incident.advice = "restart this server while all others are up; a resync follows";
-  incident.command.clear();
+  // A restart would load the damage again, and emptying several servers would lose keys.
+  incident.advice = "stop other writers and evictions at the server; then replace it";
+  incident.command =
+      fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", causes.front().backend->address,
+                  pool_.name, situation_.admin_option);
 }
 
 }  // namespace quorate::control
