@@ -2,74 +2,15 @@
 the timeline tell the same, for every kind of pool and for the cluster."""
 
 import json
-import os
-import pty
 import re
-import shlex
 import shutil
-import subprocess
-import time
 
 import harness
+from accounts import QUICK, AccountTest, wait_until
 from drills import Drill
-from harness import HOST, QUORATE, free_port, run
+from harness import HOST, free_port, run
 from resp import Error, Resp
 from shard_faults import ask
-from shards import ShardsTest
-
-QUICK = {"probe_interval": "200ms"}
-
-
-def wait_until(condition, what, seconds=20):
-    """Asks less often than the harness does, because each question is work for the proxy."""
-    return harness.wait_until(lambda: condition() or time.sleep(0.1), what, seconds)
-
-
-class AccountTest(ShardsTest):
-    def cli(self, proxy, *words):
-        return run(QUORATE, *words, "--admin", proxy.admin, env=self.env)
-
-    def on_terminal(self, proxy, *words):
-        """Returns what the command writes to a terminal."""
-        ours, its = pty.openpty()
-        env = {name: value for name, value in self.env.items() if name != "NO_COLOR"}
-        with open(ours, "rb", 0) as screen, subprocess.Popen(
-                [QUORATE, *words, "--admin", proxy.admin], stdout=its, stderr=subprocess.DEVNULL, env=env):
-            os.close(its)
-            text = b""
-            try:
-                while piece := screen.read(65536):
-                    text += piece
-            except OSError:  # the command has closed the terminal
-                pass
-        return text.decode()
-
-    def incident(self, proxy, name, *words):
-        """Returns the incident with the id `name`, once its JSON has all `words`."""
-        def found():
-            return next((one for one in proxy.status()["account"]["incidents"] if one["id"] == name
-                         and all(word in json.dumps(one) for word in words)), None)
-        try:
-            return wait_until(found, f"the incident {name} with {words}", 30)
-        except AssertionError as error:
-            raise AssertionError(f"{error}: {proxy.status()['account']}") from None
-
-    def wait_until_well(self, proxy):
-        def is_well():
-            status = proxy.status()
-            return status["account"]["state"] == "well" and all(one["whole"] for one in status["pools"])
-        wait_until(is_well, "all to be well", 60)
-
-    def lines_of(self, proxy, name):
-        return [line for line in proxy.log().splitlines() if line.endswith(f" incident={name}")]
-
-    def timeline(self, proxy, since_ms=0):
-        return json.loads(proxy.get(f"/api/v1/timeline?since_ms={since_ms}")[1])
-
-    def follow(self, incident, *more, **placeholders):
-        """Runs the command that the incident advises."""
-        words = [placeholders.get(word.replace("-", "_"), word) for word in shlex.split(incident["command"])]
-        return run(QUORATE, *words[1:], *more, env=self.env)
 
 
 class Alone(AccountTest):
@@ -174,21 +115,6 @@ class Alone(AccountTest):
         wait_until(lambda: is_told("n"), "the refusals to be told")
         self.incident(proxy, "writes_refused:n", "NOREPLICAS", "followers")
 
-    def test_commands_that_fail_while_the_health_checks_pass(self):
-        server = self.redis("--cluster-enabled", "yes", "--cluster-port", str(harness.free_port()))  # it has no slots
-        proxy = self.quorate({"p": {"backends": [server.address]}})
-
-        def is_down():
-            with Resp(proxy.address()) as client:
-                client.ask("GET", "k")
-            status = self.cli(proxy, "status")
-            return status.returncode == 1 and proxy.events("commands fail") and status.stdout
-        status = wait_until(is_down, "the failures to be told")
-        self.assertRegex(status, rf"\Ap +DOWN +fails about .*{server.address}: answers with CLUSTERDOWN\n")
-        self.assertRegex(status, rf"(?m)^p +{server.address} +up .* answers with CLUSTERDOWN$")
-        self.assertIn("ERRORS/S", self.ok(self.follow({"command": re.search("quorate top .*", status)[0]})))
-        wait_until(lambda: proxy.events("commands succeed again"), "the end in the log")
-
     def test_a_drill_is_named_as_the_cause(self):
         proxy, servers = self.redis_pool(2, **QUICK)
         with Drill(proxy, title="a test") as drill:
@@ -198,22 +124,6 @@ class Alone(AccountTest):
             self.assertIn("drill=1", proxy.events("backend down")[0])
             self.ok(self.follow(incident))
             self.wait_until_well(proxy)
-
-    def test_a_frozen_server_is_told_before_it_counts_as_dead(self):
-        proxy, servers = self.redis_pool(2, busy_timeout="1h", **QUICK)
-        self.wait_until_well(proxy)
-        servers[0].freeze()
-        self.assertEqual(self.incident(proxy, "silent:p", "no answer")["backend"], servers[0].address)
-        servers[0].thaw()
-        self.wait_until_well(proxy)
-
-    def test_a_prefix_is_down_with_the_pool_that_it_leads_to(self):
-        own, ledger = self.redis(), self.redis()
-        proxy = self.quorate({
-            "p": {"backends": [own.address], "rule": [{"prefix": "money:", "pool": "ledger"}]},
-            "ledger": {"backends": [ledger.address], **QUICK}})
-        ledger.kill()
-        self.incident(proxy, "prefix_refused:p", "begin with 'money:'", "pool ledger, which refuses all")
 
     def test_discovery_without_an_answer_and_with_a_dead_primary(self):
         primary, port = self.redis(), free_port()
@@ -390,14 +300,6 @@ class Cluster(AccountTest):
         observer = self.join("o", [voter], pool("wrong"), role="observer")
         self.incident(observer.proxy, "unavailable:p", "wrong password", "fails for this proxy, but is not ejected")
         self.wait_until_well(voter.proxy)
-
-    def test_a_pool_that_the_cluster_does_not_have(self):
-        pool = {"backends": [self.redis().address]}
-        voter, = self.found("a", pool)
-        self.other_pools = {"new": pool}
-        observer = self.join("o", [voter], pool, role="observer")
-        self.incident(observer.proxy, "not_served:new", "not defined in the cluster yet")
-        wait_until(lambda: observer.cli("status").returncode == 1, "the exit code")
 
 
 if __name__ == "__main__":

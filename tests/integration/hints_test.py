@@ -1,0 +1,369 @@
+"""Each `next:` line of `quorate status` works. A case provokes an incident and does what its hint says.
+The incident must then end, and no key may be missing."""
+
+import re
+
+import harness
+from accounts import QUICK, AccountTest, wait_until
+from certificates import Authority
+from harness import HOST, free_port
+from links import Links
+from resp import Resp
+from shard_faults import ask
+
+DAY = 86400
+KEYS = [f"k{number}" for number in range(50)]
+COVERED = set()
+
+
+def covers(*kinds):
+    """Marks a case as the one for these kinds of incidents."""
+    COVERED.update(kinds)
+    return lambda case: case
+
+
+class HintsTest(AccountTest):
+    def answers(self, proxy, commands, pool="p"):
+        with Resp(proxy.address(pool)) as client:
+            return client.ask_all(commands)
+
+    def fill(self, proxy, pool="p"):
+        self.wait_until_well(proxy)
+        wait_until(lambda: set(self.answers(proxy, [("SET", key, key) for key in KEYS], pool)) == {b"OK"},
+                   "the keys to be written")
+
+    def hint(self, proxy, name, advice):
+        """Returns the incident `name`, once its hint has the words that the case then obeys."""
+        def found():
+            return next((one for one in proxy.status()["account"]["incidents"]
+                         if re.fullmatch(name, one["id"]) and advice in one["next"]), None)
+        try:
+            return wait_until(found, f"the incident {name} with the hint '{advice}'", 30)
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {proxy.status()['account']}") from None
+
+    def obey(self, incident, *more, **placeholders):
+        """Runs the hint's command. A cluster refuses changes while it elects a leader."""
+        last = []
+
+        def works():
+            last[:] = [self.follow(incident, *more, **placeholders)]
+            return last[0].returncode == 0
+        try:
+            wait_until(works, incident["command"])
+        except AssertionError:
+            self.ok(last[0])
+
+    def assert_mended(self, proxy, pool="p"):
+        self.wait_until_well(proxy)
+        wait_until(lambda: self.answers(proxy, [("GET", key) for key in KEYS], pool) ==
+                   [key.encode() for key in KEYS], "every key to be there")
+
+    def one_member(self, servers, **pool):
+        member, = self.found("a", {"backends": [one.address for one in servers], **pool})
+        self.fill(member.proxy)
+        return member
+
+    def reload(self, member):
+        member.write_config()
+        self.ok(member.proxy.reload())
+
+
+class Kinds(HintsTest):
+    def test_every_kind_of_incident_has_a_case(self):
+        proxy, _ = self.redis_pool(1)
+        kinds = re.findall(r'(?m)^quorate_(?:pool_incident|cluster_incidents)\{.*kind="(\w+)"',
+                           proxy.get("/metrics")[1])
+        self.assertEqual(set(kinds), COVERED)
+
+
+class Servers(HintsTest):
+    @covers("unavailable", "prefix_refused")
+    def test_a_dead_server_is_started_again(self):
+        own, ledger = self.redis(), self.shard_server()
+        proxy = self.quorate({
+            "p": {"backends": [own.address], "rule": [{"prefix": "k1", "pool": "ledger"}]},
+            "ledger": {"backends": [ledger.address], **QUICK}})
+        self.fill(proxy)
+        ask(ledger, "SAVE")
+        ledger.kill()
+        self.incident(proxy, "prefix_refused:p", "begin with 'k1'", "pool ledger, which refuses all")
+        self.hint(proxy, "unavailable:ledger", "start the server again")
+        ledger.start()
+        self.assert_mended(proxy)
+
+    @covers("silent")
+    def test_a_silent_server_ends_its_long_command(self):
+        proxy, servers = self.redis_pool(2, busy_timeout="1h", **QUICK)
+        self.fill(proxy)
+        servers[0].freeze()
+        self.incident(proxy, "silent:p", "no answer")
+        self.assertEqual(self.hint(proxy, "silent:p", "long command")["backend"], servers[0].address)
+        servers[0].thaw()
+        self.assert_mended(proxy)
+
+    @covers("writes_refused")
+    def test_a_full_server_gets_more_memory(self):
+        proxy, (server,) = self.redis_pool(1, **QUICK)
+        self.fill(proxy)
+        ask(server, "CONFIG", "SET", "maxmemory", 1)
+        wait_until(lambda: self.answers(proxy, [("SET", "x", 1)]) and
+                   proxy.metric("quorate_pool_incident", kind="writes_refused"), "the refusals to be told")
+        self.hint(proxy, "writes_refused:p", "raise the server's maxmemory")
+        ask(server, "CONFIG", "SET", "maxmemory", 0)
+        self.assert_mended(proxy)
+
+    @covers("commands_fail")
+    def test_top_shows_the_server_whose_commands_fail(self):
+        server = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()))  # it has no slots
+        proxy = self.quorate({"p": {"backends": [server.address]}})
+        wait_until(lambda: self.answers(proxy, [("GET", "k")]) and proxy.events("commands fail"), "the failures")
+        status = self.cli(proxy, "status")
+        self.assertEqual(status.returncode, 1)
+        self.assertRegex(status.stdout, rf"\Ap +DOWN +fails about .*{server.address}: answers with CLUSTERDOWN\n")
+        self.assertRegex(status.stdout, rf"(?m)^p +{server.address} +up .* answers with CLUSTERDOWN$")
+        top = self.ok(self.follow(self.hint(proxy, "commands_fail:p", "failing backend")))
+        self.assertRegex(top, rf"(?s)ERRORS/S.*{server.address}")
+        ask(server, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+        wait_until(lambda: proxy.events("commands succeed again"), "the end in the log")
+        self.fill(proxy)
+        self.assert_mended(proxy)
+
+    @covers("discovery")
+    def test_a_seed_is_started(self):
+        primary, port = self.redis(), free_port()
+        ask(primary, "MSET", *[word for key in KEYS for word in (key, key)])
+        proxy = self.quorate({"p": {"discovery": "sentinel", "sentinel_name": "m",
+                                    "backends": [f"{HOST}:{port}"], **QUICK}}, ready=False)
+        incident = self.hint(proxy, "discovery:p", "start a seed")
+        self.assertNotEqual(self.follow(incident).returncode, 0)
+        file = self.write("sentinel.conf", f"bind {HOST}\nport {port}\ndir {self.folder}\n"
+                                           f"sentinel monitor m {HOST} {primary.port} 1\n")
+        self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
+        self.obey(incident)
+        self.assert_mended(proxy)
+
+    @covers("certificate")
+    def test_an_expired_certificate_is_renewed(self):
+        ca = Authority(self.folder)
+        site = ca.issue("first")
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [server.address]},
+                              "t": {"backends": [self.redis().address], "listen": harness.tls_listener("site")}},
+                             tls={"site": site.profile()})
+        self.fill(proxy)
+        for seconds in (2, 4, 8, 16):  # on a slow machine, a certificate may expire before the reload
+            site.replace_with(ca.issue("brief", days=(-1, seconds / DAY)))
+            if proxy.reload().returncode == 0:
+                break
+        incident = self.hint(proxy, "certificate", "put new certificates into the files")
+        site.replace_with(ca.issue("renewed"))
+        self.obey(incident)
+        self.assert_mended(proxy)
+
+
+class Copies(HintsTest):
+    @covers("fewer_copies")
+    def test_a_lost_server_with_a_password_is_replaced(self):
+        servers = [self.redis("--requirepass", "hush") for _ in range(4)]
+        member, = self.found("a", {"consistency": "quorum", "replicas": 3, "backends": [
+            {"address": one.address, "password": "hush"} for one in servers[:3]]})
+        self.fill(member.proxy)
+        servers[0].kill()
+        incident = self.hint(member.proxy, "fewer_copies:p", "if it is lost for good")
+        refused = self.follow(incident, "--yes", NEW_ADDRESS=servers[3].address)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertRegex(refused.stderr, "password_hosts .* reload; then repeat this command")
+        member.pools["p"]["password_hosts"] = [f"{HOST}/32"]
+        self.reload(member)
+        self.obey(incident, "--yes", NEW_ADDRESS=servers[3].address)
+        self.assert_mended(member.proxy)
+
+    @covers("one_copy")
+    def test_a_lost_primary_is_replaced(self):
+        (primary, _), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards, "all")
+        self.fill(member.proxy)
+        primary.kill()
+        wait_until(lambda: self.primary_of(member, shards[0]) is not primary, "the failover")
+        incident = self.hint(member.proxy, "one_copy:p", "if it is lost for good")
+        self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
+        self.assert_mended(member.proxy)
+
+    @covers("server_setup")
+    def test_a_replica_is_allowed_to_be_promoted(self):
+        (_, replica), = shards = self.shard_servers()
+        member, = self.found_with_shards(shards, "all")
+        self.fill(member.proxy)
+        ask(replica, "CONFIG", "SET", "replica-priority", 0)
+        incident = self.hint(member.proxy, "server_setup:p", "change the servers' configuration")
+        ask(replica, "CONFIG", "SET", "replica-priority", 100)
+        self.obey(incident)
+        self.assert_mended(member.proxy)
+
+    @covers("backends_out")
+    def test_an_ejected_server_is_put_back(self):
+        servers = [self.redis() for _ in range(2)]
+        member = self.one_member(servers, on_eject="rehash")
+        self.ok(member.cli("backend", "eject", servers[0].address, "--yes"))
+        self.obey(self.hint(member.proxy, "backends_out:p", "back into service"))
+        self.assert_mended(member.proxy)
+
+    @covers("damage")
+    def test_a_damaged_server_is_replaced(self):
+        servers = [self.redis() for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3)
+        ask(servers[0], "HSET", "~q:f:1", *[word for slot in range(4096) for word in (slot, "x")])
+        wait_until(lambda: self.answers(member.proxy, [("SET", KEYS[0], KEYS[0])]) and
+                   member.proxy.metric("quorate_backend_damaged"), "the damage to be found")
+        self.obey(self.hint(member.proxy, "damage:p", "replace it"), "--yes", NEW_ADDRESS=self.redis().address)
+        self.assert_mended(member.proxy)
+
+    @covers("script_refused")
+    def test_a_script_is_allowed_again(self):
+        servers = [self.redis("--busy-reply-threshold", "20") for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3)
+        with Resp(member.proxy.address()) as client:
+            client.send("EVAL", "while true do end", 1, "k")
+            wait_until(lambda: self.answers(member.proxy, [("SCRIPT", "KILL")]) == [b"OK"], "the kill")
+        self.obey(self.hint(member.proxy, "script_refused:p", "correct the script"))
+        self.assert_mended(member.proxy)
+
+    @covers("key_locked")
+    def test_the_servers_allow_the_write_of_a_committed_transaction(self):
+        servers = [self.redis() for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3)
+        transaction = [("MULTI",), ("SADD", "a", 1), ("SADD", "b", 1), ("EXEC",)]
+        wait_until(lambda: isinstance(self.answers(member.proxy, transaction)[-1], list), "transactions")
+        for server in servers:
+            ask(server, "ACL", "SETUSER", "default", "-pexpiretime")  # only the last step needs it
+        with Resp(member.proxy.address()) as client:
+            client.ask_all([("MULTI",), ("SADD", "a", 2), ("SADD", "b", 2)])
+            client.send("EXEC")
+            self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")
+        for server in servers:
+            ask(server, "ACL", "SETUSER", "default", "+pexpiretime")
+        self.assert_mended(member.proxy)
+        self.assertEqual(self.answers(member.proxy, [("SCARD", "a"), ("SCARD", "b")]), [2, 2])
+
+
+class Members(HintsTest):
+    def three(self, **how):
+        self.pool = {"backends": [self.redis().address]}
+        members = self.found("abc", self.pool, **how)
+        self.fill(members[0].proxy)
+        return members
+
+    @covers("no_quorum", "member_down")
+    def test_one_voter_is_started_again_and_the_other_is_removed(self):
+        a, b, c = self.three()
+        b.kill()
+        c.kill()
+        self.hint(a.proxy, "no_quorum", "start the voters again")
+        b.start()
+        self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
+        self.assert_mended(a.proxy)
+
+    @covers("removed")
+    def test_a_removed_member_is_stopped(self):
+        members = self.three()
+        leader = self.leader(members)
+        removed = next(one for one in members if one is not leader)
+        self.ok(leader.cli("member", "remove", removed.name, "--yes"))
+        self.hint(removed.proxy, "removed", "stop this proxy")
+        removed.end()
+        self.assert_mended(leader.proxy)
+
+    @covers("outdated")
+    def test_an_old_proxy_is_upgraded(self):
+        voter = self.one_member([self.redis()])
+        wait_until(lambda: voter.proxy.metric("quorate_cluster_rules_version") > 1, "the newest rules")
+        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_rules=1)
+        self.hint(old.proxy, "outdated", "upgrade this proxy")
+        old.end()
+        old.cluster["max_rules"] = None
+        old.write_config()
+        self.assert_mended(old.start().proxy)
+
+    @covers("stopped")
+    def test_a_founder_that_has_lost_its_disk_joins(self):
+        a, b, c = self.three()
+        self.wait_for_voters([a, b, c], "abc")
+        c.end()
+        c.lose_disk()
+        incident = self.hint(c.start().proxy, "stopped", "remove the reason, and restart this proxy")
+        self.assertIn("empty data_dir, and put `join` in place of `bootstrap`", incident["why"])
+        self.assertIn("quorate member remove", incident["why"])
+        c.end()
+        wait_until(lambda: a.cli("member", "remove", "c", "--yes").returncode == 0, "the removal")
+        c.lose_disk()
+        c.cluster.update(bootstrap=None, join=[a.peer, b.peer])
+        c.write_config()
+        self.assert_mended(c.start().proxy)
+        self.assert_mended(a.proxy)
+
+    @covers("not_served")
+    def test_a_voter_gets_the_pool_of_an_observer(self):
+        voter = self.one_member([self.redis()])
+        self.other_pools = {"new": {"backends": [self.redis().address]}}
+        observer = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer")
+        self.incident(observer.proxy, "not_served:new", "not defined in the cluster yet")
+        wait_until(lambda: observer.cli("status").returncode == 1, "the exit code")
+        self.obey(self.hint(observer.proxy, "not_served:new", "a voter's file"))
+        voter.pools["new"] = {**observer.pools["new"], "listen": f"{HOST}:{free_port()}"}
+        self.reload(voter)
+        self.assert_mended(observer.proxy)
+
+    @covers("proxy_impaired")
+    def test_another_proxy_gets_the_password(self):
+        first, second = (self.redis("--requirepass", "hush") for _ in range(2))
+        pool = {"backends": [{"address": first.address, "password": "hush"}]}
+        voter, = self.found("a", {**pool, "password_hosts": [f"{HOST}/32"]})
+        observer = self.join("o", [voter], pool, role="observer")
+        self.ok(voter.cli("backend", "add", second.address, "--yes"))
+        wait_until(lambda: voter.state(second.address) == "up", "the new server")
+        wait_until(lambda: set(self.answers(voter.proxy, [("SET", key, key) for key in KEYS])) == {b"OK"}, "writes")
+        self.hint(voter.proxy, "proxy_impaired:o", "at o, this server is sent no password")
+        incident = self.hint(observer.proxy, "unavailable:p", "password_hosts")
+        observer.pools["p"]["password_hosts"] = [f"{HOST}/32"]
+        observer.write_config()
+        self.obey(incident)
+        self.assert_mended(observer.proxy)
+        self.assert_mended(voter.proxy)
+
+    @covers("link_down", "owner_unreachable")
+    def test_the_network_between_two_members_is_mended(self):
+        links = Links()
+        self.addCleanup(links.close)
+        members = self.found("abc", {"consistency": "quorum", "replicas": 3,
+                                     "backends": [self.redis().address for _ in range(3)]}, links=links)
+        leader = self.leader(members)
+        one, other = (member for member in members if member is not leader)
+        self.fill(one.proxy)
+        links.cut_both(one.name, other.name)
+        self.hint(one.proxy, "owner_unreachable:p", "check the network")
+        self.hint(leader.proxy, "link_down:.*", "check the network")
+        links.heal()
+        for member in members:
+            self.assert_mended(member.proxy)
+
+    @covers("pool_missing")
+    def test_a_voter_gets_the_pool_that_needs_tls(self):
+        ca = Authority(self.folder)
+        self.profiles_of = lambda _name: {"servers": {"ca": ca.ca}}
+        server = self.shard_server(tls=ca.issue())
+        pool = {"protocol": "redis", "backends": [server.address], "backend_tls": "servers"}
+        a, b = self.found("ab", {"backends": [self.redis().address]})
+        a.end()
+        a.pools["t"] = {**pool, "listen": f"{HOST}:{free_port()}"}
+        a.write_config()
+        a.start()
+        wait_until(lambda: set(self.answers(a.proxy, [("SET", key, key) for key in KEYS], "t")) == {b"OK"}, "writes")
+        self.hint(a.proxy, "pool_missing:b", "add the pool to that file and reload")
+        b.pools["t"] = {**pool, "listen": f"{HOST}:{free_port()}"}
+        self.reload(b)
+        self.assert_mended(a.proxy, "t")
+
+
+if __name__ == "__main__":
+    harness.main()
