@@ -299,7 +299,8 @@ class Cluster(AccountTest):
         voter, = self.found("a", pool("secret"))
         observer = self.join("o", [voter], pool("wrong"), role="observer")
         self.incident(observer.proxy, "unavailable:p", "wrong password", "fails for this proxy, but is not ejected")
-        self.wait_until_well(voter.proxy)
+        self.incident(voter.proxy, "proxy_impaired:o", "wrong password")
+        self.assertEqual(voter.proxy.metric("quorate_pool_down"), 0)
 
 
 if __name__ == "__main__":

@@ -2,6 +2,7 @@
 The incident must then end, and no key may be missing."""
 
 import re
+import time
 
 import harness
 from accounts import QUICK, AccountTest, wait_until
@@ -263,6 +264,20 @@ class Members(HintsTest):
         b.start()
         self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
         self.assert_mended(a.proxy)
+
+    @covers("overloaded")
+    def test_a_starved_proxy_gets_its_cpu_back(self):
+        proxy = self.one_member([self.redis()]).proxy
+
+        def is_told_while_starved():
+            for _ in range(4):
+                proxy.freeze()
+                time.sleep(0.2)
+                proxy.thaw()
+                time.sleep(0.03)
+            return "give the proxy more CPU" in self.cli(proxy, "status").stdout
+        wait_until(is_told_while_starved, "the hint")
+        self.assert_mended(proxy)
 
     @covers("removed")
     def test_a_removed_member_is_stopped(self):

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/cluster_change.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/wording.h"
 
