@@ -207,6 +207,14 @@ class BlockingPops(QuorumTest):
                 reply = pusher.ask("RPUSH", "q", "x")
             self.assertEqual(waiter.read(), [b"q", b"x"])
 
+    def test_a_waiting_client_is_closed_without_an_error_when_the_majority_is_lost(self):
+        members, servers = self.quorum(proxies="a")
+        with Resp(members[0].proxy.address()) as waiter:
+            for server in servers[:2]:
+                server.kill()
+            waiter.send("BLPOP", "q", "0")
+            self.assertTrue(waiter.at_end())
+
 
 if __name__ == "__main__":
     harness.main()
