@@ -109,6 +109,7 @@ RulesVersion rules_needed(const RaiseRules&) { return kFirstRules; }
 
 RulesVersion rules_needed(const NoteRelease&) { return 2; }
 RulesVersion rules_needed(const NotePools&) { return 3; }
+RulesVersion rules_needed(const ExcludeOwners&) { return 3; }
 RulesVersion rules_needed(const SetShard&) { return 3; }
 RulesVersion rules_needed(const RemoveShard&) { return 3; }
 RulesVersion rules_needed(const NoteLoss&) { return 3; }

@@ -63,6 +63,16 @@ class Describer {
            (owner == map_.sessions.end() ? "session " + plain(number(c.owner))
                                          : owner->second.name);
   }
+  std::string operator()(const ExcludeOwners& c) const {
+    std::string names;
+    for (const SessionId id : c.sessions) {
+      const auto session = map_.sessions.find(id);
+      if (session == map_.sessions.end()) continue;
+      names += (names.empty() ? "" : ", ") + session->second.name;
+    }
+    return slots(c.pool, 0, kSlots) + " go to all voters" +
+           (names.empty() ? "" : " except those with broken links: " + names);
+  }
   std::string operator()(const RaiseSlotConfiguration& c) const {
     return "raise the configuration number of " + slots(c.pool, c.first, c.count);
   }

@@ -137,6 +137,10 @@ struct SetSlotOwner {  ///< leaves the slots' configurations unchanged
   uint16_t count = 0;
   SessionId owner{};
 };
+struct ExcludeOwners {  ///< replaces Pool::excluded_owners, and spreads the slots over the others
+  PoolSerial pool{};
+  std::vector<SessionId> sessions;
+};
 struct RaiseSlotConfiguration {
   PoolSerial pool{};
   uint16_t first = 0;
@@ -299,7 +303,7 @@ using Change =
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
                  ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
                  BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools, NoteBusyScripts,
-                 AllowScript>;
+                 AllowScript, ExcludeOwners>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

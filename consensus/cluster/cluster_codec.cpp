@@ -112,7 +112,7 @@ struct Format {
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
-    if (io.version() >= 3) io(m.is_plain_text);
+    if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners);
   }
   static void fields(auto& io, Is<BackendRules> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -209,6 +209,7 @@ struct Format {
   static void fields(auto& io, Is<BeginFault> auto& m) { io(m.nonce, m.drill, m.ttl_ms, m.what); }
   static void fields(auto& io, Is<EndDrill> auto& m) { io(m.drill, m.ending); }
   static void fields(auto& io, Is<NoteBusyScripts> auto& m) { io(m.record); }
+  static void fields(auto& io, Is<ExcludeOwners> auto& m) { io(m.pool, m.sessions); }
   static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
 };
 

@@ -195,6 +195,8 @@ struct Pool {
   Losses losses{};
   /// The last files that had the pool gave none of its servers TLS. False while that is unknown.
   bool is_plain_text = false;
+  /// The sessions that own no slots because of broken links, ascending. Some may have ended.
+  std::vector<SessionId> excluded_owners{};
 
   const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;

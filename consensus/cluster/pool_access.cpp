@@ -31,8 +31,13 @@ bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool) {
          in_file_of(found->second, pool) != nullptr;
 }
 
+bool is_excluded(const Pool& pool, SessionId session) {
+  return std::ranges::find(pool.excluded_owners, session) != pool.excluded_owners.end();
+}
+
 bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool) {
-  return session.coordinator && may_connect(map, session.member, pool);
+  return session.coordinator && may_connect(map, session.member, pool) &&
+         !is_excluded(pool, session.id);
 }
 
 std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader) {

@@ -20,6 +20,8 @@ namespace quorate::cluster {
 /// Returns false if the member's file lacks the pool, and the servers may need TLS. A member that
 /// has not named its pools counts as having all.
 bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool);
+/// Returns true if the session owns no slots of the pool because of broken links.
+bool is_excluded(const Pool& pool, SessionId session);
 /// Returns true if the session may own slots of the pool.
 bool may_own_slots(const ClusterMap& map, const Session& session, const Pool& pool);
 

@@ -17,6 +17,7 @@
 //                     (backends/redis/step.h)
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //                     link states between proxies (group/connectivity.h)
+//                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
 //
 // The rules of a release never change afterwards. To add something in the next release:
 //  - Raise kNewestRules, once per release, and add a line to the table.

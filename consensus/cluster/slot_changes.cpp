@@ -1,5 +1,6 @@
 // Changes of the owners and the configurations of slots.
 #include <algorithm>
+#include <functional>
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/change_steps.h"
@@ -155,6 +156,9 @@ Verdict check(const ClusterMap& map, const SetSlotOwner& change) {
     return refuse(RefusalKind::kInvalid,
                   "session " + std::to_string(number(change.owner)) + " is not a coordinator's");
   }
+  if (is_excluded(map.pools.at(change.pool), change.owner)) {
+    return refuse(RefusalKind::kInvalid, "that member has broken links");
+  }
   if (!may_own_slots(map, owner->second, map.pools.at(change.pool))) {
     return refuse(RefusalKind::kInvalid, "the file of that member lacks the pool");
   }
@@ -164,6 +168,26 @@ Verdict check(const ClusterMap& map, const SetSlotOwner& change) {
 Applied carry_out(ClusterMap& map, const SetSlotOwner& change) {
   Pool& pool = map.pools.at(change.pool);
   edit(pool.slots, change.first, change.count, [&](SlotRun& run) { run.owner = change.owner; });
+  return {number(change.pool), pool.epoch};
+}
+
+Verdict check(const ClusterMap& map, const ExcludeOwners& change) {
+  if (Verdict refusal = check_range(map, change.pool, 0, kSlots)) return refusal;
+  const auto is_open = [&](SessionId id) { return map.sessions.contains(id); };
+  if (!std::ranges::all_of(change.sessions, is_open)) {
+    return refuse(RefusalKind::kNotFound, "there is no such session");
+  }
+  if (std::ranges::adjacent_find(change.sessions, std::greater_equal<>()) !=
+      change.sessions.end()) {
+    return refuse(RefusalKind::kInvalid, "the sessions are not in order");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const ExcludeOwners& change) {
+  Pool& pool = map.pools.at(change.pool);
+  pool.excluded_owners = change.sessions;
+  spread_owners(map, pool);
   return {number(change.pool), pool.epoch};
 }
 

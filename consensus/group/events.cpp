@@ -17,7 +17,7 @@ bool is_structural(const cluster::Change& change) {
   return is_one_of<cluster::FoundCluster, cluster::AddMember, cluster::RemoveMember,
                    cluster::DefinePool, cluster::RemovePool, cluster::AddBackend,
                    cluster::RemoveShard, cluster::DismissBackend, cluster::ThawSlots,
-                   cluster::Recover, cluster::RaiseRules>(change);
+                   cluster::Recover, cluster::RaiseRules, cluster::ExcludeOwners>(change);
 }
 
 }  // namespace

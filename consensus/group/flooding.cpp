@@ -1,5 +1,6 @@
 // Link states: each member floods its own (link_states.h), and the leader hands its role to a voter
-// that reaches more (leader_placement.h).
+// that reaches more (leader_placement.h). The leader also chooses the owners of slots
+// (owner_placement.h).
 #include "consensus/group/state.h"
 
 namespace quorate::group {
@@ -26,7 +27,11 @@ void Group::State::flood() {
       to_members_.push_back({id, bytes});
     }
   }
+  auto exclusion = owner_placement_.step(map_, *link_states_.table(), now_);
   if (!leads_) return;
+  if (exclusion && may_start_own() && own_.insert(Own::kOwners).second) {
+    start(Own::kOwners, cluster::Change(std::move(*exclusion)));
+  }
   const auto transfer =
       placement_.step(map_, raft_.configuration(), *link_states_.table(), self_, now_);
   if (transfer && raft_.transfer_leadership(transfer->target, now_)) {

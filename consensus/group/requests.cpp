@@ -71,7 +71,8 @@ void Group::State::start(Origin origin, Request what) {
 bool Group::State::is_for_this_leader(const Origin& origin) {
   const auto* own = std::get_if<Own>(&origin);
   return std::holds_alternative<OfMember>(origin) ||
-         std::holds_alternative<Jury::Subject>(origin) || (own != nullptr && *own == Own::kRules);
+         std::holds_alternative<Jury::Subject>(origin) ||
+         (own != nullptr && (*own == Own::kRules || *own == Own::kOwners));
 }
 
 void Group::State::route(uint64_t id) {

@@ -17,6 +17,7 @@
 #include "consensus/group/link_states.h"
 #include "consensus/group/local_health.h"
 #include "consensus/group/observer_rights.h"
+#include "consensus/group/owner_placement.h"
 
 namespace quorate::group {
 
@@ -79,7 +80,7 @@ class Group::State {
     uint64_t request = 0;
   };
   /// This process's own requests.
-  enum class Own : uint8_t { kFound, kDescribe, kSession, kRelease, kRules };
+  enum class Own : uint8_t { kFound, kDescribe, kSession, kRelease, kRules, kOwners };
   using Origin = std::variant<Local, OfObserver, OfMember, Own, Jury::Subject>;
 
   enum class Stage : uint8_t {
@@ -239,6 +240,7 @@ class Group::State {
   // Link states.
   LinkStates link_states_{self_, life_, options_};
   LeaderPlacement placement_;
+  OwnerPlacement owner_placement_;
   HealthSummary health_;
   Instant next_flood_{};
 

@@ -101,8 +101,9 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
 
 bool Slots::goes_to_newcomer(uint16_t slot, const cluster::ReplicaTable& before) const {
   const cluster::SlotView& view = context_.table().slot(slot);
+  const cluster::ReplicaSession* known = before.find_session(view.owner);
   return view.configuration == before.slot(slot).configuration && view.owner != context_.self() &&
-         view.owner != cluster::SessionId{} && before.find_session(view.owner) == nullptr;
+         view.owner != cluster::SessionId{} && (known == nullptr || !known->coordinator);
 }
 
 cluster::SessionId Slots::owner_of(uint16_t slot) const {

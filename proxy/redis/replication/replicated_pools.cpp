@@ -23,7 +23,9 @@ void note_ended_sessions(Core& relay, ReplicatedPool& pool, const cluster::Repli
                          cluster::SessionId leaver) {
   if (pool.table == nullptr) return;
   for (const cluster::ReplicaSession& session : pool.table->sessions()) {
-    if (!session.coordinator || next.find_session(session.id) != nullptr) continue;
+    // A session that may no longer own slots counts as ended: the link to it may be cut.
+    const cluster::ReplicaSession* successor = next.find_session(session.id);
+    if (!session.coordinator || (successor != nullptr && successor->coordinator)) continue;
     const base::Duration wait = session.id == leaver ? kLastRepliesTimeOfLeaver : kLastRepliesTime;
     pool.ended_sessions.emplace_back(relay.turn.now() + wait, session.id);
     std::ranges::sort(pool.ended_sessions);

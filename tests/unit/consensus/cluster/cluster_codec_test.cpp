@@ -104,7 +104,8 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       EndDrill{1, "e"},
       NotePools{MemberId{1}, {{"p", true}}},
       NoteBusyScripts{{1, "p", "b", 2, {{"n", 3, 4}}}},
-      AllowScript{"p", "n"}};
+      AllowScript{"p", "n"},
+      ExcludeOwners{PoolSerial{1}, {SessionId{2}}}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
