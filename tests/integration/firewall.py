@@ -1,0 +1,77 @@
+"""A network namespace of the test's own, in which nftables drops the packets between two processes.
+Unlike the relay of links.py, the kernel then behaves as in a real partition: a connect gets no
+answer, and an open connection retransmits with growing pauses.
+
+All processes use the loopback interface. Each one runs with a group id of its own. A connection is
+marked with the group of the process that dials, and the port names the other end. The test itself
+is never cut off.
+"""
+
+import ctypes
+import os
+import shlex
+import shutil
+import subprocess
+import unittest
+
+NEW_NETWORK = 0x40000000
+FIRST_GROUP = 61000
+
+# Packets are dropped on arrival. A drop on departure would report an error to the sender.
+TABLE = """
+table inet test {
+  chain departures { type filter hook output priority 0; }
+  chain cuts { type filter hook input priority 0; }
+}"""
+
+
+class Firewall:
+    """Moves the calling thread, and all threads and children that it starts later, into a new
+    network namespace. Skips the test without the rights of root. Hosts are known by their names."""
+
+    def __init__(self, folder):
+        if os.geteuid() != 0 or ctypes.CDLL(None).unshare(NEW_NETWORK) != 0:
+            raise unittest.SkipTest("a network namespace needs the rights of root")
+        self.folder = folder
+        self.groups, self.ports = {}, {}
+        self.dropped = set()  # of (sender, receiver)
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        self._nft(TABLE)
+
+    @staticmethod
+    def _nft(text):
+        subprocess.run(["nft", "-f", "-"], input=text, text=True, check=True)
+
+    def program(self, host, program):
+        """Returns the path of a script that runs `program` as the new host `host`."""
+        group = self.groups[host] = FIRST_GROUP + len(self.groups)
+        self._nft(f"add rule inet test departures tcp flags == syn meta skgid {group} ct mark set {group}")
+        path = os.path.join(self.folder, f"host-{host}")
+        with open(path, "w") as file:
+            file.write(f"#!/bin/sh\nexec setpriv --regid {group} --clear-groups --pdeathsig KILL "
+                       f'{shlex.quote(shutil.which(program))} "$@"\n')
+        os.chmod(path, 0o700)
+        return path
+
+    def listens(self, host, *addresses):
+        """Records the "address:port" pairs at which others dial `host`."""
+        self.ports[host] = ", ".join(address.rsplit(":", 1)[1] for address in addresses)
+
+    def cut(self, *pairs, both_ways=True):
+        """Drops the packets from the first host of each pair to the second. All cuts begin at once."""
+        self.dropped.update(pairs, [pair[::-1] for pair in pairs if both_ways])
+        self._apply()
+
+    def heal(self):
+        self.dropped.clear()
+        self._apply()
+
+    def _apply(self):
+        rules = ["flush chain inet test cuts"]
+        for sender, receiver in sorted(self.dropped):
+            for dialer, dialed, way in ((sender, receiver, "original tcp dport"),
+                                        (receiver, sender, "reply tcp sport")):
+                if dialed in self.ports:
+                    rules.append(f"add rule inet test cuts ct mark {self.groups[dialer]} "
+                                 f"ct direction {way} {{ {self.ports[dialed]} }} drop")
+        self._nft("\n".join(rules))
