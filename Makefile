@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test check soak format sim group-sim replicate-sim mutations suites \
   copies-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-upgrade bench-tls deps deps-test clean
+  bench-partitions bench-upgrade bench-tls deps deps-test clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -27,6 +27,7 @@ make bench-cluster  measure a cluster: changes per second, failover times (20 mi
 make bench-quorum   measure a replicated pool: cost, failover times, lost writes (40 min)
 make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
+make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
 make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
@@ -87,7 +88,7 @@ bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-test
 	$(RELEASE) quorate replicated_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
-bench-drills bench-upgrade: bench-%: deps-test
+bench-drills bench-partitions bench-upgrade: bench-%: deps-test
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-test
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)
