@@ -15,8 +15,9 @@ void Group::State::flood() {
   next_flood_ = now_ + link_states_.interval();
   LinkState own{.health = health_, .observers = feed_.health()};
   detector_.describe(own);
-  const MemberMessage message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
-  const auto bytes = std::make_shared<const std::string>(encode(message));
+  Advertisements message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
+  message.stored = stored_.all();
+  const auto bytes = std::make_shared<const std::string>(encode(MemberMessage(std::move(message))));
   for (const MemberId id : raft_.configuration().members()) {
     if (id == self_) continue;
     const cluster::Program* program = census_.program_of(id);
@@ -40,10 +41,27 @@ void Group::State::flood() {
   }
 }
 
+void Group::State::tell_stored_indexes(MemberId to) {
+  const cluster::Program* program = census_.program_of(to);
+  if (floods() && program != nullptr && program->rules >= 3) {
+    send(to, Advertisements{{}, stored_.all()});
+  }
+}
+
 void Group::State::handle(MemberId from, const Advertisements& message) {
+  // A member that has just started does not know the cluster's rules yet, and does not flood.
+  const raft::Configuration& configuration = raft_.configuration();
+  for (const Stored& one : message.stored) {
+    if (!configuration.contains(from) || !configuration.contains(one.member)) continue;
+    if (one.member != self_) {
+      stored_.add(one);
+    } else if (one.life != life_ && one.index > last_index_at_start_) {
+      was_set_back_ = true;
+    }
+  }
   if (!floods()) return;
   const std::shared_ptr<const Connectivity> before = link_states_.table();
-  link_states_.on_advertisements(from, message, raft_.configuration(), now_);
+  link_states_.on_advertisements(from, message, configuration, now_);
   const LinkState* known = before->find(from);
   const LinkState* state = link_states_.table()->find(from);
   if (known == nullptr || state == nullptr) return;

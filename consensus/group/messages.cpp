@@ -124,7 +124,12 @@ struct Format {
     io.unbounded(m.life);
     io(m.sequence, m.age, m.state);
   }
-  static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all); }
+  static void fields(auto& io, Is<Stored> auto& m) {
+    io(m.member);
+    io.unbounded(m.life);
+    io(m.index);
+  }
+  static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all, m.stored); }
 
   // ---- From an observer to its voter.
 

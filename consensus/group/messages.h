@@ -93,10 +93,18 @@ struct Advertisement {
   LinkState state;
 };
 
+/// One run of `member` has had the committed entries up to `index` on its disk (stored_indexes.h).
+struct Stored {
+  MemberId member{};
+  uint64_t life = 0;
+  Index index = 0;
+};
+
 /// All fresh link states that the sender has (link_states.h). Needs rules 3. A voter also sends
 /// this message to its observers, whenever its table changes.
 struct Advertisements {
   std::vector<Advertisement> all;
+  std::vector<Stored> stored{};  ///< empty for an observer
 };
 
 using MemberMessage =

@@ -119,6 +119,11 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
 
 void Group::State::handle(MemberId from, const raft::Message& message) {
   if (std::holds_alternative<raft::AppendEntries>(message) && !has_room_for_entries()) return;
+  // Each election begins with pre-votes. So a member that was set back stops before it votes.
+  if (std::holds_alternative<raft::PreVote>(message) ||
+      std::holds_alternative<raft::PreVoteResponse>(message)) {
+    tell_stored_indexes(from);
+  }
   raft_.on_message(from, message, now_);
 }
 
@@ -178,6 +183,7 @@ void Group::State::on_observer_lost(ConnectionId connection, Instant now) {
 void Group::State::on_persisted(uint64_t sequence, Instant now) {
   advance(now);
   raft_.on_persisted(sequence, now);
+  last_persisted_ = sequence;
   finish_event();
 }
 
@@ -274,6 +280,7 @@ void Group::State::watch_configuration() {
   peers_changed_ = true;
   std::erase_if(unreachable_, [&](MemberId id) { return !configuration.contains(id); });
   census_.keep_only(configuration, self_);
+  stored_.keep_only(configuration);
   // Only voters run health checks.
   is_voter() ? detector_.follow(map_, now_) : detector_.rest();
 }
@@ -291,6 +298,8 @@ Output Group::State::take_output() {
     return output;
   }
   raft::Output from_raft = raft_.take_output();
+  if (from_raft.persist) last_write_ = from_raft.persist->sequence;
+  if (last_persisted_ == last_write_ && floods()) stored_.add({self_, life_, map_.index});
   take_committed(from_raft);
   if (fatal_) {
     output.fatal = fatal_;

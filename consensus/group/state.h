@@ -18,6 +18,7 @@
 #include "consensus/group/local_health.h"
 #include "consensus/group/observer_rights.h"
 #include "consensus/group/owner_placement.h"
+#include "consensus/group/stored_indexes.h"
 
 namespace quorate::group {
 
@@ -166,6 +167,7 @@ class Group::State {
   bool floods() const;
   void flood();
   void handle(MemberId from, const Advertisements& message);
+  void tell_stored_indexes(MemberId to);
 
   // upgrading.cpp
   Roster make_roster(int64_t stamp) const;
@@ -236,6 +238,12 @@ class Group::State {
   Instant next_own_{};
   Index own_index_ = 0;  ///< the index of the last own change; new requests wait for it
   bool name_refused_ = false;
+
+  // The disks of the members.
+  StoredIndexes stored_;
+  const Index last_index_at_start_ = raft_.log().last_index();
+  uint64_t last_write_ = 0;  ///< the sequence of the last raft::Persist
+  uint64_t last_persisted_ = 0;
 
   // Link states.
   LinkStates link_states_{self_, life_, options_};

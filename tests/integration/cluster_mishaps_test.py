@@ -1,18 +1,19 @@
 """A member's disk fills, its data_dir is set back or mixed up, and members get new addresses."""
 
+import contextlib
 import os
 import resource
 import shutil
 
 import harness
-from cluster import ClusterTest
 from harness import HOST, free_port, run, wait_until
 from resp import Resp
+from shards import ShardsTest
 
 UNLIMITED = resource.RLIM_INFINITY
 
 
-class Mishaps(ClusterTest):
+class Mishaps(ShardsTest):
     def setUp(self):
         super().setUp()
         self.pool = {"backends": [self.redis().address]}
@@ -56,6 +57,18 @@ class Mishaps(ClusterTest):
         self.assertEqual(victim.standing()["role"], "voter")
         rest[0].kill()
         self.commit(victim)
+
+    def test_a_member_with_a_full_disk_follows_a_failover(self):
+        servers = self.shard_servers()[0]
+        victim = self.leader(self.found_with_shards([servers], names="abc"))
+        resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (1, UNLIMITED))
+        self.primary_of(victim, servers).kill()
+        self.wait_for_stop(victim, "the disk failed")
+
+        def writes():
+            with contextlib.suppress(EOFError), Resp(victim.proxy.address()) as client:
+                return client.ask("SET", "k", "v") == b"OK"
+        wait_until(writes, "a write at the new primary")
 
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
@@ -122,6 +135,24 @@ class Mishaps(ClusterTest):
         other.kill()
         self.leader([leader.start(), other.start()])
         self.wait_for_stop(victim.start(), "set back")
+
+    def test_a_leader_that_was_set_back_within_one_run_elects_nobody(self):
+        members = self.found("abc", self.pool)
+        victim = self.leader(members)
+        other, third = (one for one in members if one is not victim)
+        wait_until(lambda: victim.standing()["rules"] >= 3, "the rules to rise")
+        victim.proxy.freeze()
+        shutil.copytree(victim.data_dir, self.path("snapshot"))
+        victim.proxy.thaw()
+        self.commit(victim)
+        third.kill()
+        wait_until(lambda: "down" in other.cli("member", "list").stdout, "the member to be missed")
+        victim.kill()
+        victim.lose_disk()
+        shutil.copytree(self.path("snapshot"), victim.data_dir)
+        wait_until(lambda: not other.standing()["in_touch"], "the loss of the quorum")
+        self.wait_for_stop(victim.start(), "set back")
+        self.assertEqual(victim.proxy.events("leader"), [])
 
     def test_a_copy_of_another_members_data_dir_is_refused(self):
         a, b, c = self.found("abc", self.pool)

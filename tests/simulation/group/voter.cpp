@@ -184,6 +184,7 @@ LineEnd Voter::line_end(const cluster::Program& observer) {
 void Voter::pump() {
   bool more = true;
   while (more) {
+    ASSERT(!group_->was_set_back());  // no disk of this simulation loses a synced write
     group::Output output = group_->take_output();
     more = output.more;
     carry_out(output);
