@@ -13,6 +13,8 @@ namespace quorate::process {
 namespace {
 
 constexpr uint64_t kChangeoverStepMs = 1;
+/// The step while this process only waits to try its log again, which may take days.
+constexpr uint64_t kWaitingStepMs = 100;
 /// A forward may wait for a lock or for a slow server. No command waits for this time.
 constexpr base::Duration kLastForwardsTime = std::chrono::seconds(10);
 constexpr base::Duration kLogRetry = std::chrono::seconds(1);
@@ -121,18 +123,24 @@ void Changeover::take_back() {
 // ---- Steps.
 
 void Changeover::wake() {
-  if (timer_ == nullptr || uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0) return;
+  if (timer_ == nullptr) return;
+  const bool is_active = uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0;
+  if (!is_active || uv_timer_get_repeat(timer_) == 0) start_timer(0, kChangeoverStepMs);
+}
+
+void Changeover::start_timer(uint64_t delay_ms, uint64_t repeat_ms) {
   uv_timer_start(
-      timer_, [](uv_timer_t* timer) { static_cast<Changeover*>(timer->data)->step(); }, 0,
-      kChangeoverStepMs);
+      timer_, [](uv_timer_t* timer) { static_cast<Changeover*>(timer->data)->step(); }, delay_ms,
+      repeat_ms);
 }
 
 bool Changeover::is_busy() const {
   if (on_left_ || on_following_ || on_seated_) return true;
   if (member_ == nullptr) return false;
   if (member_->parts.seat.must_step_aside()) return true;
-  const bool is_steady =
-      stage_ == Stage::kSeated ? !has_given_up_ : stage_ == Stage::kFollowing && !wants_seat_;
+  const bool is_steady = stage_ == Stage::kSeated
+                             ? !has_given_up_
+                             : stage_ == Stage::kFollowing && (!wants_seat_ || retry_at_);
   return !is_steady || member_->calls.has_questions() || member_->arrival.is_under_way();
 }
 
@@ -151,7 +159,10 @@ void Changeover::step() {
   const bool is_seated = stage_ == Stage::kSeated || stage_ == Stage::kLastForwards;
   if (timer_ != nullptr && on_seated_ && !on_following_ && is_seated) end_seating({});
   if (timer_ != nullptr && on_left_) step_leaving(now);
-  if (timer_ != nullptr && !is_busy()) uv_timer_stop(timer_);
+  if (timer_ == nullptr) return;
+  if (is_busy()) return wake();
+  uv_timer_stop(timer_);
+  if (stage_ == Stage::kFollowing && wants_seat_ && retry_at_) start_timer(kWaitingStepMs, 0);
 }
 
 void Changeover::step_seat(base::Instant now) {

@@ -95,6 +95,7 @@ class Changeover {
 
   void wake();
   void step();
+  void start_timer(uint64_t delay_ms, uint64_t repeat_ms);
   bool is_busy() const;
   bool is_giving_up() const {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
