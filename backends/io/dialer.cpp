@@ -1,6 +1,7 @@
 #include "backends/io/dialer.h"
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <map>
 #include <memory>
@@ -54,6 +55,15 @@ class KnownAddresses {
 constexpr uint64_t kWaitForDnsMs = 50;
 
 }  // namespace
+
+std::string last_good_address(const Endpoint& endpoint) {
+  const std::vector<sockaddr_storage> addresses = KnownAddresses::instance().of(endpoint);
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (addresses.size() == 1) {
+    uv_ip_name(reinterpret_cast<const sockaddr*>(addresses.data()), text.data(), text.size());
+  }
+  return text.data();
+}
 
 // An attempt frees itself once neither its timer nor its DNS request can call back.
 class Dialer::Attempt final : public Stream::Listener {

@@ -28,6 +28,10 @@ struct Endpoint {
   tls::Choice tls{};
 };
 
+/// Returns the last good address of the endpoint's name, as numeric text. Returns
+/// an empty text if no address is known, or if the name has several.
+std::string last_good_address(const Endpoint& endpoint);
+
 class Dialer {
  public:
   /// Receives a connected stream that reports to `listener`, or nullptr and the reason for the

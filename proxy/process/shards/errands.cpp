@@ -5,6 +5,7 @@
 #include <utility>
 #include <variant>
 
+#include "backends/io/dialer.h"
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_look.h"
 #include "proxy/config/address.h"
@@ -54,6 +55,25 @@ redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
       config::parse_address(rules.replicate_from.empty() ? rules.address : rules.replicate_from);
   if (!address.ok()) return {};
   return {address.value().host, address.value().port};
+}
+
+/// Returns the host that the server at `follower` gets for its primary. Redis resolves a name on
+/// its main thread whenever the link is down. Without DNS, it would hang just when it must take
+/// over.
+std::string host_to_follow(const cluster::Backend& primary,
+                           const redis::ReplicationAddress& address,
+                           const redis::ReplicationAddress& follower) {
+  const auto numeric = [](const redis::ReplicationAddress& one) {
+    return io::last_good_address({.host = one.host, .port = one.port});
+  };
+  const auto is_local = [](const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; };
+  const std::string ip = numeric(address);
+  // Only the servers may know the meaning of replicate_from. A loopback address has a meaning
+  // only on this host, and a link-local address only with its interface.
+  const bool is_usable = !ip.empty() && primary.rules.replicate_from.empty() &&
+                         !ip.starts_with("fe80:") &&
+                         (!is_local(ip) || is_local(numeric(follower)) || is_local(follower.host));
+  return is_usable ? ip : address.host;
 }
 
 /// Returns true if the Dialer's words mean that nothing listens at the address.
@@ -177,14 +197,18 @@ void Errands::order(Server& server, const cluster::Order& order, const cluster::
     return end_order(server, {OrderEnd::kOvertaken});
   }
   const cluster::BackendSerial named = redis::other_server_of(order);
-  const redis::ReplicationAddress other = replication_address(map, named);
+  const redis::ReplicationAddress own = replication_address(map, server.errand.backend);
+  redis::ReplicationAddress other = replication_address(map, named);
   if (named != cluster::BackendSerial{} && other.port == 0) {
     return end_order(server, {OrderEnd::kRefused,
                               "the other server has no host and port: set its replicate_from"});
   }
   if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
-  const redis::Pipeline commands = redis::commands_of(
-      order, replication_address(map, server.errand.backend), other, server.names);
+  // FAILOVER TO needs the host that the other server has announced.
+  if (std::holds_alternative<cluster::Follow>(order.deed) && other.port != 0) {
+    other.host = host_to_follow(map.backends.at(named), other, own);
+  }
+  const redis::Pipeline commands = redis::commands_of(order, own, other, server.names);
   visitor_.set_timeout(server.visit, kPatience);
   visitor_.ask(server.visit, commands.bytes, commands.count(),
                [this, &server, order, commands](const Visitor::Replies& replies) {
