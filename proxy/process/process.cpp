@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <csignal>
 #include <cstring>
-#include <iostream>
 #include <utility>
 
 #include <nlohmann/json.hpp>
@@ -182,9 +181,11 @@ int Process::run() {
 bool Process::cannot_start(std::string_view event, std::initializer_list<io::LogField> fields) {
   io::log_error(event, fields);
   if (!settings_.log.file.empty()) {
-    std::cerr << "quorate: " << event;
-    for (const io::LogField& field : fields) std::cerr << "; " << field.name << ": " << field.value;
-    std::cerr << "\n";
+    std::string text = "quorate: " + std::string(event);
+    for (const io::LogField& field : fields) {
+      text.append("; ").append(field.name).append(": ").append(field.value);
+    }
+    io::print_error_output(text + "\n");
   }
   exit_code_ = kExitFailed;
   return false;
@@ -195,14 +196,14 @@ bool Process::load_configuration() {
   const auto colour =
       ::isatty(STDERR_FILENO) != 0 ? config::Colour::kAlways : config::Colour::kNever;
   if (!loaded.ok()) {
-    std::cerr << config::render(loaded.error(), colour);
+    io::print_error_output(config::render(loaded.error(), colour));
     exit_code_ = kExitConfiguration;
     return false;
   }
-  std::cerr << config::render(loaded.value().warnings, colour);
+  io::print_error_output(config::render(loaded.value().warnings, colour));
   settings_ = std::move(loaded).value().settings;
   if (!io::open_log(settings_.log)) {
-    std::cerr << "quorate: cannot open log file " << settings_.log.file << "\n";
+    io::print_error_output("quorate: cannot open log file " + settings_.log.file + "\n");
     exit_code_ = kExitFailed;
     return false;
   }
@@ -554,6 +555,7 @@ void Process::on_tick() {
   if (phase_ == Phase::kServing) resolver_.on_tick(*membership_, io::monotonic_now());
   service_.on_tick(io::monotonic_now(), workers_, accountant_);
   if (phase_ == Phase::kServing) cache_following_.step(*membership_);
+  refuse_blocked_reloads();
   step_upgrade();
 }
 
@@ -662,16 +664,7 @@ void Process::apply_settings(config::Settings next) {
 
 void Process::on_signal(int number) {
   if (number == SIGUSR2) return begin_upgrade({}, [](int, const std::string&) {});
-  if (number == SIGHUP) {
-    io::open_log(settings_.log);
-    if (successor_.is_starting()) {
-      has_postponed_reload_ = true;
-      return io::log_info("the reload waits for the upgrade");
-    }
-    const auto outcome = try_reload(false);
-    io::print_error_output(outcome.diagnostics);
-    return;
-  }
+  if (number == SIGHUP) return reload_on_signal();
   if (phase_ != Phase::kServing) return stop("second signal");
   if (predecessor_.is_taking_over()) return stop("signal");
   if (exodus_) return leave();
@@ -721,6 +714,7 @@ void Process::stop(std::string_view why) {
   cache_following_.close();
   discoverer_.close();
   resolver_.close();
+  reload_reader_.close();
   faults_.close();
   if (drill_office_) drill_office_->close();
   if (admin_) admin_->close();

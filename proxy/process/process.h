@@ -45,6 +45,7 @@
 #include "proxy/process/memory_keeper.h"
 #include "proxy/process/operator_command.h"
 #include "proxy/process/operator_steps.h"
+#include "proxy/process/reload_reader.h"
 #include "proxy/process/replica_upkeep.h"
 #include "proxy/process/script_keeper.h"
 #include "proxy/process/service/service_manager.h"
@@ -118,7 +119,16 @@ class Process final : private admin::Commands {
   bool unpause(const std::string& name) override;
 
   // Reload (reloading.cpp). A step that returns a text returns why the reload is refused, or "".
-  admin::ReloadOutcome try_reload(bool is_dry_run);
+  struct ReloadOrder {
+    bool is_dry_run = false;
+    std::function<void(admin::ReloadOutcome)> answer;
+  };
+  void refuse_blocked_reloads();
+  void reload_on_signal();
+  bool postpones_reload();  ///< returns true if a signal's reload must wait for an upgrade
+  void read_for_reloads();
+  void answer_reload(const ReloadFiles& files, const ReloadOrder& order);
+  admin::ReloadOutcome try_reload(const ReloadFiles& files, bool is_dry_run);
   std::string open_admin(const config::AdminSettings& next, bool is_dry_run,
                          const io::ListeningSocket*& socket);
   std::string objection_to_removal(const OperatorCommand& command) const;
@@ -214,6 +224,12 @@ class Process final : private admin::Commands {
   std::optional<OperatorSteps> operator_steps_;
   StrayJob stray_job_;
   std::optional<admin::HttpServer> admin_;
+
+  ReloadReader reload_reader_{mailbox_};
+  base::Instant reload_began_{};
+  std::optional<ServiceManager::Reloading> reloading_;
+  std::vector<ReloadOrder> waiting_reloads_;  ///< these need the next read
+  bool has_reload_signal_ = false;            ///< so does a SIGHUP
 
   upgrade::Predecessor predecessor_{&loop_, predecessor_upcalls()};
   upgrade::Channel upgrade_channel_{&loop_};  ///< to the new process

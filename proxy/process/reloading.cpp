@@ -1,15 +1,9 @@
 // The reload of the configuration, a part of Process. Everything that can fail comes first: the
 // file, the objections, the new sockets. After that the reload cannot be refused any more.
-#include <fcntl.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
-#include <filesystem>
-#include <optional>
-#include <system_error>
 #include <utility>
 
 #include "proxy/admin/tls_note.h"
@@ -18,6 +12,7 @@
 #include "proxy/config/reload.h"
 #include "proxy/config/text_of.h"
 #include "proxy/control/seed.h"
+#include "proxy/io/clock.h"
 #include "proxy/io/log.h"
 #include "proxy/process/process.h"
 
@@ -25,29 +20,10 @@ namespace quorate::process {
 
 namespace {
 
+constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
+
 io::ListenSpec admin_spec(const config::AdminSettings& admin) {
   return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
-}
-
-/// Returns an error text, or an empty text. The log creates its file and the folders above it, so
-/// this function creates the first entry that is missing, and removes it again.
-std::string problem_with_log_file(const std::string& file) {
-  if (file.empty()) return {};
-  const auto is_missing = [](const std::filesystem::path& path) {
-    std::error_code ignored;
-    return !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
-  };
-  std::filesystem::path entry = file;
-  bool works = false;
-  if (is_missing(entry)) {
-    while (entry.has_parent_path() && is_missing(entry.parent_path())) entry = entry.parent_path();
-    works = ::mkdir(entry.c_str(), 0700) == 0 && ::rmdir(entry.c_str()) == 0;
-  } else {
-    const int fd =
-        ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666);
-    works = fd >= 0 && ::close(fd) == 0;
-  }
-  return works ? "" : "cannot open " + file + ": " + std::strerror(errno) + " (log.file)";
 }
 
 std::vector<std::string> reload_lines(const config::Settings& running,
@@ -65,17 +41,65 @@ std::vector<std::string> reload_lines(const config::Settings& running,
 }  // namespace
 
 void Process::reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) {
-  admin::ReloadOutcome outcome = try_reload(is_dry_run);
-  if (!outcome.ok || is_dry_run) return answer(std::move(outcome));
-  queries_.gather_counters(
-      [outcome = std::move(outcome), answer = std::move(answer)](const auto&) { answer(outcome); });
+  waiting_reloads_.push_back({is_dry_run, std::move(answer)});
+  read_for_reloads();
 }
 
-admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
-  std::optional<ServiceManager::Reloading> reloading;
-  if (!is_dry_run) reloading.emplace(service_);
+/// Runs at each tick, so no order waits for long behind a read that hangs.
+void Process::refuse_blocked_reloads() {
+  if (waiting_reloads_.empty() || io::monotonic_now() - reload_began_ < kLongestReloadRead) return;
+  admin::ReloadOutcome refusal;
+  refusal.diagnostics = "error: an earlier reload still waits for " + options_.config_file +
+                        ", or for a file that it names\n";
+  for (const ReloadOrder& order : std::exchange(waiting_reloads_, {})) order.answer(refusal);
+}
+
+void Process::reload_on_signal() {
+  if (postpones_reload()) {
+    io::open_log(settings_.log);
+    return;
+  }
+  has_reload_signal_ = true;
+  read_for_reloads();
+}
+
+bool Process::postpones_reload() {
+  if (!successor_.is_starting()) return false;
+  has_postponed_reload_ = true;
+  io::log_info("the reload waits for the upgrade");
+  return true;
+}
+
+/// An order never uses a read that has begun before it, because the file may have changed since.
+void Process::read_for_reloads() {
+  if (reload_reader_.is_reading() || (waiting_reloads_.empty() && !has_reload_signal_)) return;
+  const bool has_signal = std::exchange(has_reload_signal_, false);
+  if (has_signal || !std::ranges::all_of(waiting_reloads_, &ReloadOrder::is_dry_run)) {
+    reloading_.emplace(service_);
+  }
+  reload_began_ = io::monotonic_now();
+  reload_reader_.read(
+      options_.config_file, settings_.log, has_signal,
+      [this, has_signal, orders = std::exchange(waiting_reloads_, {})](const ReloadFiles& files) {
+        if (has_signal && !postpones_reload()) {
+          io::print_error_output(try_reload(files, false).diagnostics);
+        }
+        for (const ReloadOrder& order : orders) answer_reload(files, order);
+        reloading_.reset();
+        read_for_reloads();
+      });
+}
+
+void Process::answer_reload(const ReloadFiles& files, const ReloadOrder& order) {
+  admin::ReloadOutcome outcome = try_reload(files, order.is_dry_run);
+  if (!outcome.ok || order.is_dry_run) return order.answer(std::move(outcome));
+  queries_.gather_counters(
+      [outcome = std::move(outcome), answer = order.answer](const auto&) { answer(outcome); });
+}
+
+admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_run) {
   admin::ReloadOutcome outcome;
-  auto loaded = config::load_file(options_.config_file, config::process_environment());
+  const config::LoadResult& loaded = files.loaded;
   if (!loaded.ok()) {
     outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
     if (is_dry_run) return outcome;
@@ -104,7 +128,7 @@ admin::ReloadOutcome Process::try_reload(bool is_dry_run) {
   if (!topology_.roster().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
-  if (why.empty() && !(next.log == settings_.log)) why = problem_with_log_file(next.log.file);
+  if (why.empty()) why = files.log_problem;
   if (why.empty()) why = listeners_.prepare(next, worker_count_, is_dry_run);
   if (why.empty() && moves_admin) why = open_admin(next.admin, is_dry_run, admin_socket);
   outcome.ok = why.empty();

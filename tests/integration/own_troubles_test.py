@@ -1,11 +1,14 @@
-"""A proxy goes on with its work while its log or its DNS is stuck, or its host is overloaded."""
+"""A proxy goes on with its work while its log, its files or its DNS are stuck, or its host is overloaded."""
 
+import contextlib
 import fcntl
+import http.client
 import os
+import select
 import signal
 import time
 
-from harness import HOST, QUORATE, Quorate, main, wait_until
+from harness import HOST, PATIENCE, QUORATE, Quorate, main, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -26,9 +29,13 @@ class OwnTroubles(ShardsTest):
         # Each refused reload logs the unknown keys. Together they exceed the queue.
         with open(config, "a") as file:
             file.writelines(f"{'x' * 500}{number} = 1\n" for number in range(20))
-        for _ in range(150):
-            proxy.signal(signal.SIGHUP)
-            self.assertEqual(proxy.get("/metrics")[0], 200)
+
+        def refuse_reloads(count):
+            for _ in range(count):
+                with contextlib.closing(http.client.HTTPConnection(proxy.admin, timeout=30 * PATIENCE)) as admin:
+                    admin.request("POST", "/api/v1/reload", headers={"Authorization": f"Bearer {proxy.token()}"})
+                    self.assertIn(b"xxx", admin.getresponse().read())
+        refuse_reloads(150)
         seen = bytearray()
 
         def reports_the_loss():
@@ -42,10 +49,30 @@ class OwnTroubles(ShardsTest):
         fcntl.fcntl(reader, fcntl.F_SETPIPE_SZ, 1 << 20)
         wait_until(reports_the_loss, "the count of the dropped lines")
 
-        for _ in range(60):
-            proxy.signal(signal.SIGHUP)
-            proxy.get("/metrics")
+        refuse_reloads(120)
+        proxy.signal(signal.SIGHUP)
         self.assertEqual(proxy.end(), 0)  # the pipe is full again
+
+    def test_a_reload_that_waits_for_a_file_blocks_nothing(self):
+        proxy = self.quorate({"p": {"backends": [self.redis().address]}})
+        with open(proxy.config, "rb") as file:
+            text = file.read()
+        os.remove(proxy.config)
+        os.mkfifo(proxy.config)
+
+        def block_a_reload():
+            writer = open(proxy.config, "r+b", buffering=0)
+            self.addCleanup(writer.close)
+            writer.write(text)
+            proxy.signal(signal.SIGHUP)
+            wait_until(lambda: not select.select([writer], [], [], 0)[0], "the read to begin")
+            self.assertEqual(proxy.get("/metrics")[0], 200)
+            return writer
+        block_a_reload().close()
+        wait_until(lambda: proxy.events("reloaded"), "the reload to end")
+        block_a_reload()
+        self.assertIn("still waits for", proxy.reload().stderr)
+        self.assertEqual(proxy.end(), 0)
 
     def test_a_failover_uses_the_last_good_addresses_while_dns_does_not_answer(self):
         self.env.update(LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), "libfake_dns.so"),
@@ -63,8 +90,12 @@ class OwnTroubles(ShardsTest):
             except EOFError:
                 return None
         wait_until(lambda: ask("SET", "before", "v") == b"OK", "a write")
+        primary = self.primary_of(member, servers)
+        with Resp(f"{HOST}:{next(one.port for one in servers if one is not primary)}") as replica:
+            # With a name, the replica would hang in its own lookup.
+            self.assertEqual(replica.ask("ROLE")[1], HOST.encode())
         os.replace(self.write("hosts.new", "silent"), self.path("hosts"))
-        self.primary_of(member, servers).kill()
+        primary.kill()
         wait_until(lambda: ask("SET", "after", "v") == b"OK", "a write at the new primary")
         self.assertEqual(ask("GET", "before"), b"v")
 

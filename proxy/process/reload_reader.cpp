@@ -1,0 +1,76 @@
+#include "proxy/process/reload_reader.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include "proxy/io/log.h"
+
+namespace quorate::process {
+
+namespace {
+
+/// Returns an error text, or an empty text. The log creates its file and the folders above it, so
+/// this function creates the first entry that is missing, and removes it again.
+std::string problem_with_log_file(const std::string& file) {
+  if (file.empty()) return {};
+  const auto is_missing = [](const std::filesystem::path& path) {
+    std::error_code ignored;
+    return !std::filesystem::exists(std::filesystem::symlink_status(path, ignored));
+  };
+  std::filesystem::path entry = file;
+  bool works = false;
+  if (is_missing(entry)) {
+    while (entry.has_parent_path() && is_missing(entry.parent_path())) entry = entry.parent_path();
+    works = ::mkdir(entry.c_str(), 0700) == 0 && ::rmdir(entry.c_str()) == 0;
+  } else {
+    const int fd =
+        ::open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK | O_CLOEXEC, 0666);
+    works = fd >= 0 && ::close(fd) == 0;
+  }
+  return works ? "" : "cannot open " + file + ": " + std::strerror(errno) + " (log.file)";
+}
+
+}  // namespace
+
+void ReloadReader::read(std::string config_file, config::LogSettings log, bool reopens_log,
+                        std::function<void(const ReloadFiles&)> done) {
+  std::packaged_task<void()> task([this, shared = shared_, config_file = std::move(config_file),
+                                   log = std::move(log), reopens_log, done = std::move(done)] {
+    if (reopens_log) io::open_log(log);
+    const auto files = std::make_shared<ReloadFiles>(
+        ReloadFiles{config::load_file(config_file, config::process_environment()), {}});
+    if (files->loaded.ok() && !(files->loaded.value().settings.log == log)) {
+      files->log_problem = problem_with_log_file(files->loaded.value().settings.log.file);
+    }
+    const std::lock_guard lock(shared->mutex);
+    if (shared->mailbox == nullptr) return;
+    shared->mailbox->post([this, files, done] {
+      if (!is_reading()) return;
+      thread_.join();
+      done(*files);
+    });
+  });
+  ended_ = task.get_future();
+  thread_ = std::thread(std::move(task));
+}
+
+void ReloadReader::close() {
+  {
+    const std::lock_guard lock(shared_->mutex);
+    shared_->mailbox = nullptr;
+  }
+  if (!is_reading()) return;
+  // A thread that is not blocked must end before the process frees the state of its libraries.
+  const bool has_ended = ended_.wait_for(std::chrono::seconds(3)) == std::future_status::ready;
+  has_ended ? thread_.join() : thread_.detach();
+}
+
+}  // namespace quorate::process

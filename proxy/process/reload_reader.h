@@ -1,0 +1,48 @@
+// ReloadReader: reads the files of a reload on a thread, because a pipe or a network file system
+// can block a read without end. One read runs at a time. Process applies the result
+// (reloading.cpp).
+#pragma once
+
+#include <functional>
+#include <future>
+#include <memory>
+#include <mutex>
+#include <string>
+#include <thread>
+
+#include "proxy/config/load.h"
+#include "proxy/io/mailbox.h"
+
+namespace quorate::process {
+
+struct ReloadFiles {
+  config::LoadResult loaded;
+  std::string log_problem;  ///< why the new log file cannot be opened, or empty
+};
+
+class ReloadReader {
+ public:
+  explicit ReloadReader(io::Mailbox& mailbox) : shared_(std::make_shared<Shared>()) {
+    shared_->mailbox = &mailbox;
+  }
+
+  bool is_reading() const { return thread_.joinable(); }
+  /// Calls `done` through the mailbox. `log` is the running log, which `reopens_log` opens anew
+  /// first. REQUIRES: !is_reading().
+  void read(std::string config_file, config::LogSettings log, bool reopens_log,
+            std::function<void(const ReloadFiles&)> done);
+  /// Leaves a blocked thread behind. No call comes afterwards.
+  void close();
+
+ private:
+  struct Shared {
+    std::mutex mutex;
+    io::Mailbox* mailbox = nullptr;  ///< nullptr after close()
+  };
+
+  const std::shared_ptr<Shared> shared_;
+  std::thread thread_;
+  std::future<void> ended_;
+};
+
+}  // namespace quorate::process
