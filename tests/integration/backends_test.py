@@ -223,10 +223,12 @@ class Backends(harness.Test):
     def test_who_subscribes_or_selects_where_nobody_is_may_connect_again(self):
         proxy, (server,) = self.redis_pool(1, **QUICK)
         server.kill()
-        for command in ("SUBSCRIBE", "news"), ("PSUBSCRIBE", "*"), ("SELECT", "3"):
+        for command in ("SUBSCRIBE", "news"), ("PSUBSCRIBE", "*"), ("BLPOP", "q", 0), ("SELECT", "3"):
             client = self.client(proxy)
             wait_until(lambda: isinstance(client.ask("GET", "x"), Error), "the loss to be noticed")
-            self.assertTrue(client.ask(*command).endswith(b" unavailable"))
+            client.send(*command)
+            if command[0] == "SELECT":
+                self.assertTrue(client.read().endswith(b" unavailable"))
             self.assertTrue(client.at_end())
         client = self.client(proxy)
         self.assertEqual(client.ask("SELECT", "0"), b"OK")

@@ -163,7 +163,6 @@ class SomeClients(Alone):
             self.assertAlmostEqual(len(chosen), 10, delta=2)
             self.assertEqual(failing(), chosen)
             self.assertIsNone(chosen[0].ask("GET", self.other_key))
-            self.assert_unavailable(chosen[0].ask("BLPOP", self.key, 0))
         with self.drill.fault("flaky", self.hit, failing=1, clients=0.25):
             self.assertEqual(failing(), chosen)
 
@@ -180,6 +179,9 @@ class SomeClients(Alone):
             # One delay for each command would take 100 s.
             self.assertEqual(chosen[0].ask_all([("INCR", self.key)] * 500), list(range(41, 541)))
             self.assertTrue(0.13 < time.monotonic() - began < 50)
+
+        with self.drill.fault("dead", self.hit, clients=0.25):
+            self.assertRaises(EOFError, chosen[0].ask, "BLPOP", self.key, 0)
         self.assertEqual(self.proxy.events("backend ejected"), [])
 
     def test_a_command_for_a_frozen_server_fails_at_the_timeout_and_is_not_executed(self):

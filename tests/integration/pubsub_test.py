@@ -235,12 +235,15 @@ class ManyBackends(harness.Test):
             for client, (channel,) in list(zip(clients, by_owner))[1:]:
                 self.assertEqual(other.ask("PUBLISH", channel, "x"), 1)
                 self.assertEqual(client.read(), message(channel, "x"))
-            self.assertIsInstance(other.ask("SUBSCRIBE", by_owner[0][0]), Error)
+            other.send("SUBSCRIBE", by_owner[0][0])
             self.assertTrue(other.at_end())
 
         def subscribes():
             with Resp(self.proxy.address()) as client:
-                return not isinstance(client.ask("SUBSCRIBE", by_owner[0][0]), Error)
+                try:
+                    return client.ask("SUBSCRIBE", by_owner[0][0])[0] == b"subscribe"
+                except EOFError:
+                    return False
         self.servers[0].start()
         wait_until(subscribes, "the backend to be used again")
 

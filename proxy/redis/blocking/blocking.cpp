@@ -91,11 +91,12 @@ link::Backend& Blocking::any_to_wait_on(const Session& session) {
 Progress Blocking::block_on_one(const Command& command, link::Backend& backend) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
-  if (!backend.available()) return replies_.refuse_unavailable(session, backend);
+  if (!backend.available()) return replies_.refuse_unavailable(session, backend, true);
   if (const Stop stop = databases_.require(session, backend)) return *stop;
-  if (const Stop stop = replies_.check(session, backend, relay_.links.pin(session, backend))) {
-    return *stop;
-  }
+  const OrWait<PinResult> pin = relay_.links.pin(session, backend);
+  if (pin.result == PinResult::kUnavailable)
+    return replies_.refuse_unavailable(session, backend, true);
+  if (const Stop stop = replies_.check(session, backend, pin)) return *stop;
   relay_.requests.select_database(*session.pin, session.database);
   invalidations_.send_caching(session, *session.pin);
   const bool is_wait = waits_for_writes(spec, command.arguments);

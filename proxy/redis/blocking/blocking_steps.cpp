@@ -91,11 +91,7 @@ void BlockingSteps::refuse(Session& session, const link::Backend& backend, PinRe
   } else if (result == PinResult::kAllLent) {
     wire::append_error(text_, relay::Links::all_lent_error(backend));
   } else {
-    if (session.blocked->rounds > 0) {
-      session.closing = session.blocked->is_silent = true;  // as in Output::close_blocked()
-    } else if (relay_.clients.hang_up(session)) {
-      return;
-    }
+    session.closing = session.blocked->is_silent = true;  // as in Output::close_blocked()
     append_no_reply(text_, backend, RequestEnd::kNotExecuted);
   }
   rounds_.end(session, text_);

@@ -63,7 +63,8 @@ Progress OwnReplies::refuse_subcommand(Session& session, Arguments arguments) {
   return kDone;
 }
 
-Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend) {
+Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend,
+                                        bool blocks) {
   if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
     return refuse(session, std::exchange(session.tracking->refusal, {}));
   }
@@ -77,7 +78,8 @@ Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& b
     return Wait::kLead;
   }
   auto failure = failed_.take(session);
-  if ((!failure || failure->is_lost) && relay_.clients.hang_up(session, true)) {
+  if ((!failure || failure->is_lost) && (blocks || relay_.clients.hang_up(session, true))) {
+    session.closing = true;
     relay_.meter.on_refused_silently(session);
     return kDone;
   }

@@ -33,8 +33,9 @@ class OwnReplies {
   Progress refuse_form(const Command& command, std::string_view container);
   Progress refuse_subcommand(Session& session, Arguments arguments);
   /// Refuses a command that got no link to `backend`, with the most specific reason. In a pool with
-  /// close_on_failure, a lost backend closes the client instead.
-  Progress refuse_unavailable(Session& session, const link::Backend& backend);
+  /// close_on_failure, a lost backend closes the client instead. So it does if the command
+  /// `blocks`.
+  Progress refuse_unavailable(Session& session, const link::Backend& backend, bool blocks = false);
 
   /// Returns nothing if `pick` is a link. Otherwise the command waits, or is refused.
   Stop check(Session& session, const link::Backend& backend, OrWait<Pick> pick) {

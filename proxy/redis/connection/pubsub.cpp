@@ -138,12 +138,8 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:
-      // Clients subscribe again only after a reconnect, so the connection is closed.
-      if (relay_.clients.hang_up(session, true)) {
-        relay_.meter.on_refused_silently(session);
-      } else {
-        replies_.send_error(session, subscriptions_.refusal());
-      }
+      // Clients subscribe again only after a reconnect, and many exit on an error.
+      relay_.meter.on_refused_silently(session);
       session.closing = true;
       return kDone;
     case Subscriptions::Verdict::kReady: break;

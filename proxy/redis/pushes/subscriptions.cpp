@@ -207,7 +207,7 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       if (!is_open) {
         if (has_enough || !has_home(topic, backend)) continue;
         if (relay_.leads.waits_after_failure(backend)) return Verdict::kNoLead;
-        refuse("ERR backend " + backend.label() + " unavailable");
+        release_wanted(subscriber);
         return Verdict::kLost;
       }
       if (!belongs(topic, backend)) continue;

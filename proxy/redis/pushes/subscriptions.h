@@ -59,7 +59,7 @@ class Subscriptions final : public Receiver {
     kFull,     ///< the command must return Wait::kBackend
     kNoLead,   ///< the command must return Wait::kLead
     kRefused,  ///< refusal() has the error, without its "-"
-    kLost,     ///< a backend is unavailable; refusal() has the error
+    kLost,     ///< a backend is unavailable
   };
   /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
   Verdict prepare(Session& session, Kind kind, std::span<const std::string_view> names);
