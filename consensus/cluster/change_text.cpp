@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster {
 namespace {
@@ -120,8 +121,8 @@ class Describer {
     return "the file of member " + name_of(c.member) + " has the pools:" + names;
   }
   std::string operator()(const SetShard& c) const {
-    std::string text = "shard " + c.next.name + " in view " + plain(c.next.view) + ": " +
-                       name_of(c.next.primary.backend) + " leads";
+    std::string text = "shard " + shown_shard_name(c.next.name) + " in view " + plain(c.next.view) +
+                       ": " + name_of(c.next.primary.backend) + " leads";
     for (const Follower& follower : c.next.followers) {
       text += ", " + name_of(follower.server.backend) + " (" + to_string(follower.stage) + ")";
     }
@@ -129,7 +130,7 @@ class Describer {
                                           : text + "; " + name_of(c.next.heir) + " takes over";
   }
   std::string operator()(const RemoveShard& c) const {
-    return "remove shard " + c.name + " from " + name_of(c.pool);
+    return "remove shard " + shown_shard_name(c.name) + " from " + name_of(c.pool);
   }
   std::string operator()(const AdoptServers& c) const {
     return "adopt the data of " + plain(c.backends.size()) + " servers of " + name_of(c.pool);

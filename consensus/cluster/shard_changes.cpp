@@ -5,6 +5,7 @@
 
 #include "consensus/base/fields.h"
 #include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/shard_name.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -102,12 +103,12 @@ std::optional<std::string> shards_problem(const PoolRules& rules,
   for (const BackendRules& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
   for (const auto& [name, servers] : shards) {
     if (servers.size() > kMaxShardServers) {
-      return "shard " + std::string(name) + " can have at most " +
+      return "shard " + shown_shard_name(name) + " can have at most " +
              std::to_string(kMaxShardServers) + " servers";
     }
     const uint32_t weight = servers.front()->weight;
     if (std::ranges::any_of(servers, [&](const auto* one) { return one->weight != weight; })) {
-      return "the servers of shard " + std::string(name) + " must have the same weight";
+      return "the servers of shard " + shown_shard_name(name) + " must have the same weight";
     }
   }
   return std::nullopt;
@@ -161,7 +162,8 @@ Verdict check(const ClusterMap& map, const SetShard& change) {
   const Shard* shard = pool->second.find_shard(next.name);
   if (shard == nullptr) return no_such("shard");
   if (shard->index != next.index) {
-    return refuse(RefusalKind::kConflict, "shard " + next.name + " has changed in the meantime");
+    return refuse(RefusalKind::kConflict,
+                  "shard " + shown_shard_name(next.name) + " has changed in the meantime");
   }
   if (next.index >= kMaxShardNumber) {
     return refuse(RefusalKind::kLimit, "the numbers of the shard are used up");

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <ostream>
 
+#include "consensus/cluster/shard_name.h"
 #include "consensus/cluster/slot_members.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/load.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -45,7 +45,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
       ring.members.push_back(member);
       ring.servers.push_back(
           {first->name, first->address.text(), "-",
-           pool.has_shards() ? control::shown_shard_name(member.name) : member.name});
+           pool.has_shards() ? cluster::shown_shard_name(member.name) : member.name});
     }
     rings.push_back(std::move(ring));
   }

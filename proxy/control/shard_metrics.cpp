@@ -4,8 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/metrics_page.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/control/shard_report.h"
 
 namespace quorate::control {
@@ -83,7 +83,7 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
                                  const ProgressBook& progress) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
     return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name),
-                       escaped(shown_shard_name(shard.name)));
+                       escaped(cluster::shown_shard_name(shard.name)));
   };
   Labelled<const cluster::Losses*> pools;
   Labelled<ShardFigures> shards;

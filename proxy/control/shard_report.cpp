@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/account/wording.h"
-#include "proxy/control/shard_name.h"
 
 namespace quorate::control {
 
@@ -64,7 +64,8 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
   for (const cluster::Shard& shard : pool.shards) {
     if (!has_followers(pool.rules.consistency) || copies_of(map, failing, shard) >= 2) continue;
     lines.push_back(fmt::format("pool {}: shard {} {}", pool.rules.name,
-                                shown_shard_name(shard.name), copies_warning(map, failing, shard)));
+                                cluster::shown_shard_name(shard.name),
+                                copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial) continue;
@@ -142,7 +143,7 @@ relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& fai
   for (const auto& [serial, backend] : map.backends) {
     const cluster::Shard* shard = shard_of(map, backend);
     if (shard == nullptr) continue;
-    facts.servers[serial] = {shown_shard_name(shard->name), role_in(*shard, serial),
+    facts.servers[serial] = {cluster::shown_shard_name(shard->name), role_in(*shard, serial),
                              progress.lag_of(*shard, serial)};
   }
   return facts;

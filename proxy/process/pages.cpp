@@ -7,11 +7,11 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/admin/replies.h"
 #include "proxy/config/expiry.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/metrics.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/process/desk/drill_watch.h"
@@ -364,7 +364,7 @@ std::string ring_json(const cluster::ClusterMap& map) {
                                  {"server", server.rules.name},
                                  {"address", server.rules.address}});
       if (!pool.shards.empty())
-        json["members"].back()["shard"] = control::shown_shard_name(one.member.name);
+        json["members"].back()["shard"] = cluster::shown_shard_name(one.member.name);
     }
     if (pool.rules.versioned()) {
       json["replicas"] = pool.rules.replicas;

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/process/consequences.h"
 
 namespace quorate::process {
@@ -22,7 +22,7 @@ using cluster::Shard;
 const Shard* shard_named(const cluster::Pool& pool, const std::string& name) {
   if (const Shard* shard = pool.find_shard(name)) return shard;
   const auto is_meant = [&](const Shard& one) {
-    return control::shown_shard_name(one.name) == name;
+    return cluster::shown_shard_name(one.name) == name;
   };
   if (std::ranges::count_if(pool.shards, is_meant) != 1) return nullptr;
   return &*std::ranges::find_if(pool.shards, is_meant);
@@ -104,7 +104,7 @@ class ShardPlanner {
     const bool is_copy =
         server.serial == shard.primary.backend || (follower != nullptr && counts(*follower));
     if (is_copy && std::ranges::count_if(shard.followers, counts) == 1) {
-      tell("shard " + control::shown_shard_name(shard.name) +
+      tell("shard " + cluster::shown_shard_name(shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
   }
@@ -160,11 +160,12 @@ class ShardPlanner {
       return problem;
     }
     if (pool_.find_shard(name) != nullptr) {
-      return "shard " + name + " exists: give --shard " + name +
+      const std::string shown = cluster::shown_shard_name(name);
+      return "shard " + shown + " has this name on the ring: give --shard " + shown +
              " to add the server to it, or another --name for a new shard";
     }
     command_.text =
-        fmt::format("add shard {} to {}", control::shown_shard_name(name), pool_.rules.name);
+        fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.rules.name);
     tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.followers.empty() && follows()) {
       tell(
@@ -189,7 +190,7 @@ class ShardPlanner {
       return problem;
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
                                 request_.followers.empty() ? "" : " and the others",
-                                control::shown_shard_name(name), pool_.rules.name);
+                                cluster::shown_shard_name(name), pool_.rules.name);
     tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_followers());
     return {};
   }
@@ -216,7 +217,7 @@ class ShardPlanner {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a follower takes the lead of shard " + control::shown_shard_name(shard.name) +
+      tell("a follower takes the lead of shard " + cluster::shown_shard_name(shard.name) +
            "; clients see no error");
       command_.awaits.not_leading = server.rules.address;
       if (server.state == BackendState::kDraining) return {};
@@ -227,7 +228,7 @@ class ShardPlanner {
   std::string remove(const Shard& shard, const Backend& server) {
     if (server.serial != shard.primary.backend) {
       command_.text =
-          "remove " + name_of(server) + " from shard " + control::shown_shard_name(shard.name);
+          "remove " + name_of(server) + " from shard " + cluster::shown_shard_name(shard.name);
       note_copies_without(shard, server);
       if (server.state == BackendState::kUp) {
         if (auto problem = then_do(cluster::DrainBackend{server.serial, true}); !problem.empty()) {
@@ -256,12 +257,12 @@ class ShardPlanner {
     if (!request_.force || heir == servers.end()) {
       return name_of(primary) + " leads its shard, and no follower counts. " +
              (heir == servers.end()
-                  ? "Add a server with --shard " + control::shown_shard_name(shard.name) + " first"
+                  ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
                   : "Wait for a follower, or give up the shard's data with --force") +
              "; --whole-shard removes the shard";
     }
     command_.text = "give up " + name_of(primary) + ", and let " + (*heir)->rules.name + " lead";
-    tell("the keys of shard " + control::shown_shard_name(shard.name) +
+    tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
          " are lost, except for those that " + (*heir)->rules.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
@@ -299,11 +300,11 @@ class ShardPlanner {
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " +
-             control::shown_shard_name(shard.name) +
+             cluster::shown_shard_name(shard.name) +
              ": start it again, or give up its data with --force";
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
-                                rules.address, control::shown_shard_name(shard.name), name_of(old));
+                                rules.address, cluster::shown_shard_name(shard.name), name_of(old));
     if (follows()) tell(how_it_joins());
     tell("no key moves, and clients see no error");
     if (follows()) command_.awaits.counting.push_back(rules.address);
@@ -315,7 +316,7 @@ class ShardPlanner {
 
   std::string remove_shard(const Shard& shard) {
     command_.text = fmt::format("remove shard {} from {}, with all its servers",
-                                control::shown_shard_name(shard.name), pool_.rules.name);
+                                cluster::shown_shard_name(shard.name), pool_.rules.name);
     std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
     note_moved_keys();
     return problem;
@@ -328,7 +329,7 @@ class ShardPlanner {
       if (shard_name_of(rules) == shard.name) rules.weight = weight;
     }
     command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
-                                control::shown_shard_name(shard.name), pool_.rules.name,
+                                cluster::shown_shard_name(shard.name), pool_.rules.name,
                                 server.rules.weight, weight);
     std::string problem = then_do(definition);
     note_moved_keys();

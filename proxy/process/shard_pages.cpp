@@ -4,8 +4,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/admin/replies.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/control/shard_report.h"
 
 namespace quorate::process {
@@ -24,7 +24,7 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
     return pages.map.backends.at(serial).rules.address;
   };
   const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
-  admin::ShardReply reply{.name = control::shown_shard_name(shard.name),
+  admin::ShardReply reply{.name = cluster::shown_shard_name(shard.name),
                           .view = shard.view,
                           .primary = address_of(shard.primary.backend),
                           .copies = copies,
@@ -60,7 +60,7 @@ const char* loss_stage_word(cluster::LossStage stage) {
 admin::FailoverReply failover_reply(const cluster::Pool& pool, const cluster::Loss& loss) {
   const cluster::LossFindings& found = loss.findings;
   admin::FailoverReply reply{.number = loss.number,
-                             .shard = control::shown_shard_name(loss.shard),
+                             .shard = cluster::shown_shard_name(loss.shard),
                              .cause = std::string(control::cause_text(loss.cause)),
                              .from = loss.former_address,
                              .to = loss.successor_address,
@@ -99,7 +99,7 @@ void ShardPages::describe(const cluster::Pool& pool, Json& json) const {
 void ShardPages::describe(const cluster::Backend& backend, Json& json) const {
   const cluster::Shard* shard = shard_of(map, backend);
   if (shard == nullptr) return;
-  json["shard"] = control::shown_shard_name(shard->name);
+  json["shard"] = cluster::shown_shard_name(shard->name);
   json["role"] = control::role_in(*shard, backend.serial);
   if (const auto lag = progress.lag_of(*shard, backend.serial)) {
     json["lag_bytes"] = lag->bytes;

@@ -4,8 +4,8 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/account/wording.h"
-#include "proxy/control/shard_name.h"
 #include "proxy/control/shard_report.h"
 
 namespace quorate::control {
@@ -32,13 +32,14 @@ void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
     const auto was = primaries.find(shard.name);
     if (was == primaries.end() || was->second == shard.primary.backend) continue;
     const std::string& address = map.backends.at(shard.primary.backend).rules.address;
-    news.events.push_back({.time_ms = now_ms,
-                           .kind = EventKind::kLeadMoved,
-                           .pool = pool.rules.name,
-                           .backend = address,
-                           .epoch = pool.epoch,
-                           .text = fmt::format("{} now leads shard {} of {}", address,
-                                               shown_shard_name(shard.name), pool.rules.name)});
+    news.events.push_back(
+        {.time_ms = now_ms,
+         .kind = EventKind::kLeadMoved,
+         .pool = pool.rules.name,
+         .backend = address,
+         .epoch = pool.epoch,
+         .text = fmt::format("{} now leads shard {} of {}", address,
+                             cluster::shown_shard_name(shard.name), pool.rules.name)});
   }
 }
 

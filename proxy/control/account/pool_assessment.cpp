@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/account/wording.h"
-#include "proxy/control/shard_name.h"
 
 namespace quorate::control {
 
@@ -228,7 +228,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
       add(IncidentKind::kOneCopy, Severity::kDegraded,
           "has only one copy of " +
               (lacking.size() == 1
-                   ? "shard " + shown_shard_name(pool_.shards[last].name)
+                   ? "shard " + cluster::shown_shard_name(pool_.shards[last].name)
                    : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
           ids)
           .incident;

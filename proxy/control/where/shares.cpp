@@ -6,7 +6,7 @@
 
 #include "consensus/base/random.h"
 #include "consensus/base/text.h"
-#include "proxy/control/shard_name.h"
+#include "consensus/cluster/shard_name.h"
 
 namespace quorate::control {
 
@@ -58,7 +58,8 @@ std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterM
     for (size_t i = 0; i < shares.size(); ++i) {
       const relay::BackendPlan& server = *plan.backends[pool.members[i]];
       if (server.is_nobody()) continue;
-      std::string name = pool.shards.empty() ? server.name : shown_shard_name(pool.shards[i].name);
+      std::string name =
+          pool.shards.empty() ? server.name : cluster::shown_shard_name(pool.shards[i].name);
       std::string address = server.label;
       if (const auto agreed = map.backends.find(server.serial); agreed != map.backends.end()) {
         address = agreed->second.rules.address;

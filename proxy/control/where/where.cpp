@@ -9,7 +9,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/shard_name.h"
+#include "consensus/cluster/shard_name.h"
 
 namespace quorate::control {
 
@@ -88,16 +88,16 @@ class KeyPlace {
   void describe_shard(uint32_t member, Json& json) const {
     const cluster::Backend& primary = agreed(pool_.members[member]);
     const cluster::Shard& shard = *shard_of(map_, primary);
-    json["shard"] = shown_shard_name(shard.name);
+    json["shard"] = cluster::shown_shard_name(shard.name);
     json["consistency"] = pool_.holds_reply_for(key_) ? "all"
                           : pool_.has_followers()     ? "async"
                                                       : "none";
     json["holders"].push_back(
-        holder(primary, shown_shard_name(shard.name), "primary", without(shard, primary)));
+        holder(primary, cluster::shown_shard_name(shard.name), "primary", without(shard, primary)));
     for (const cluster::Follower& follower : shard.followers) {
       const bool counts = follower.stage == cluster::FollowerStage::kCounts;
       json["holders"].push_back(
-          holder(map_.backends.at(follower.server.backend), shown_shard_name(shard.name),
+          holder(map_.backends.at(follower.server.backend), cluster::shown_shard_name(shard.name),
                  counts ? "follower" : "joining follower",
                  !is_gone(primary) ? fate("served", "The key stays on the primary.")
                                    : fate("unknown", "The primary is gone, too.")));

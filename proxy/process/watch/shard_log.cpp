@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/control/shard_name.h"
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/shard_report.h"
 #include "proxy/io/log.h"
 
@@ -20,7 +20,7 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
                const cluster::Shard& before, const cluster::Shard& shard) {
   const auto log = [&](auto write, std::string_view event, cluster::BackendSerial backend) {
     write(event, {{"pool", pool.rules.name},
-                  {"shard", control::shown_shard_name(shard.name)},
+                  {"shard", cluster::shown_shard_name(shard.name)},
                   {"backend", address_in(map, backend)},
                   {"view", shard.view}});
   };
@@ -49,7 +49,7 @@ void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_
                : is_rejoin    ? "writes outside the shard"
                               : "failover",
                {{"pool", pool.rules.name},
-                {"shard", control::shown_shard_name(loss.shard)},
+                {"shard", cluster::shown_shard_name(loss.shard)},
                 {"number", loss.number},
                 {"cause", control::cause_text(loss.cause)},
                 {"from", loss.former_address},

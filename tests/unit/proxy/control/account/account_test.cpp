@@ -2,10 +2,10 @@
 
 #include <string>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/control/account/timeline.h"
 #include "proxy/control/account/wording.h"
 #include "proxy/control/account/written_keys.h"
-#include "proxy/control/shard_name.h"
 #include "tests/unit/proxy/control/account/scene.h"
 
 namespace quorate::control {
@@ -184,7 +184,8 @@ TEST_CASE("a shard waits for its failover, and is down if the failover does not 
   pair_up(scene, cluster::Consistency::kAsync);
   CHECK(scene.account().incidents.empty());
   scene.fail(1);
-  CHECK(scene.incident().what == "has only one copy of shard " + shown_shard_name("127.0.0.1:1"));
+  CHECK(scene.incident().what ==
+        "has only one copy of shard " + cluster::shown_shard_name("127.0.0.1:1"));
   CHECK(scene.incident(6000).kind == IncidentKind::kUnavailable);
   scene.fail(4);
   CHECK(scene.account().incidents.size() == 2);
@@ -199,7 +200,7 @@ TEST_CASE("without a quorum, a dead follower stops the writes that wait for it")
     CHECK(scene.account().worst_of("p")->what ==
           (consistency == cluster::Consistency::kAll
                ? "cannot confirm writes of all keys"
-               : "has only one copy of shard " + shown_shard_name("127.0.0.1:1")));
+               : "has only one copy of shard " + cluster::shown_shard_name("127.0.0.1:1")));
   }
 }
 
