@@ -70,6 +70,19 @@ class Mishaps(ShardsTest):
                 return client.ask("SET", "k", "v") == b"OK"
         wait_until(writes, "a write at the new primary")
 
+    def test_an_observer_tells_the_cause_although_it_never_dials_the_member(self):
+        members = self.found("abc", self.pool)
+        leader = self.leader(members)
+        victim = next(one for one in members if one is not leader)
+        observer = self.join("o", [leader], self.pool, role="observer")
+        observer.proxy.wait_until_ready()
+        resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (1, UNLIMITED))
+        self.commit(leader)
+        wait_until(lambda: f"member_down:{victim.name}" in leader.get("/api/v1/status")[1], "its session to end")
+        self.wait_until_applied(observer, leader)
+        self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
+        self.assertNotIn("start it again", observer.cli("status").stdout)
+
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
             self.skipTest("a small file system needs the rights of root")

@@ -204,6 +204,10 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                     .why = "the leader does not hear it",
                     .advice = "start it again; if it is lost for good",
                     .command = "quorate member remove " + member.name + situation.admin_option};
+  if (explain_stop(cause_told_as_observer(situation, member.name), member.name, situation,
+                   incident)) {
+    return {std::move(incident), Certainty::kAgreed, !sight.in_touch};
+  }
   if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
     if (explain_stop(reason->second, member.name, situation, incident)) {
       return {std::move(incident), Certainty::kAgreed};

@@ -189,7 +189,11 @@ group::HealthSummary summary_for_peers(const Account& account, const relay::Serv
     }
   }
   std::ranges::sort(summary.pools);
-  for (const Incident& one : account.incidents) {
+  // A member without its vote follows as an observer, and voters pass on only its first incident.
+  std::vector<Incident> incidents = account.incidents;
+  std::stable_partition(incidents.begin(), incidents.end(),
+                        [](const Incident& one) { return one.kind == IncidentKind::kStopped; });
+  for (const Incident& one : incidents) {
     if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
     summary.incidents.push_back(
         {.pool = for_peer(one.pool),
@@ -200,6 +204,17 @@ group::HealthSummary summary_for_peers(const Account& account, const relay::Serv
          .next = for_peer(one.next())});
   }
   return summary;
+}
+
+std::string cause_told_as_observer(const Situation& situation, const std::string& name) {
+  for (const auto& [id, state] : situation.cluster.connectivity.members) {
+    for (const group::ObserverHealth& observer : state.observers) {
+      if (observer.name == name && !observer.health.incidents.empty()) {
+        return from_peer(observer.health.incidents.front().why);
+      }
+    }
+  }
+  return {};
 }
 
 void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {

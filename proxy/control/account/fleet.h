@@ -18,6 +18,8 @@ group::HealthSummary summary_for_peers(const Account& account, const relay::Serv
 /// Appends a finding for each cut link between members, and for each proxy with an incident that
 /// `findings` does not explain. REQUIRES: `findings` has all others.
 void assess_fleet(const Situation& situation, std::vector<Finding>& findings);
+/// Returns why the observer `name` has its first incident, or "" if no voter tells of one.
+std::string cause_told_as_observer(const Situation& situation, const std::string& name);
 
 /// A proxy that refuses commands is unready, unless it knows that no proxy serves everything. So a
 /// fault that all proxies share leaves them all ready.
