@@ -72,7 +72,7 @@ int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ost
     return kExitFailed;
   }
   answered = answer.body;
-  if (answered.value("ok", false)) return kExitOk;
+  if (answer.status == 200 && answered.value("ok", false)) return kExitOk;
   // Release 0.1.0 looks for the named member before it reads the verb.
   if (options.what == "member raise-rules" && at(answered, "text") == R"(there is no member "")") {
     answered["text"] = options.admin + " runs release 0.1.0: upgrade every member first";
@@ -172,6 +172,8 @@ int follow_change(const ChangeOptions& options, const Json& done, std::ostream& 
                        .pool = at(done, "moves_slots_of"),
                        .index = done.value("index", uint64_t{0}),
                        .all = options.what != "pool recover",
+                       // The operator replaces lost servers one after the other.
+                       .ends_if_one_is_down = options.what == "backend replace",
                        .terminal = options.terminal},
                       err);
 }

@@ -35,6 +35,12 @@ const Json* pool_of(const Json& status, const std::string& name) {
   return nullptr;
 }
 
+bool keeps_a_backend_that_is_down(const Json& pool) {
+  return std::ranges::any_of(pool.at("backends"), [](const Json& backend) {
+    return backend.value("state", "") != "draining" && !backend.value("connected", true);
+  });
+}
+
 /// Prints why a backend cannot receive keys. Each reason is printed once.
 void print_objections(const Json& pool, std::set<std::string>& printed, std::ostream& err) {
   for (const Json& backend : pool.at("backends")) {
@@ -108,7 +114,9 @@ int follow_moves(const FollowOptions& options, std::ostream& err) {
       err << progress.text(kBarWidth) << "\n";
     }
     print_objections(*pool, printed, err);
-    if (!progress.is_done() && (options.all || !progress.rests())) continue;
+    const bool waits_for_all =
+        options.all && !(options.ends_if_one_is_down && keeps_a_backend_that_is_down(*pool));
+    if (!progress.is_done() && (waits_for_all || !progress.rests())) continue;
     if (options.terminal) err << "\n";
     if (!progress.is_done()) {
       err << progress.held() << " slots have fewer replicas until more backends are available\n";

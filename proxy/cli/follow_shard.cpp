@@ -55,7 +55,8 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
     const std::string state = backend.value("state", "removed");
     if (state == "up" && (part == "primary" || part == "counts")) continue;
     if (state == "joining") {
-      return {.text = address + " has not passed its health checks; the proxy's log says why"};
+      return {.text = address + " has not passed its health checks: " +
+                      config::printable(at(backend, "reason"))};
     }
     // A joining server is ejected while it loads the primary's data.
     if (state != "up" && part != "joining") {

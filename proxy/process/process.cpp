@@ -17,6 +17,7 @@
 #include "proxy/io/clock.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
+#include "proxy/process/operator_plan.h"
 #include "proxy/process/pages.h"
 #include "proxy/process/process_usage.h"
 #include "proxy/process/ready_file.h"
@@ -99,13 +100,10 @@ void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
 
 /// Returns an objection if the command adds a server that would get none of its pool's passwords.
 std::string objection_to_logins(const OperatorCommand& command, const config::Settings& settings,
-                                cluster::ClusterMap map) {
+                                const cluster::ClusterMap& map) {
   const std::vector<std::string> before = control::withheld_passwords(settings, map);
-  for (const group::Request& step : command.steps) {
-    const auto* change = std::get_if<cluster::Change>(&step);
-    if (change == nullptr || !cluster::apply(map, map.index + 1, *change)) break;
-  }
-  for (const std::string& warning : control::withheld_passwords(settings, map)) {
+  for (const std::string& warning :
+       control::withheld_passwords(settings, map_after(command, map))) {
     if (std::ranges::find(before, warning) == before.end()) {
       return warning + "; then repeat this command";
     }
@@ -625,15 +623,38 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
     allowed.text = "allow the script at this proxy";
     return operator_steps_->carry_out(std::move(allowed), std::move(answer));
   }
+  const auto planned = command_of(body);
+  if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
+  const auto on_checked = [this, body, answer](const std::vector<ServerCheck::Failure>& failures) {
+    auto command = command_of(body);  // the map may have changed during the check
+    if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
+    // `backend add` may come before its server starts: that server waits, and takes nobody's place.
+    const auto request = parse_operator_request(body);
+    const bool replaces = request && request->action == "backend replace";
+    for (const ServerCheck::Failure& failure : failures) {
+      if (replaces || failure.is_mismatch) {
+        return answer(409,
+                      outcome_json({}, "invalid", "nothing was changed, because " + failure.text));
+      }
+      command.value().consequences.push_back(failure.text + "; it is not used until it passes");
+    }
+    operator_steps_->carry_out(std::move(command).value(), answer);
+  };
+  server_check_.check(settings_, topology_.map(), map_after(planned.value(), topology_.map()),
+                      on_checked);
+}
+
+base::Result<OperatorCommand, std::string> Process::command_of(const std::string& body) {
+  if (std::string why = objection_to_changes(); !why.empty()) return base::Failure{std::move(why)};
   auto parsed =
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
-  if (!parsed.ok()) return answer(409, outcome_json({}, "invalid", parsed.error()));
-  OperatorCommand& command = parsed.value();
+  if (!parsed.ok()) return parsed;
+  const OperatorCommand& command = parsed.value();
   for (const std::string& why : {resolver_.objection_to(command), objection_to_removal(command),
                                  objection_to_logins(command, settings_, topology_.map())}) {
-    if (!why.empty()) return answer(409, outcome_json({}, "invalid", why));
+    if (!why.empty()) return base::Failure{why};
   }
-  operator_steps_->carry_out(std::move(command), std::move(answer));
+  return parsed;
 }
 
 void Process::order_drill(const std::string& body, std::function<void(int, std::string)> answer) {
@@ -708,6 +729,7 @@ void Process::stop(std::string_view why) {
   if (membership_) membership_->close();
   if (last_map_) last_map_->close();
   evidence_.close();
+  server_check_.close();
   upkeep_.close();
   shard_watch_.close();
   if (following_) following_->close();

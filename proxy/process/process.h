@@ -48,6 +48,7 @@
 #include "proxy/process/reload_reader.h"
 #include "proxy/process/replica_upkeep.h"
 #include "proxy/process/script_keeper.h"
+#include "proxy/process/server_check.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/shards/cache_following.h"
 #include "proxy/process/shards/following.h"
@@ -111,6 +112,8 @@ class Process final : private admin::Commands {
   // Commands of the admin port.
   std::pair<int, std::string> strays(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
+  /// Returns the command that `body` asks for, or why this proxy refuses it.
+  base::Result<OperatorCommand, std::string> command_of(const std::string& body);
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::Drills& drills() override { return *drill_office_; }
   void reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) override;
@@ -222,6 +225,7 @@ class Process final : private admin::Commands {
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;
   std::optional<OperatorSteps> operator_steps_;
+  ServerCheck server_check_{&loop_, buffer_};
   StrayJob stray_job_;
   std::optional<admin::HttpServer> admin_;
 

@@ -191,6 +191,34 @@ class Copies(HintsTest):
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         self.assert_mended(member.proxy)
 
+    def test_a_replacement_that_cannot_work_is_refused_with_its_reason(self):
+        servers = [self.redis()]
+        member = self.one_member(servers)
+        locked, other = self.redis("--requirepass", "hush").address, self.memcached().address
+        absent = f"{HOST}:{free_port()}"
+        for new, reason in (locked, "wrong password"), (other, "does not speak"), (absent, "connection refused"):
+            for command in [("replace", servers[0].address)] + [("add",)] * (new != absent):
+                refused = member.cli("backend", *command, new, "--yes")
+                self.assertEqual(refused.returncode, 1, (command, reason))
+                self.assertRegex(refused.stderr, f"nothing was changed, because {new} .*{reason}")
+                self.assertIsNone(member.state(new))
+        self.assertIn("connection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
+        self.assert_mended(member.proxy)
+
+    def test_a_pool_without_its_quorum_is_recovered(self):
+        servers = [self.redis() for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3)
+        wait_until(lambda: ask(servers[2], "EXISTS", *KEYS) == len(KEYS), "the third copy")
+        for server in servers[:2]:
+            server.kill()
+        incident = self.incident(member.proxy, "unavailable:p", "pool recover", *(one.address for one in servers[:2]))
+        self.obey(incident)
+        self.obey({"command": incident["command"].replace("--dry-run", "--yes")})
+        for _ in range(2):
+            self.obey(self.hint(member.proxy, "fewer_copies:p", "lost for good"), "--yes",
+                      NEW_ADDRESS=self.redis().address)
+        self.assert_mended(member.proxy)
+
     @covers("server_setup")
     def test_a_replica_is_allowed_to_be_promoted(self):
         (_, replica), = shards = self.shard_servers()

@@ -22,19 +22,6 @@ constexpr uint64_t kAfterImitationMs = 5000;
 constexpr size_t kFailureBytes = 200;
 constexpr std::string_view kLoginRefused = "wrong password or user: ";
 
-std::string failure_text(std::string_view failure) {
-  constexpr std::string_view kCannotConnect = "cannot connect: ";
-  if (failure == "cannot connect: connection refused") failure.remove_prefix(kCannotConnect.size());
-  if (failure.starts_with('-')) failure.remove_prefix(1);
-  const auto is_said = [failure](std::string_view words) {
-    return failure.find(words) != std::string_view::npos;
-  };
-  const bool is_login = is_said("WRONGPASS") || is_said("NOAUTH") || is_said("ERR AUTH") ||
-                        is_said("invalid password") || is_said("authenticat") ||
-                        is_said("Auth failure");
-  return std::string(is_login ? kLoginRefused : "") + replicate::printable(failure, kFailureBytes);
-}
-
 /// A refused login also ends connections in other ways, which say less.
 void note_failure(BackendSight& sight, std::string_view failure) {
   const bool says_less = failure.starts_with("closed") || failure.starts_with("does not speak") ||
@@ -118,7 +105,25 @@ bool is_drained(const cluster::ClusterMap& map, const cluster::Backend& backend)
          !cluster::objection_to(map, cluster::RemoveBackend{backend.serial});
 }
 
+std::string failure_text(std::string_view failure) {
+  constexpr std::string_view kCannotConnect = "cannot connect: ";
+  if (failure == "cannot connect: connection refused") failure.remove_prefix(kCannotConnect.size());
+  if (failure.starts_with('-')) failure.remove_prefix(1);
+  const auto is_said = [failure](std::string_view words) {
+    return failure.find(words) != std::string_view::npos;
+  };
+  const bool is_login = is_said("WRONGPASS") || is_said("NOAUTH") || is_said("ERR AUTH") ||
+                        is_said("invalid password") || is_said("authenticat") ||
+                        is_said("Auth failure");
+  return std::string(is_login ? kLoginRefused : "") + replicate::printable(failure, kFailureBytes);
+}
+
 bool is_about_login(std::string_view failure) { return failure.starts_with(kLoginRefused); }
+
+bool is_mismatch(std::string_view failure) {
+  return is_about_login(failure) || failure.starts_with("does not speak") ||
+         (failure.find("TLS: ") != failure.npos && failure.find("certificate") != failure.npos);
+}
 
 bool BackendSight::is_troubled() const {
   if (duty == Duty::kRests || in_use) return false;

@@ -127,7 +127,11 @@ class BackendBook {
   Imitated imitated_;
 };
 
+/// Returns the reason of a failed check as people see it. The next two functions take this text.
+std::string failure_text(std::string_view failure);
 /// Returns true if the reason of a failed check says that the server has refused the login.
 bool is_about_login(std::string_view failure);
+/// Returns true if the server runs, and its login, protocol or certificate does not fit the pool.
+bool is_mismatch(std::string_view failure);
 
 }  // namespace quorate::control

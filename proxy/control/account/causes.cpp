@@ -192,10 +192,10 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
           first([](const Cause& one) { return is_about_script(one.backend->failure); })) {
     return advise_of_script(*busy, incident);
   }
-  // A server that refuses the login runs, and may be the replacement of one that is gone.
-  if (const auto* locked = first(
-          [](const Cause& one) { return is_gone(one) && is_about_login(one.backend->failure); })) {
-    return advise_of_failure(situation, pool, *locked, true, incident);
+  // A server that does not fit the pool runs, and may be the replacement of one that is gone.
+  if (const auto* unfit = first(
+          [](const Cause& one) { return is_gone(one) && is_mismatch(one.backend->failure); })) {
+    return advise_of_failure(situation, pool, *unfit, true, incident);
   }
   if (const BackendSight* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;
