@@ -151,7 +151,8 @@ std::string answering_admin(const std::string& list, bool needs_token) {
     std::string admin = list.substr(begin, end - begin);
     std::ostringstream ignored;
     const AdminAnswer probe = ask_one(admin, "GET /livez", {}, needs_token, kProbeTimeout, ignored);
-    if (probe.status == 200 || probe.exit_code == kExitUsage) return admin;
+    const bool answers = probe.exit_code == kExitOk && probe.status == 200;
+    if (answers || probe.exit_code == kExitUsage) return admin;
     begin = end + 1;
   }
   return list.substr(begin);

@@ -33,7 +33,10 @@ class AdminReplies(Test):
 
     def test_the_first_address_at_which_a_proxy_answers_is_used(self):
         proxy, _ = self.redis_pool(1)
-        admins = ",".join([f"{harness.HOST}:1", self.answering(b'{"ok":true}'), proxy.admin, f"{harness.HOST}:1"])
+        cut_short = Speaks(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\no", 1)
+        self.addCleanup(cut_short.close)
+        admins = ",".join([f"{harness.HOST}:1", self.answering(b'{"ok":true}'), cut_short.address,
+                           proxy.admin, f"{harness.HOST}:1"])
         for words in "status", "member list", "backend strays", "reload", "pool unpause", "health", "drill list":
             done = run(QUORATE, *words.split(), "--admin", admins, env=self.env)
             self.assertEqual(done.returncode, 0, (words, done.stderr))
