@@ -8,6 +8,7 @@
 #include "proxy/member/joining.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
+#include "proxy/peer/silence.h"
 
 namespace quorate::member {
 
@@ -214,6 +215,9 @@ Standing Observer::standing() const {
 std::map<std::string, std::string> Observer::unreached_members() const {
   std::map<std::string, std::string> members;
   for (const auto& [id, why] : port_->problems()) members[name_of(*map_, id)] = why;
+  for (const raft::MemberId id : port_->silent_members(monotonic_now())) {
+    members[name_of(*map_, id)] = peer::kSilence;
+  }
   return members;
 }
 

@@ -6,6 +6,7 @@
 #include "consensus/base/assert.h"
 #include "proxy/io/clock.h"
 #include "proxy/io/log.h"
+#include "proxy/peer/silence.h"
 
 namespace quorate::member {
 
@@ -382,6 +383,18 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
       break;
     case Purpose::kDrill: break;
   }
+}
+
+std::vector<raft::MemberId> PeerPort::silent_members(base::Instant now) const {
+  std::vector<raft::MemberId> members;
+  for (const uint64_t id : links_.established()) {
+    const PeerLink& link = *links_.find(id);
+    if (link.purpose() == Purpose::kMember &&
+        now - link.connection()->heard() >= peer::kPingsMissedTime) {
+      members.push_back(link.member());
+    }
+  }
+  return members;
 }
 
 void PeerPort::tick() {

@@ -111,6 +111,8 @@ class PeerPort final : private io::Stream::Listener {
   bool has_tried_all() const { return members_.has_tried_all(); }
   /// Returns why the dialed members without a connection have none.
   std::map<raft::MemberId, std::string> problems() const { return members_.problems(); }
+  /// Returns the dialed members whose connection is open, but has missed two pings.
+  std::vector<raft::MemberId> silent_members(base::Instant now) const;
   void close_observer(group::ConnectionId connection);
   /// Closes each established connection for whose peer `objection` returns a reason.
   void review_peers(const std::function<std::string(const peer::Hello&)>& objection);

@@ -6,6 +6,7 @@
 #include "consensus/base/assert.h"
 #include "consensus/base/bytes.h"
 #include "proxy/peer/member_name.h"
+#include "proxy/peer/silence.h"
 
 namespace quorate::peer {
 
@@ -341,7 +342,7 @@ void Connection::on_time(base::Instant now) {
     if (now >= handshake_deadline_) end("the handshake took too long");
     return;
   }
-  if (now >= heard_ + limits_.silence) return end("silent for too long");
+  if (now >= heard_ + limits_.silence) return end(std::string(kSilence));
   // A ping is useless while bytes are queued, because it would arrive after them.
   if (now >= spoke_ + limits_.ping) {
     spoke_ = now;

@@ -97,6 +97,8 @@ class Connection {
 
   /// Returns the next frame after the handshake. The payload is valid until the next call.
   std::optional<Frame> next_frame();
+  /// Returns the time of the last authentic bytes.
+  base::Instant heard() const { return heard_; }
   bool established() const { return state_ == State::kEstablished; }
   /// Returns the peer's hello. REQUIRES: established().
   const Hello& remote() const { return remote_; }

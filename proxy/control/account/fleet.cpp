@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "proxy/control/account/wording.h"
+#include "proxy/peer/silence.h"
 
 namespace quorate::control {
 
@@ -16,8 +17,8 @@ namespace {
 constexpr size_t kMaxImpairedObservers = 8;
 /// The time in which the other proxies notice a fault that they share, and tell it.
 constexpr uint64_t kSharedFaultMs = 1000;
-/// The same for a server that has answered another proxy after it has failed here.
-constexpr uint64_t kSharedServerFaultMs = 300;
+/// The same for a server or member that has answered another proxy after it has failed here.
+constexpr uint64_t kOwnFaultMs = 300;
 
 std::string for_peer(std::string_view text) {
   return std::string(text.substr(0, group::kMaxSummaryTextBytes));
@@ -119,7 +120,8 @@ class FleetComparison {
       is_comparable = true;
       if (!serves_all(state.health)) continue;
       better = {name + " serves everything"};
-      if (reaches_what_fails_here(state)) return Better{better->words, kSharedServerFaultMs};
+      if (reaches_what_fails_here(state) || misses_living_owner())
+        return Better{better->words, kOwnFaultMs};
     }
     if (better) return better;
     // Observers notice a fault late, so they are asked only about pools that no member serves.
@@ -158,6 +160,17 @@ class FleetComparison {
       return serial == cluster::BackendSerial{} ||
              std::ranges::binary_search(state.silent_backends, serial);
     });
+  }
+
+  /// The link state of a dead member has expired by the time that its connection counts as silent.
+  bool misses_living_owner() const {
+    const ClusterSight& sight = situation_.cluster;
+    return worst().kind == IncidentKind::kOwnerUnreachable &&
+           std::ranges::any_of(sight.unreached, [&](const auto& one) {
+             const cluster::Member* member = situation_.map.find_member(one.first);
+             return one.second == peer::kSilence && member != nullptr &&
+                    sight.connectivity.find(member->id) != nullptr;
+           });
   }
 
   /// With a leader, an unknown voter is cut off from the majority. A voter whose host refuses the

@@ -1,20 +1,21 @@
-// The program `partitions_simulation`: one shard of an `all` pool behind three voters and an
-// observer, under every scenario of scenario.h. See ../seeds.h for the options. A seed chooses the
+// The program `partitions_simulation`: one pool behind three voters and an observer, under every
+// scenario of scenario.h. See ../seeds.h for the options. A seed chooses the
 // scenario and the timing; higher seeds repeat the scenarios with other timings.
 //
 // Two seconds after each fault, and for two more seconds, the world checks:
-//   - a majority of voters that reach each other and the living servers serves;
-//   - while any proxy serves, each other proxy serves or is unready;
+//   - a majority of voters that reach each other and enough servers serves;
+//   - while any proxy serves, each other proxy serves or is unready (a second later, if no
+//     proxy has served before);
 //   - a proxy that serves is ready, and while a leader exists, some proxy is ready;
-//   - a proxy says "All is well" only if all proxies serve with two copies;
-//   - the leadership stays where it is;
+//   - a proxy says "All is well" only if all proxies serve with all copies;
+//   - the leadership and the slots stay where they are;
 //   - an empty server never is the primary.
 #include <algorithm>
 #include <deque>
 #include <string>
 
 #include "proxy/control/seed.h"
-#include "tests/simulation/partitions/proxy.h"
+#include "tests/simulation/partitions/truth.h"
 #include "tests/simulation/seeds.h"
 
 namespace quorate::partition_simulation {
@@ -29,11 +30,15 @@ enum Count : uint8_t { kMajorityServes, kUnready, kWell, kElections, kCounts };
 constexpr std::array<std::string_view, kCounts> kCountNames = {"majority_serves", "unready", "well",
                                                                "elections"};
 
-config::Settings settings_of_pool() {
+cluster::Consistency consistency_of(const Scenario& scenario) {
+  return scenario.is_quorum ? cluster::Consistency::kQuorum : cluster::Consistency::kAll;
+}
+
+config::Settings settings_of_pool(cluster::Consistency consistency) {
   config::PoolSettings pool;
   pool.name = "p";
   pool.protocol = cluster::Protocol::kRedis;
-  pool.consistency = cluster::Consistency::kAll;
+  pool.consistency = consistency;
   pool.backends.emplace_back();  // the servers of the map take their login from it
   config::Settings settings;
   settings.pools.push_back(std::move(pool));
@@ -42,10 +47,13 @@ config::Settings settings_of_pool() {
 
 class World {
  public:
-  explicit World(Agenda& agenda) : agenda_(agenda), network_{agenda, settings_of_pool()} {
+  World(Agenda& agenda, const Scenario& scenario)
+      : agenda_(agenda),
+        scenario_(scenario),
+        network_{agenda, scenario.is_quorum, settings_of_pool(consistency_of(scenario))} {
     const auto ignore = [](auto&&...) {};
     listeners_ = {ignore, ignore, ignore, ignore, ignore, ignore};
-    for (size_t i = 0; i < kServers.size(); ++i) {
+    for (size_t i = 0; i < servers_of(scenario.is_quorum).size(); ++i) {
       network_.servers.push_back(&servers_.emplace_back(agenda, network_.servers, listeners_, i));
       servers_.back().set_up(false, false, true, true);
     }
@@ -54,31 +62,28 @@ class World {
       network_.proxies.push_back(&proxies_.emplace_back(network_, node));
   }
 
-  void run(const Scenario& scenario) {
-    agenda_.run_for(1s);
-    proxies_.front().request(cluster::Change(
-        cluster::DefinePool{{.name = "p", .consistency = cluster::Consistency::kAll},
-                            {{.name = "1", .address = "127.0.0.1:1", .shard = "s"},
-                             {.name = "2", .address = "127.0.0.1:2", .shard = "s"}}}));
-    agenda_.run_for(3s + agenda_.between({}, 200ms));
+  void run() {
+    define_pool();
     for (const Proxy& proxy : proxies_) {
-      if (!serves(proxy) || !proxy.account().incidents.empty())
+      if (!truth_->serves(proxy) || !proxy.account().incidents.empty())
         return violate(proxy, "is not well");
     }
     agenda_.say("FAULT %s", "the links are cut");
-    network_.faults.cuts = scenario.cuts;
-    if (!network_.is_linked(kPrimary, kReplica)) {
+    network_.faults.cuts = scenario_.cuts;
+    network_.cut_at = agenda_.now();
+    if (!network_.is_linked(kS1, kS2)) {
       for (Server& server : servers_) server.cut(agenda_.now() + 1h);
     }
     watch();
-    if (scenario.dies == kNobody) return;
-    agenda_.say("FAULT %s dies", kNodeNames[scenario.dies]);
-    had_two_copies_ = copies() == 2;
-    network_.faults.dies = scenario.dies;
-    if (scenario.dies >= kPrimary) {
-      Server& server = servers_.at(scenario.dies - kPrimary);
+    if (scenario_.dies == kNobody) return;
+    agenda_.say("FAULT %s dies", kNodeNames[scenario_.dies]);
+    has_data_ = scenario_.is_quorum || scenario_.dies < kS1 || truth_->has_all_copies() ||
+                scenario_.dies != primary();
+    network_.faults.dies = scenario_.dies;
+    if (scenario_.dies >= kS1) {
+      Server& server = servers_.at(scenario_.dies - kS1);
       server.kill();
-      if (scenario.restarts_empty) agenda_.after(50ms, [&server] { server.start(false); });
+      if (scenario_.restarts_empty) agenda_.after(50ms, [&server] { server.start(false); });
     }
     watch();
   }
@@ -86,47 +91,31 @@ class World {
   std::array<uint64_t, kCounts> counts{};
 
  private:
-  static const cluster::Shard& shard_in(const cluster::ClusterMap& map) {
-    return map.pools.begin()->second.shards.front();
-  }
-  const cluster::Shard& newest_shard() const {
-    const auto index = [](const Proxy& proxy) { return proxy.map().index; };
-    return shard_in(std::ranges::max_element(proxies_, {}, index)->map());
-  }
-  bool runs(const cluster::ShardServer& named) const {
-    const Server& server = network_.server(named.backend);
-    return server.process() != 0 && server.run_id() == named.run_id;
-  }
-  size_t copies() const {
-    const cluster::Shard& shard = newest_shard();
-    return (runs(shard.primary) ? 1 : 0) + std::ranges::count_if(shard.followers, [&](auto& one) {
-             return one.stage == cluster::FollowerStage::kCounts && runs(one.server);
-           });
-  }
+  const cluster::Pool& pool() const { return network_.newest_map().pools.begin()->second; }
+  Node primary() const { return Network::node_of(pool().shards.front().primary.backend); }
 
-  /// A write needs the primary of the proxy's map, and an ack from each replica that it waits for.
-  bool serves(const Proxy& proxy) const {
-    if (!proxy.is_alive() || proxy.map().pools.empty()) return false;
-    const cluster::Shard& shard = shard_in(proxy.map());
-    const auto works = [&](const cluster::ShardServer& server) {
-      return runs(server) && network_.is_linked(proxy.node(), Network::node_of(server.backend));
-    };
-    return shard.is_open() && shard.since == newest_shard().since && works(shard.primary) &&
-           proxy.map().backends.at(shard.primary.backend).state !=
-               cluster::BackendState::kEjected &&
-           std::ranges::all_of(shard.followers, [&](const cluster::Follower& one) {
-             return one.stage == cluster::FollowerStage::kJoining ||
-                    (works(one.server) && network_.is_linked(kPrimary, kReplica));
-           });
+  void define_pool() {
+    cluster::DefinePool define{{.name = "p", .consistency = consistency_of(scenario_)}, {}};
+    if (scenario_.is_quorum) define.rules.replicas = 3;
+    for (const Node server : servers_of(scenario_.is_quorum)) {
+      define.backends.push_back({.name = kNodeNames[server],
+                                 .address = "127.0.0.1:" + std::to_string(server),
+                                 .shard = scenario_.is_quorum ? "" : "s"});
+    }
+    agenda_.run_for(1s);
+    proxies_.front().request(cluster::Change(define));
+    agenda_.run_for(2s);
+    for (const auto& [serial, backend] : network_.newest_map().backends) {
+      if (!scenario_.is_quorum) break;
+      proxies_.front().request(
+          cluster::Change(cluster::AdmitBackend{serial, {}, {number(serial), 1}}));
+    }
+    agenda_.run_for(1s + agenda_.between({}, 200ms));
   }
 
   bool is_in_able_majority(const Proxy& proxy) const {
     const auto is_able = [&](const Proxy& one) {
-      return one.is_alive() && one.node() != kObserver &&
-             std::ranges::all_of(kServers, [&](Node server) {
-               return servers_.at(server - kPrimary).process() == 0 ||
-                      network_.is_linked(one.node(), server);
-             });
+      return one.is_alive() && one.node() != kObserver && truth_->reaches_enough_servers(one);
     };
     return is_able(proxy) && std::ranges::any_of(proxies_, [&](const Proxy& other) {
              return &other != &proxy && is_able(other) &&
@@ -143,42 +132,48 @@ class World {
     const auto term = [this] {
       return std::ranges::max_element(proxies_, {}, &Proxy::term)->term();
     };
+    const auto serves = [this](const Proxy& one) {
+      return one.node() != kObserver && truth_->serves(one);
+    };
     const raft::Term before = term();
     agenda_.run_for(kBound);
     const raft::Term settled = term();
+    const std::vector<cluster::SessionId> excluded = pool().excluded_owners;
     counts[kElections] += settled - before;
+    base::Instant outdone_from = agenda_.now();
     for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) {
+      if (std::ranges::none_of(proxies_, serves)) outdone_from = agenda_.now() + 1s;
       for (const Proxy& proxy : proxies_) {
-        if (proxy.is_alive()) check(proxy);
+        if (proxy.is_alive()) check(proxy, agenda_.now() >= outdone_from);
       }
       check_fleet();
       agenda_.run_for(kBetweenChecks);
     }
     if (term() != settled) agenda_.violate("the leadership does not come to rest");
+    if (!std::ranges::includes(excluded, pool().excluded_owners)) {
+      agenda_.violate("the slots do not come to rest");
+    }
   }
 
-  void check(const Proxy& proxy) {
+  void check(const Proxy& proxy, bool another_serves) {
     const bool is_ready = proxy.unready_reason().empty();
-    const auto serves_or_is_dead = [this](const Proxy& one) {
-      return serves(one) || !one.is_alive();
-    };
-    // The only copy may have died.
-    const bool has_data = had_two_copies_ || runs(newest_shard().primary);
-    if (is_in_able_majority(proxy) && has_data) {
+    const bool serves = truth_->serves(proxy);
+    if (is_in_able_majority(proxy) && has_data_) {
       ++counts[kMajorityServes];
-      if (!serves(proxy)) violate(proxy, "is in an able majority, and does not serve");
-      if (network_.faults.dies == kNobody && network_.is_linked(kPrimary, kReplica) && copies() < 2)
+      if (!serves) violate(proxy, "is in an able majority, and does not serve");
+      if (!scenario_.is_quorum && network_.faults.dies == kNobody && network_.is_linked(kS1, kS2) &&
+          !truth_->has_all_copies())
         violate(proxy, "is in an able majority, and a healthy replica was dropped");
     }
-    const bool another_serves = std::ranges::any_of(
-        proxies_, [this](const Proxy& one) { return one.node() != kObserver && serves(one); });
-    if (!serves(proxy) && another_serves && is_ready)
-      violate(proxy, "is ready, and does not serve");
-    if (serves(proxy) && !is_ready) violate(proxy, "serves, and is unready");
+    if (!serves && another_serves && is_ready) violate(proxy, "is ready, and does not serve");
+    if (serves && !is_ready) violate(proxy, "serves, and is unready");
     counts[kUnready] += is_ready ? 0 : 1;
     if (!proxy.account().incidents.empty()) return;
     ++counts[kWell];
-    if (copies() < 2 || !std::ranges::all_of(proxies_, serves_or_is_dead)) {
+    const auto serves_or_is_dead = [this](const Proxy& one) {
+      return truth_->serves(one) || !one.is_alive();
+    };
+    if (!truth_->has_all_copies() || !std::ranges::all_of(proxies_, serves_or_is_dead)) {
       violate(proxy, "says that all is well");
     }
   }
@@ -191,19 +186,17 @@ class World {
     if (std::ranges::any_of(proxies_, leads) && std::ranges::none_of(proxies_, is_ready)) {
       agenda_.violate("the whole fleet is unready");
     }
-    const cluster::ShardServer& primary = newest_shard().primary;
-    if (runs(primary) &&
-        !network_.server(primary.backend).elements()[shard_simulation::kOriginalKeys]) {
-      agenda_.violate("an empty server is the primary");
-    }
+    if (truth_->has_lost_keys()) agenda_.violate("an empty server is the primary");
   }
 
   Agenda& agenda_;
+  const Scenario& scenario_;
   Network network_;
+  std::unique_ptr<Truth> truth_ = Truth::of(network_);
   Server::Listeners listeners_;
   std::deque<Server> servers_;
   std::deque<Proxy> proxies_;
-  bool had_two_copies_ = true;
+  bool has_data_ = true;  ///< false after the death of the only copy
 };
 
 }  // namespace
@@ -217,8 +210,8 @@ int main(int argc, char** argv) {
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     const Scenario& scenario = scenarios[seed % scenarios.size()];
     Agenda agenda(seed, is_verbose);
-    World world(agenda);
-    world.run(scenario);
+    World world(agenda, scenario);
+    world.run();
     return seeds::Outcome{scenario.text(),
                           agenda.violation(),
                           agenda.trace(),

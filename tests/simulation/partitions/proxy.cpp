@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_codec.h"
+#include "proxy/peer/silence.h"
 
 namespace quorate::partition_simulation {
 namespace {
@@ -37,6 +38,11 @@ raft::Durable first_disk() {
 }
 
 }  // namespace
+
+const cluster::ClusterMap& Network::newest_map() const {
+  const auto index = [](const Proxy* proxy) { return proxy->map().index; };
+  return (*std::ranges::max_element(proxies, {}, index))->map();
+}
 
 Proxy::Proxy(Network& network, Node node) : network_(network), node_(node) {
   Agenda& agenda = network.agenda;
@@ -255,6 +261,18 @@ void Proxy::adopt(std::shared_ptr<const cluster::ClusterMap> map) {
   after({}, [this] { control_shard(); });
 }
 
+std::map<std::string, std::string> Proxy::unreached_members() const {
+  std::map<std::string, std::string> members;
+  for (const Node voter : kVoters) {
+    if (network_.is_linked(node_, voter)) {
+      if (network_.faults.dies == voter) members[kNodeNames[voter]] = "connection refused";
+    } else if (node_ == kObserver && now() - network_.cut_at >= peer::kPingsMissedTime) {
+      members[kNodeNames[voter]] = peer::kSilence;
+    }
+  }
+  return members;
+}
+
 void Proxy::assess() {
   after(kTick, [this] { assess(); });
   if (plan_ == nullptr) return;
@@ -272,12 +290,9 @@ void Proxy::assess() {
                                      : follower_->status(now()).behind_since == base::kNever,
                   .self = kNodeNames[node_],
                   .leader = leader ? name_of(*map_, *leader) : "",
+                  .unreached = unreached_members(),
                   .connectivity = *connectivity()},
       .now_ms = now_ms()};
-  const Node dead = network_.faults.dies;
-  if (dead < kObserver && network_.is_linked(node_, dead)) {
-    situation.cluster.unreached[kNodeNames[dead]] = "connection refused";
-  }
   control::News news;
   ledger_.on_findings(control::assess(situation, shares_), false, now_ms(), news);
   readiness_.on_account(account(), situation);

@@ -1,5 +1,5 @@
 // Proxy: the control thread of one proxy, with the production group or observer, shard controller,
-// incidents and readiness. The workers are modelled only by World::serves().
+// incidents and readiness. truth.h stands for the workers.
 #pragma once
 
 #include <map>
@@ -27,15 +27,18 @@ class Proxy;
 /// What the proxies share.
 struct Network {
   Agenda& agenda;
+  bool is_quorum;
   config::Settings settings{};
   Scenario faults{};  ///< those that have begun
+  base::Instant cut_at = base::kNever;
   std::vector<Server*> servers{};
   std::vector<Proxy*> proxies{};
 
   static Node node_of(cluster::BackendSerial backend) {
-    return number(backend) == 1 ? kPrimary : kReplica;
+    return static_cast<Node>(kS1 + number(backend) - 1);
   }
   Server& server(cluster::BackendSerial backend) const { return *servers.at(number(backend) - 1); }
+  const cluster::ClusterMap& newest_map() const;
   bool is_linked(Node one, Node other) const {
     return !faults.drops(one, other) && !faults.drops(other, one);
   }
@@ -69,6 +72,7 @@ class Proxy {
   void control_shard();
   void run(const cluster::Errand& errand);
   void assess();
+  std::map<std::string, std::string> unreached_members() const;
   std::shared_ptr<const group::Connectivity> connectivity() const;
   base::Instant now() const { return network_.agenda.now(); }
   uint64_t now_ms() const;

@@ -1,5 +1,6 @@
 // Scenario: the faults of one world. The scenarios enumerate every cut of at most two links among
-// three voters, an observer, a primary and its replica, alone and with one death.
+// three voters, an observer and the servers, alone and with one death. An `all` pool has the
+// primary s1 and the replica s2. A `quorum` pool has three servers.
 #pragma once
 
 #include <algorithm>
@@ -10,12 +11,15 @@
 
 namespace quorate::partition_simulation {
 
-enum Node : uint8_t { kA, kB, kC, kObserver, kPrimary, kReplica, kNobody };
-inline constexpr std::array<const char*, kNobody + 1> kNodeNames = {
-    "a", "b", "c", "observer", "primary", "replica", "nobody"};
+enum Node : uint8_t { kA, kB, kC, kObserver, kS1, kS2, kS3, kNobody };
+inline constexpr std::array<const char*, kNobody + 1> kNodeNames = {"a",  "b",  "c",  "observer",
+                                                                    "s1", "s2", "s3", "nobody"};
 inline constexpr std::array kVoters = {kA, kB, kC};
 inline constexpr std::array kProxies = {kA, kB, kC, kObserver};
-inline constexpr std::array kServers = {kPrimary, kReplica};
+
+inline std::vector<Node> servers_of(bool is_quorum) {
+  return is_quorum ? std::vector{kS1, kS2, kS3} : std::vector{kS1, kS2};
+}
 
 /// Members have a connection in each direction. Any other link is one connection, which a cut of
 /// either direction stops.
@@ -26,7 +30,8 @@ struct Cut {
 };
 
 struct Scenario {
-  std::vector<Cut> cuts;
+  bool is_quorum = false;
+  std::vector<Cut> cuts{};
   Node dies = kNobody;
   bool restarts_empty = false;
 
@@ -37,7 +42,7 @@ struct Scenario {
     });
   }
   std::string text() const {
-    std::string text;
+    std::string text = is_quorum ? "quorum: " : "all: ";
     for (const Cut& cut : cuts) {
       text.append(kNodeNames[cut.from]).append(cut.is_one_way ? " -x " : " x-x ");
       text.append(kNodeNames[cut.to]).append(", ");
@@ -46,8 +51,9 @@ struct Scenario {
   }
 };
 
-inline std::vector<Scenario> all_scenarios() {
-  std::vector<Cut> cuts = {{kPrimary, kReplica}};
+inline void add_scenarios(bool is_quorum, std::vector<Scenario>& scenarios) {
+  std::vector<Cut> cuts;
+  if (!is_quorum) cuts.push_back({kS1, kS2});
   for (const Node one : kVoters) {
     cuts.push_back({one, kObserver});
     for (const Node other : kVoters) {
@@ -56,19 +62,24 @@ inline std::vector<Scenario> all_scenarios() {
     }
   }
   for (const Node proxy : kProxies) {
-    for (const Node server : kServers) cuts.push_back({proxy, server});
+    for (const Node server : servers_of(is_quorum)) cuts.push_back({proxy, server});
   }
   std::vector<std::vector<Cut>> sets = {{}};
   for (size_t first = 0; first < cuts.size(); ++first) {
     sets.push_back({cuts[first]});
     for (size_t second = 0; second < first; ++second) sets.push_back({cuts[first], cuts[second]});
   }
-  std::vector<Scenario> scenarios;
   for (const std::vector<Cut>& set : sets) {
-    for (const Node dies : {kNobody, kA, kB, kC, kPrimary, kReplica})
-      scenarios.push_back({set, dies});
-    scenarios.push_back({set, kPrimary, true});
+    for (const Node dies : {kNobody, kA, kB, kC}) scenarios.push_back({is_quorum, set, dies});
+    for (const Node dies : servers_of(is_quorum)) scenarios.push_back({is_quorum, set, dies});
+    if (!is_quorum) scenarios.push_back({is_quorum, set, kS1, true});
   }
+}
+
+inline std::vector<Scenario> all_scenarios() {
+  std::vector<Scenario> scenarios;
+  add_scenarios(false, scenarios);
+  add_scenarios(true, scenarios);
   return scenarios;
 }
 
