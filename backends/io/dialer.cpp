@@ -31,6 +31,19 @@ class KnownAddresses {
     return found != entries_.end() ? found->second.addresses : std::vector<sockaddr_storage>{};
   }
 
+  /// Returns true if a lookup of the name has been overdue, and none has answered since.
+  bool is_failing(const Endpoint& endpoint) {
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find({endpoint.host, endpoint.port});
+    return found != entries_.end() && found->second.is_failing;
+  }
+
+  void note_failure(const Endpoint& endpoint) {
+    const std::lock_guard lock(mutex_);
+    const auto found = entries_.find({endpoint.host, endpoint.port});
+    if (found != entries_.end()) found->second.is_failing = true;
+  }
+
   void set(const Endpoint& endpoint, std::vector<sockaddr_storage> addresses) {
     const std::lock_guard lock(mutex_);
     entries_[{endpoint.host, endpoint.port}] = {std::move(addresses), ++updates_};
@@ -44,6 +57,7 @@ class KnownAddresses {
   struct Entry {
     std::vector<sockaddr_storage> addresses;
     uint64_t update = 0;
+    bool is_failing = false;
   };
 
   std::mutex mutex_;
@@ -51,8 +65,9 @@ class KnownAddresses {
   uint64_t updates_ = 0;
 };
 
-/// A lookup gets this long, or a quarter of the timeout, before the last good addresses are used.
-constexpr uint64_t kWaitForDnsMs = 50;
+/// A lookup gets half of the timeout before the last good addresses are used. While the lookups of
+/// the name fail, it gets at most this long.
+constexpr uint64_t kWaitForFailingDnsMs = 50;
 
 }  // namespace
 
@@ -190,9 +205,14 @@ class Dialer::Attempt final : public Stream::Listener {
       return finish_soon();
     }
     if (KnownAddresses::instance().of(endpoint_).empty()) return;
+    const bool is_failing = KnownAddresses::instance().is_failing(endpoint_);
     uv_timer_start(
-        &timer_, [](uv_timer_t* timer) { of(timer).try_known_addresses(); },
-        std::min(kWaitForDnsMs, time_left_ms() / 4), 0);
+        &timer_,
+        [](uv_timer_t* timer) {
+          KnownAddresses::instance().note_failure(of(timer).endpoint_);
+          of(timer).try_known_addresses();
+        },
+        std::min(is_failing ? kWaitForFailingDnsMs : UINT64_MAX, time_left_ms() / 2), 0);
   }
 
   /// An answer that comes too late for this attempt serves the next one.

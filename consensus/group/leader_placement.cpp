@@ -29,7 +29,7 @@ struct Fitness {
 /// Returns nullopt if the member cannot lead.
 std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
                                   const raft::Configuration& configuration,
-                                  const Connectivity& table, raft::MemberId member) {
+                                  const Connectivity& table, raft::MemberId member, bool leads) {
   const LinkState* state = table.find(member);
   const auto is_linked = [&](raft::MemberId other) {
     return table.find(other) != nullptr && table.are_linked(member, other);
@@ -48,6 +48,8 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
         !keeps_copies(pool.rules.consistency) || !state->reaches(serial)) {
       continue;
     }
+    // A voter that is slow, or has just started, needs longer to call a dead server unreached.
+    if (!leads && std::ranges::binary_search(state->silent_backends, serial)) continue;
     ++fitness.servers;
     const cluster::Shard* shard = shard_of(map, backend);
     if (shard == nullptr || backend.state == cluster::BackendState::kEjected) continue;
@@ -61,24 +63,24 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
 std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
     const cluster::ClusterMap& map, const raft::Configuration& configuration,
     const Connectivity& table, raft::MemberId leader, base::Instant now) {
-  const auto own = fitness_of(map, configuration, table, leader);
+  const auto own = fitness_of(map, configuration, table, leader, true);
   auto best = own;
   raft::MemberId target = leader;
   for (const raft::MemberId id : configuration.voters) {
     if (!own || !table.are_linked(leader, id)) continue;
-    const auto other = fitness_of(map, configuration, table, id);
+    const auto other = fitness_of(map, configuration, table, id, false);
     if (other > best && other->pools == own->pools) std::tie(best, target) = std::pair(other, id);
   }
   if (!own || !best || target == leader) {
-    outdone_since_ = base::kNever;
+    worse_since_ = base::kNever;
     return std::nullopt;
   }
-  outdone_since_ = std::min(outdone_since_, now);
+  worse_since_ = std::min(worse_since_, now);
   const bool has_more_members = best->members > own->members;
-  if (now - outdone_since_ < (has_more_members ? kMemberDetectionSkew : kServerDetectionSkew)) {
+  if (now - worse_since_ < (has_more_members ? kMemberDetectionSkew : kServerDetectionSkew)) {
     return std::nullopt;
   }
-  outdone_since_ = base::kNever;
+  worse_since_ = base::kNever;
   return Transfer{target, has_more_members ? "it reaches more members" : "it reaches more servers"};
 }
 

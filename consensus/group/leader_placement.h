@@ -30,7 +30,7 @@ class LeaderPlacement {
                                raft::MemberId leader, base::Instant now);
 
  private:
-  base::Instant outdone_since_ = base::kNever;
+  base::Instant worse_since_ = base::kNever;  ///< since when a better voter exists
 };
 
 }  // namespace quorate::group

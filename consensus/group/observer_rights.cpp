@@ -48,4 +48,20 @@ bool ObserverRights::may_confirm(ConnectionId connection, SessionId session,
          !found->second.coordinator;
 }
 
+HealthSummary ObserverRights::filter(ConnectionId connection, HealthSummary health,
+                                     const cluster::ClusterMap& map) const {
+  if (!restricted_.contains(connection)) return health;
+  const auto is_unknown = [&](const std::string& pool) { return map.find_pool(pool) == nullptr; };
+  std::erase_if(health.pools, is_unknown);
+  std::ranges::sort(health.pools);
+  health.pools.erase(std::ranges::unique(health.pools).begin(), health.pools.end());
+  for (IncidentSummary& incident : health.incidents) {
+    if (is_unknown(incident.pool)) incident.pool.clear();
+    incident.what = incident.is_down ? "refuses commands" : "has an incident";
+    incident.why = "the words of a proxy that has only observer_secret are not passed on";
+    incident.next = "run `quorate status`";
+  }
+  return health;
+}
+
 }  // namespace quorate::group

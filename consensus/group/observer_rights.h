@@ -1,6 +1,7 @@
 // ObserverRights: limits the requests of *restricted* observers, which have proved only
 // observer_secret. Such an observer follows the map and may open one session that owns nothing. It
-// cannot make other changes, keep a member's session alive, or fill the session table.
+// cannot make other changes, keep a member's session alive, fill the session table, or put its own
+// words into the status of other proxies.
 #pragma once
 
 #include <cstddef>
@@ -10,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
 
 namespace quorate::group {
@@ -35,6 +37,9 @@ class ObserverRights {
   /// Returns false if this connection may not report that `session` is alive.
   bool may_confirm(ConnectionId connection, SessionId session,
                    const cluster::ClusterMap& map) const;
+  /// Returns what the other proxies may learn from an observer's summary.
+  HealthSummary filter(ConnectionId connection, HealthSummary health,
+                       const cluster::ClusterMap& map) const;
   /// Returns a connection for each forbidden request since the last call.
   std::vector<ConnectionId> take_refused() { return std::exchange(refused_, {}); }
 

@@ -163,7 +163,7 @@ bool Group::State::on_observer_message(ConnectionId connection, std::string_view
         start(origin, propose->what);
       }
     } else if (auto* health = std::get_if<HealthSummary>(&*message)) {
-      feed_.on_health(connection, std::move(*health));
+      feed_.on_health(connection, rights_.filter(connection, std::move(*health), map_));
     } else {
       detector_.on_traffic(std::get<Traffic>(*message).backend, now);
     }

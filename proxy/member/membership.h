@@ -47,8 +47,6 @@ struct Upcalls {
   std::function<void(const DrillNote&)> on_drill_note{};
   /// Called when a line for drill notes to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_line{};
-  /// Called when Membership::connectivity() has changed.
-  std::function<void()> on_connectivity{};
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.

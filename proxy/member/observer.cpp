@@ -136,10 +136,6 @@ void Observer::pump() {
       port_->expect_new_sessions(*before, *map_);
       if (upcalls_.on_map) upcalls_.on_map(map_);
     }
-    if (std::exchange(connectivity_, connectivity()) != connectivity() &&
-        upcalls_.on_connectivity) {
-      upcalls_.on_connectivity();
-    }
     for (const group::RequestEnd& end : output.ended) {
       auto node = requests_.extract(end.id);
       if (!node.empty()) node.mapped()(end.outcome);

@@ -59,7 +59,6 @@ class Observer final : public Membership {
   std::optional<PeerPort> port_;
   std::optional<group::Follower> follower_;
   std::shared_ptr<const cluster::ClusterMap> map_;
-  std::shared_ptr<const group::Connectivity> connectivity_;  ///< as last announced
   std::map<group::RequestId, Answer> requests_;
   std::string problem_;  ///< Standing::problem
   std::string refused_;  ///< why a voter has refused this proxy as too old, or empty

@@ -327,10 +327,6 @@ bool Voter::carry_out(group::Output& output) {
     if (!adopt_cluster()) return false;
     if (upcalls_.on_map) upcalls_.on_map(map_);
   }
-  if (std::exchange(connectivity_, group_->connectivity()) != group_->connectivity() &&
-      upcalls_.on_connectivity) {
-    upcalls_.on_connectivity();
-  }
   for (const group::RequestEnd& end : output.ended) {
     auto node = requests_.extract(end.id);
     if (!node.empty()) node.mapped()(end.outcome);

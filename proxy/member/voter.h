@@ -130,7 +130,6 @@ class Voter final : public Membership {
   Identity identity_;
   std::map<raft::MemberId, std::string> named_;  ///< names that were on disk at the start
   std::shared_ptr<const cluster::ClusterMap> map_;
-  std::shared_ptr<const group::Connectivity> connectivity_;  ///< as last announced
   std::map<group::RequestId, Answer> requests_;
   uint64_t last_request_ = 0;
   std::set<std::string> proposing_;               ///< proposals of propose_setup() in progress

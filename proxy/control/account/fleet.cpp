@@ -252,8 +252,8 @@ void ReadinessCheck::on_account(const Account& account, const Situation& situati
     *this = {};
     return;
   }
-  outdone_since_ms_ = std::min(outdone_since_ms_.value_or(situation.now_ms), situation.now_ms);
-  if (reason_.empty() && situation.now_ms - *outdone_since_ms_ < better->wait_ms) return;
+  worse_since_ms_ = std::min(worse_since_ms_.value_or(situation.now_ms), situation.now_ms);
+  if (reason_.empty() && situation.now_ms - *worse_since_ms_ < better->wait_ms) return;
   const Incident& worst = comparison.worst();
   reason_ = fmt::format("{} {}, and {}", worst.subject(), worst.what, better->words);
 }

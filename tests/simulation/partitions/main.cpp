@@ -140,11 +140,11 @@ class World {
     const raft::Term settled = term();
     const std::vector<cluster::SessionId> excluded = pool().excluded_owners;
     counts[kElections] += settled - before;
-    base::Instant outdone_from = agenda_.now();
+    base::Instant served_from = agenda_.now();
     for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) {
-      if (std::ranges::none_of(proxies_, serves)) outdone_from = agenda_.now() + 1s;
+      if (std::ranges::none_of(proxies_, serves)) served_from = agenda_.now() + 1s;
       for (const Proxy& proxy : proxies_) {
-        if (proxy.is_alive()) check(proxy, agenda_.now() >= outdone_from);
+        if (proxy.is_alive()) check(proxy, agenda_.now() >= served_from);
       }
       check_fleet();
       agenda_.run_for(kBetweenChecks);

@@ -342,6 +342,19 @@ TEST_CASE("a restricted observer that has proved its name opens no session under
   CHECK_FALSE(rights.judge(kLine, open("web-1"), {}, {}));
 }
 
+TEST_CASE("a restricted observer puts no words of its own into the status of other proxies") {
+  const HealthSummary health{{"made up"}, {{"made up", true, "what", "why", "remove member a"}}};
+  ObserverRights rights;
+  CHECK(rights.filter(kLine, health, {}) == health);
+  rights.restrict(kLine);
+  const HealthSummary filtered = rights.filter(kLine, health, {});
+  CHECK(filtered.pools.empty());
+  REQUIRE(filtered.incidents.size() == 1);
+  CHECK(filtered.incidents[0].pool.empty());
+  CHECK(filtered.incidents[0].what == "refuses commands");
+  CHECK(filtered.incidents[0].next == "run `quorate status`");
+}
+
 TEST_CASE("restricted observers open sessions at a bounded rate, and leave room for members") {
   ObserverRights rights;
   rights.restrict(kLine);

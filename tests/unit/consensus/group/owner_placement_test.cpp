@@ -1,10 +1,11 @@
-// Who owns the slots of a pool while links are cut.
+// Who owns the slots of a pool, and who leads, while links are cut.
 #include "consensus/group/owner_placement.h"
 
 #include <chrono>
 #include <set>
 #include <utility>
 
+#include "consensus/group/leader_placement.h"
 #include "tests/unit/consensus/cluster/replicated_maps.h"
 
 namespace quorate::group {
@@ -16,6 +17,7 @@ struct CutFleet {
 
   uint32_t voters;
   cluster::ClusterMap map;
+  raft::Configuration configuration;
   OwnerPlacement placement;
   base::Instant now{};
   std::set<Link> cuts;
@@ -23,7 +25,6 @@ struct CutFleet {
 
   explicit CutFleet(uint32_t count) : voters(count) {
     cluster::done(map, cluster::RaiseRules{3});
-    raft::Configuration configuration;
     for (uint32_t id = 1; id <= voters; ++id) {
       configuration.voters.push_back(raft::MemberId{id});
       configuration.addresses[raft::MemberId{id}] = "m:" + std::to_string(id);
@@ -182,6 +183,24 @@ TEST_CASE("the excluded voters take the slots at once if the last owner dies") {
   fleet.kill(3);
   CHECK(fleet.run(750) == 1);
   CHECK(fleet.owners() == std::set<uint32_t>{1, 2});
+}
+
+TEST_CASE("the leadership does not go to a voter that is only slower to give a server up") {
+  CutFleet fleet(3);
+  fleet.kill(4);
+  Connectivity table = fleet.table();
+  LinkState& slow = table.members.at(raft::MemberId{2});
+  slow.silent_backends = std::exchange(slow.unreached_backends, {});
+  LeaderPlacement placement;
+  const auto step = [&] {
+    fleet.now += std::chrono::minutes(1);
+    return placement.step(fleet.map, fleet.configuration, table, raft::MemberId{1}, fleet.now);
+  };
+  CHECK_FALSE(step());
+  CHECK_FALSE(step());
+  slow.silent_backends.clear();
+  CHECK_FALSE(step());
+  CHECK(step().value().target == raft::MemberId{2});
 }
 
 }  // namespace
