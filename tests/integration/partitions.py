@@ -67,6 +67,15 @@ class PartitionsTest(ShardsTest):
                                           "backends": [one.address for one in self.servers]})
         self.settle()
 
+    def start_observer(self):
+        """Returns a new observer, which is now the last of `members`."""
+        pool = {key: value for key, value in self.members[0].pools["p"].items() if key != "listen"}
+        observer = self.join("o", self.members, pool, role="observer")
+        self.members.append(observer)
+        observer.proxy.wait_until_ready()
+        self.wait_until_well()
+        return observer
+
     def settle(self):
         first = self.members[0]
         self.wait_until_well()

@@ -66,6 +66,15 @@ class Quorum(CutTest):
         self.wait_for(lambda: not is_ready(b) or serves(b), "b to be unready, or to serve through the others")
         self.heal()
 
+    def test_an_observer_that_cannot_reach_an_owner_is_unready_and_the_voters_say_so(self):
+        self.start_quorum()
+        a, b, c = self.members
+        observer = self.start_observer()
+        self.cut((observer, b))
+        self.check_signals([a, b, c], [observer])
+        self.assertTrue(all(serves(one, 5) for one in (a, b, c)))
+        self.heal()
+
     def cut_two_proxies(self, both_ways):
         self.start_quorum()
         a, b, _ = self.members
