@@ -33,6 +33,12 @@ bool is_same_view(const cluster::SlotView& a, const cluster::SlotView& b) {
          std::ranges::equal(a.next.all(), b.next.all());
 }
 
+/// A fence of any other session names no owner: that session has ended, or has broken links.
+bool may_own(const cluster::ReplicaTable& table, cluster::SessionId id) {
+  const cluster::ReplicaSession* session = table.find_session(id);
+  return session != nullptr && session->coordinator;
+}
+
 }  // namespace
 
 Slots::Slots(const Context& context, Output& output, Counters& counters, Requests& requests,
@@ -101,14 +107,13 @@ void Slots::adopt(const cluster::ReplicaTable* before, bool is_new_session) {
 
 bool Slots::goes_to_newcomer(uint16_t slot, const cluster::ReplicaTable& before) const {
   const cluster::SlotView& view = context_.table().slot(slot);
-  const cluster::ReplicaSession* known = before.find_session(view.owner);
   return view.configuration == before.slot(slot).configuration && view.owner != context_.self() &&
-         view.owner != cluster::SessionId{} && (known == nullptr || !known->coordinator);
+         view.owner != cluster::SessionId{} && !may_own(before, view.owner);
 }
 
 cluster::SessionId Slots::owner_of(uint16_t slot) const {
   const cluster::SessionId believed = slots_[slot].owner;
-  if (believed != cluster::SessionId{} && context_.table().find_session(believed) != nullptr) {
+  if (believed != cluster::SessionId{} && may_own(context_.table(), believed)) {
     return believed;
   }
   return context_.table().slot(slot).owner;
@@ -212,9 +217,9 @@ void Slots::on_install_answer(const AcceptorRequest& request, const acceptor::An
   }
   if (answer == nullptr || answer->kind != acceptor::AnswerKind::kStale) return;  // retried later
   const cluster::SessionId recorded = context_.table().slot(slot).owner;
-  const bool is_wanted =
-      recorded == context_.self() || cluster::SessionId{state.seen.session} == context_.self() ||
-      context_.table().find_session(cluster::SessionId{state.seen.session}) == nullptr;
+  const bool is_wanted = recorded == context_.self() ||
+                         cluster::SessionId{state.seen.session} == context_.self() ||
+                         !may_own(context_.table(), cluster::SessionId{state.seen.session});
   if (!is_wanted) {
     state.owner = cluster::SessionId{state.seen.session};
     return lose(slot);
@@ -244,7 +249,7 @@ void Slots::lose(uint16_t slot) {
   state.attempts = 0;
   const cluster::SessionId by{state.seen.session};
   if (state.seen > state.term && by != context_.self()) {
-    if (context_.table().find_session(by) != nullptr) {
+    if (may_own(context_.table(), by)) {
       state.owner = by;
     } else if (was_owned && slot == cluster::kHomeSlot && is_vacant(slot)) {
       // A proxy that has lost its peers still reaches the servers. It would take the home again and
@@ -269,7 +274,7 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
   if (state.stage == Slot::Stage::kNotOurs) {
     // The group's record is newer than a fence of a session that has ended.
     // The fence of a slot that is due belongs to the former owner.
-    const bool is_alive = context_.table().find_session(session) != nullptr;
+    const bool is_alive = may_own(context_.table(), session);
     if (is_news && is_alive && !state.is_due) state.owner = session;
   } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
     lose(slot);  // even if the term was already seen during the install
@@ -281,8 +286,7 @@ void Slots::note_seen_by_peer(uint16_t slot, base::Term term) {
     return note_seen(slot, term);
   }
   const cluster::SessionId session{term.session};
-  const bool is_other =
-      session != context_.self() && context_.table().find_session(session) != nullptr;
+  const bool is_other = session != context_.self() && may_own(context_.table(), session);
   if (is_other && slots_[slot].stage == Slot::Stage::kNotOurs) slots_[slot].owner = session;
 }
 
@@ -294,8 +298,7 @@ void Slots::note_confirmed(uint16_t slot, base::Term fence) {
   // `seen` and both servers were wrong, it would block the slot for ever.
   Slot& state = slots_[slot];
   const cluster::SessionId session{fence.session};
-  const bool is_other =
-      session != context_.self() && context_.table().find_session(session) != nullptr;
+  const bool is_other = session != context_.self() && may_own(context_.table(), session);
   if (is_other || state.stage == Slot::Stage::kOwned) lose(slot);
   if (is_other) state.owner = session;
 }

@@ -99,6 +99,15 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
   } else {
     incident.why += fmt::format("{}a majority of {} copies is needed", ids.empty() ? "" : "; ",
                                 agreed.rules.replicas);
+    const auto is_own_fault = [this](auto id) {
+      return fails_only_here(situation_, *backends_.at(id));
+    };
+    if (std::ranges::any_of(ids, is_own_fault)) {
+      incident.what = "reaches too few servers for " + slots_text(lacking);
+      incident.details.emplace_back(
+          "an owner that reaches the servers runs the commands on keys; SCAN and pub/sub fail "
+          "here");
+    }
     const bool may_be_lost = incident.command.starts_with("quorate backend replace");
     if (!ids.empty() && !may_be_lost) return;
     incident.advice = "start the servers again; if they are lost for good";

@@ -37,6 +37,8 @@ target_link_libraries(replicate_simulation PRIVATE quorate_replicate scripted_se
 add_test(NAME simulation/replicate COMMAND replicate_simulation --seeds ${seeds})
 add_test(NAME simulation/replicate/twice
          COMMAND replicate_simulation --seeds ${again} --from 50000 --twice --allow-zero)
+add_test(NAME simulation/replicate/exclusions
+         COMMAND replicate_simulation --mix exclusions --seeds ${scripted} --allow-zero)
 add_test(NAME simulation/replicate/scripts
          COMMAND replicate_simulation --seeds ${scripted} --from 70000 --scripts --allow-zero)
 add_test(NAME simulation/replicate/transactions

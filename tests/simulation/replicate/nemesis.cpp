@@ -2,6 +2,7 @@
 // late, and the group may be down for a while.
 #include <algorithm>
 
+#include "consensus/cluster/pool_access.h"
 #include "proxy/replicate/mutation.h"
 #include "tests/simulation/replicate/world.h"
 
@@ -87,7 +88,12 @@ cluster::SessionId World::any_session() {
   if (map_.sessions.empty()) return {};
   auto it = map_.sessions.begin();
   std::advance(it, random_.below(map_.sessions.size()));
+  if (!may_own(it->first) && ++it == map_.sessions.end()) it = map_.sessions.begin();
   return it->first;
+}
+
+bool World::may_own(cluster::SessionId session) {
+  return map_.sessions.contains(session) && !cluster::is_excluded(pool(), session);
 }
 
 void World::end_session(cluster::SessionId session) {
@@ -95,7 +101,9 @@ void World::end_session(cluster::SessionId session) {
     after(100ms, [this, session] { end_session(session); });
     return;
   }
-  if (map_.sessions.erase(session) > 0) publish();
+  if (map_.sessions.erase(session) == 0) return;
+  if (map_.sessions.size() < 2) pool().excluded_owners.clear();
+  publish();
 }
 
 /// Assigns the slots whose owner is gone, and sends the new table to each proxy after a delay.
@@ -114,7 +122,7 @@ void World::publish() {
     cluster::SlotRun run = run_at(slot);
     run.first = slot;
     run.count = 1;
-    if (!map_.sessions.contains(run.owner)) run.owner = any_session();
+    if (!may_own(run.owner)) run.owner = any_session();
     ours[slot] = run;
   }
   for (const auto& [slot, run] : ours) {
@@ -162,7 +170,7 @@ void World::wish(uint32_t proxy, const replicate::Output::Wish& wish) {
       if (run.first != wish.slot) continue;
       if (wish.kind == replicate::Output::Wish::Kind::kRaiseConfiguration) {
         ++run.configuration;
-      } else if (map_.sessions.contains(wish.owner)) {
+      } else if (may_own(wish.owner)) {
         if (run.owner == wish.owner) return;
         run.owner = wish.owner;
       }
@@ -289,6 +297,11 @@ void World::change_slot(cluster::SlotRun& run) {
 void World::change_slots() {
   if (group_down_) return;
   ++counts_[Count::kConfigurations];
+  if (profile_.mix == Mix::kExclusions && map_.sessions.size() > 1 && random_.below(2) == 0) {
+    pool().excluded_owners = {any_session()};
+    note("the group excludes session " + std::to_string(number(pool().excluded_owners.front())));
+    return publish();
+  }
   for (cluster::SlotRun& run : pool().slots) {
     if (run.owner != cluster::SessionId{}) change_slot(run);
   }

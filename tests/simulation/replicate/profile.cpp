@@ -173,7 +173,8 @@ Profile draw_by(base::Random& random, Mix mix) {
   switch (mix) {
     case Mix::kForgetting: return forgetting(random);
     case Mix::kMoves: return moves(random);
-    case Mix::kDuels: return duels(random);
+    case Mix::kDuels:
+    case Mix::kExclusions: return duels(random);
     case Mix::kExpiry: return expiry(random);
     case Mix::kStranded: return stranded(random);
     case Mix::kRestarts: return restarts(random);

@@ -23,6 +23,7 @@ enum class Mix : uint8_t {
   kExpiry,      ///< keys expire soon, and clocks differ
   kStranded,    ///< connections are lost while lists are being transferred
   kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
+  kExclusions,  ///< as kDuels, and the group takes all slots from living proxies
   // Worlds with transactions on several keys.
   kTransactions,  ///< one of the following for each seed
   kTurmoil,       ///< the faults of one of the mixes above
@@ -35,9 +36,9 @@ enum class Mix : uint8_t {
   kEnd,
 };
 inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
-    "any",      "swarm",     "forgetting",   "moves",   "duels",    "expiry",
-    "stranded", "restarts",  "transactions", "turmoil", "flawless", "commits",
-    "locks",    "snapshots", "watches",      "absences"};
+    "any",      "swarm",    "forgetting", "moves",        "duels",   "expiry",
+    "stranded", "restarts", "exclusions", "transactions", "turmoil", "flawless",
+    "commits",  "locks",    "snapshots",  "watches",      "absences"};
 std::optional<Mix> mix_named(std::string_view name);
 
 inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }

@@ -204,6 +204,7 @@ class World {
   void wish(uint32_t proxy, const replicate::Output::Wish& wish);
   void end_session(cluster::SessionId session);
   cluster::SessionId any_session();
+  bool may_own(cluster::SessionId session);
   void fault();
   Instant for_some_time();
   void pause(uint32_t proxy);
