@@ -16,6 +16,6 @@ inline constexpr std::string_view kSetBack = "data_dir was set back to an earlie
 /// A member counts its starts in data_dir. The high half of its nonce is this tag plus the count,
 /// so the log tells of each start that a data_dir has forgotten. Older releases draw all bits.
 inline constexpr uint64_t kStartsTag = uint64_t{0x5354415254} << 24;
-inline constexpr uint64_t kMostStarts = (uint64_t{1} << 24) - 1;
+inline constexpr uint64_t kMaxStarts = (uint64_t{1} << 24) - 1;
 
 }  // namespace quorate::cluster

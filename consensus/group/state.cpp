@@ -31,7 +31,7 @@ bool proves_set_back(const raft::Message& message, MemberId self, const cluster:
   }
   const auto* append = std::get_if<raft::AppendEntries>(&message);
   const auto counts_starts = [](const cluster::Nonce& one) {
-    return (one.high & ~cluster::kMostStarts) == cluster::kStartsTag;
+    return (one.high & ~cluster::kMaxStarts) == cluster::kStartsTag;
   };
   if (append == nullptr || !counts_starts(nonce)) return false;
   for (const raft::EntryRef& entry : append->entries) {

@@ -78,9 +78,11 @@ base::Result<bool, std::string> Seat::open_log() {
   if (is_marked_as_set_back(*directory.value())) stopped_ = cluster::kSetBack;
   if (is_set_back()) return base::Failure{stopped_};
   auto found = read_data_dir(std::move(directory).value(), settings_);
+  if (!found && !stopped_.empty())
+    stopped_ = std::string(cluster::kDiskFailed) + ": " + found.error();
   if (!found) return base::Failure{found.error()};
   if (refusing_port_) refusing_port_->close();
-  must_step_aside_ = false;
+  must_demote_ = false;
   voter_ = {};
   ++voters_started_;
   guests_ = 0;
@@ -98,7 +100,7 @@ void Seat::close_log() {
   end(voter_);
 }
 
-void Seat::step_aside() {
+void Seat::demote() {
   follow_and_refuse_peers();
   close_log();
   // No reply to the Voter's forwards can arrive any more.
@@ -188,8 +190,8 @@ Upcalls Seat::upcalls_for(Part& part) {
     on_map(std::move(map));
   };
   upcalls.on_stopped = [this](const std::string& why) {
-    must_step_aside_ = why.starts_with(cluster::kDiskFailed) || why == cluster::kSetBack;
-    if (must_step_aside_ || !stopped_.empty()) stopped_ = why;
+    must_demote_ = why.starts_with(cluster::kDiskFailed) || why == cluster::kSetBack;
+    if (must_demote_ || !stopped_.empty()) stopped_ = why;
     upcalls_.on_stopped(why);
   };
   upcalls.on_events = [this, &part](const std::vector<group::Event>& events) {

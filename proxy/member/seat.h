@@ -8,7 +8,7 @@
 // A member whose disk has failed, or whose data_dir was set back, follows as an Observer too. Its
 // peer port tells the reason to the other proxies.
 //
-//   Voter ─step_aside()─► Observer ─open_log(), once the disk takes writes─► both ─► Voter
+//   Voter ─demote()─► Observer ─open_log(), once the disk takes writes─► both ─► Voter
 //
 // With both parts the newer map counts, and each forward gets its reply from the part that sent it.
 // The seat decides nothing about the order of these steps: process::Changeover does.
@@ -61,9 +61,9 @@ class Seat final : public Membership {
   void stop_following();
 
   /// Returns true if the Voter has stopped for a reason that an Observer does not share.
-  bool must_step_aside() const { return voter_.runs() && must_step_aside_; }
-  /// Replaces the Voter by the Observer. REQUIRES: must_step_aside().
-  void step_aside();
+  bool must_demote() const { return voter_.runs() && must_demote_; }
+  /// Replaces the Voter by the Observer. REQUIRES: must_demote().
+  void demote();
   /// Returns why this member has given up its vote, or an empty text.
   const std::string& stopped() const { return stopped_; }
   bool is_set_back() const;
@@ -144,7 +144,7 @@ class Seat final : public Membership {
   std::shared_ptr<const cluster::ClusterMap> map_;
   PeerFaults faults_;
   std::string stopped_;  ///< lasts until a new Voter has a session
-  bool must_step_aside_ = false;
+  bool must_demote_ = false;
   std::unique_ptr<PeerPort> refusing_port_;  ///< stays after its close(), like a Part
   std::future<bool> disk_test_;
   uint16_t voters_started_ = 0;  ///< the high bits of each `way_back`

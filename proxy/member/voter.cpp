@@ -111,7 +111,7 @@ void Voter::start_group(const raft::Durable& durable) {
                               },
                           .on_failed = [this](const std::string& why) { stop_member(why); }});
   cluster::Nonce nonce = random_nonce();
-  if (waiting_->starts <= cluster::kMostStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
+  if (waiting_->starts <= cluster::kMaxStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
   waiting_.reset();
   named_ = named_in(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {

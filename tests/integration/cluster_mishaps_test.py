@@ -52,6 +52,7 @@ class Mishaps(ShardsTest):
         wait_until(lambda: Resp(victim.proxy.address("q")).ask("SET", "k", "v") == b"OK", "a quorum write")
         for one in (*members, self.join("o", rest, self.pool, role="observer")):
             self.wait_for_status(one, f"make room in the data_dir of {victim.name}")
+        self.assertIn("could not open the log: the disk failed", victim.cli("upgrade").stderr)
         resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (UNLIMITED, UNLIMITED))
         wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
         self.assertEqual(victim.standing()["role"], "voter")

@@ -99,6 +99,9 @@ void Changeover::when_seated(std::function<void(std::string)> done) {
 }
 
 std::string Changeover::objection_to_upgrade() const {
+  if (member_ != nullptr && !member_->parts.seat.stopped().empty()) {
+    return "a new process could not open the log: " + member_->parts.seat.stopped();
+  }
   if (has_given_up_ || is_giving_up() || stage_ == Stage::kCatchingUp ||
       (stage_ == Stage::kFollowing && wants_seat_ && !retry_at_)) {
     return "this process is still taking back its place in the cluster; try again";
@@ -137,7 +140,7 @@ void Changeover::start_timer(uint64_t delay_ms, uint64_t repeat_ms) {
 bool Changeover::is_busy() const {
   if (on_left_ || on_following_ || on_seated_) return true;
   if (member_ == nullptr) return false;
-  if (member_->parts.seat.must_step_aside()) return true;
+  if (member_->parts.seat.must_demote()) return true;
   const bool is_steady = stage_ == Stage::kSeated
                              ? !has_given_up_
                              : stage_ == Stage::kFollowing && (!wants_seat_ || retry_at_);
@@ -171,7 +174,7 @@ void Changeover::step_seat(base::Instant now) {
     stage_ = stage;
     deadline_ = now + limit;
   };
-  if (seat.must_step_aside() && !is_giving_up() && !on_seated_) step_aside(now);
+  if (seat.must_demote() && !is_giving_up() && !on_seated_) demote(now);
   if (has_given_up_ && !has_departed_ && !is_giving_up() && seat.has_log()) {
     seat.follow();
     enter(Stage::kFindingVoter, member_->parts.patience);
@@ -216,11 +219,11 @@ void Changeover::step_seat(base::Instant now) {
 }
 
 /// The pause doubles while the disk fails again and again, so that the member does not flap.
-void Changeover::step_aside(base::Instant now) {
-  member_->parts.seat.step_aside();
-  const bool is_repeated = now < stepped_aside_at_ + 2 * kLongestDiskPause;
+void Changeover::demote(base::Instant now) {
+  member_->parts.seat.demote();
+  const bool is_repeated = now < demoted_at_ + 2 * kLongestDiskPause;
   disk_pause_ = std::clamp(is_repeated ? 2 * disk_pause_ : kLogRetry, kLogRetry, kLongestDiskPause);
-  stepped_aside_at_ = now;
+  demoted_at_ = now;
   retry_at_ = now + disk_pause_;
   stage_ = Stage::kFollowing;
   member_->arrival.on_map(now);
@@ -236,11 +239,13 @@ void Changeover::open_log(base::Instant now) {
   const auto opened = member_->parts.seat.open_log();
   if (!opened && on_seated_) return end_seating(opened.error());
   if (!opened) {
-    if (std::exchange(retry_at_, now + kLogRetry)) return;
+    retry_at_ = now + kLogRetry;
+    if (std::exchange(log_problem_, opened.error()) == opened.error()) return;
     return io::log_error("cannot open the log; this process follows as an observer and tries again",
                          {{"why", opened.error()}});
   }
   retry_at_.reset();
+  log_problem_.clear();
   if (!opened.value()) return;
   stage_ = Stage::kCatchingUp;
   member_->parts.publish_plan();

@@ -101,7 +101,7 @@ class Changeover {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
   }
   void step_seat(base::Instant now);
-  void step_aside(base::Instant now);
+  void demote(base::Instant now);
   void open_log(base::Instant now);
   void end_seating(const std::string& problem);
   void step_leaving(base::Instant now);
@@ -110,9 +110,10 @@ class Changeover {
   std::unique_ptr<Member> member_;  ///< only with a seat
   Stage stage_ = Stage::kSeated;
   base::Instant deadline_{};
-  base::Instant stepped_aside_at_{};
+  base::Instant demoted_at_{};
   base::Duration disk_pause_{};
   std::optional<base::Instant> retry_at_;  ///< set while the old process fails to open its log
+  std::string log_problem_;                ///< the last logged reason for that
   bool has_given_up_ = false;
   bool wants_seat_ = true;
   bool has_departed_ = false;  ///< leave() has begun its Departure
