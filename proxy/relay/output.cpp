@@ -102,7 +102,7 @@ void Output::end_session(base::SlabId id, std::string_view error) {
   fill_slot(*session, session->slots.open(), error.data(), error.size(), true);
 }
 
-void Output::close_listener(base::SlabId id) {
+void Output::close_subscriber(base::SlabId id) {
   Session* session = clients_.find_live(id);
   if (session == nullptr || session->closing) return;
   ++pools_[session->home].counters.own_errors;

@@ -60,7 +60,7 @@ class Output {
   void end_session(base::SlabId id, std::string_view error);
   /// Closes a subscriber or a monitor whose backend is lost, after its open replies. It gets no
   /// error, because client libraries reconnect only after a closed connection.
-  void close_listener(base::SlabId id);
+  void close_subscriber(base::SlabId id);
   /// Closes a blocked client in the same way. `slot` belongs to the blocking command.
   /// `error` is only counted.
   void close_blocked(Session& session, uint32_t slot, std::string_view error);

@@ -17,7 +17,7 @@ namespace {
 constexpr size_t kMaxImpairedObservers = 8;
 /// The time in which the other proxies notice a fault that they share, and tell it.
 constexpr uint64_t kSharedFaultMs = 1000;
-/// The same for a server or member that has answered another proxy after it has failed here.
+/// Another proxy must do better for this long, because the proxies recover at different times.
 constexpr uint64_t kOwnFaultMs = 300;
 
 std::string for_peer(std::string_view text) {
@@ -107,7 +107,8 @@ class FleetComparison {
 
   struct Better {
     std::string words;
-    uint64_t wait_ms = kSharedFaultMs;
+    /// True if a server or member that fails here answers the better proxy.
+    bool is_own_fault = false;
   };
   /// Returns nullopt if this proxy serves everything, or knows that no proxy does.
   std::optional<Better> find_better() const {
@@ -121,7 +122,7 @@ class FleetComparison {
       if (!serves_all(state.health)) continue;
       better = {name + " serves everything"};
       if (reaches_what_fails_here(state) || misses_living_owner())
-        return Better{better->words, kOwnFaultMs};
+        return Better{better->words, true};
     }
     if (better) return better;
     // Observers notice a fault late, so they are asked only about pools that no member serves.
@@ -136,6 +137,7 @@ class FleetComparison {
     if (knows_all_voters()) return {};
     return Better{"the proxies that it cannot reach may serve everything"};
   }
+  bool refuses() const { return !refusals_.empty(); }
   const Incident& worst() const { return *refusals_.front(); }
 
  private:
@@ -247,13 +249,20 @@ void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {
 
 void ReadinessCheck::on_account(const Account& account, const Situation& situation) {
   const FleetComparison comparison(account, situation);
-  const auto better = comparison.find_better();
-  if (!better) {
+  const uint64_t now_ms = situation.now_ms;
+  if (!comparison.refuses()) {
     *this = {};
     return;
   }
-  worse_since_ms_ = std::min(worse_since_ms_.value_or(situation.now_ms), situation.now_ms);
-  if (reason_.empty() && situation.now_ms - *worse_since_ms_ < better->wait_ms) return;
+  refuses_since_ms_ = std::min(refuses_since_ms_.value_or(now_ms), now_ms);
+  const auto better = comparison.find_better();
+  if (!better) {
+    worse_since_ms_.reset();
+    return reason_.clear();
+  }
+  worse_since_ms_ = std::min(worse_since_ms_.value_or(now_ms), now_ms);
+  const bool is_own_fault = better->is_own_fault || now_ms - *refuses_since_ms_ >= kSharedFaultMs;
+  if (reason_.empty() && (!is_own_fault || now_ms - *worse_since_ms_ < kOwnFaultMs)) return;
   const Incident& worst = comparison.worst();
   reason_ = fmt::format("{} {}, and {}", worst.subject(), worst.what, better->words);
 }

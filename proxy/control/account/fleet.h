@@ -31,6 +31,7 @@ class ReadinessCheck {
   const std::string& reason() const { return reason_; }
 
  private:
+  std::optional<uint64_t> refuses_since_ms_;
   std::optional<uint64_t> worse_since_ms_;
   std::string reason_;
 };

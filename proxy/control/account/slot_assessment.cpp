@@ -142,7 +142,10 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
     if (session == situation_.map.sessions.end()) continue;
     const cluster::MemberId owner = session->second.member;
     const std::string name = name_of(situation_.map, owner);
-    if (own != nullptr ? own->reaches(owner) : !sight.unreached.contains(name)) continue;
+    if (own != nullptr ? sight.connectivity.are_linked(self->id, owner)
+                       : !sight.unreached.contains(name)) {
+      continue;
+    }
     slots += run.count;
     owners.insert(name);
   }

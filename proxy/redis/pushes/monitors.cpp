@@ -165,7 +165,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
   if (relay_.leads.is_led(backend) && backend.available()) return;  // a hand-over: see revive()
-  relay_.output.close_listener(session.id);
+  relay_.output.close_subscriber(session.id);
 }
 
 void Monitors::revive() {

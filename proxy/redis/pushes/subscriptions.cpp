@@ -531,7 +531,7 @@ void Subscriptions::close_affected_subscribers(const Backend& backend) {
   for_each_topic(backend.pool(), [&](const Topic& topic) {
     if (topic.subscribers.empty() || !has_home(topic, relay_.leads.lead_of(backend))) return;
     for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
-      relay_.output.close_listener(topic.subscribers[place].session);
+      relay_.output.close_subscriber(topic.subscribers[place].session);
     }
   });
 }
