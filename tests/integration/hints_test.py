@@ -28,6 +28,14 @@ class HintsTest(AccountTest):
         with Resp(proxy.address(pool)) as client:
             return client.ask_all(commands)
 
+    def wait_until_well(self, proxy):
+        """Ignores that the host is overloaded, because other work on it may be the cause."""
+        def is_well():
+            status = proxy.status()
+            return all(one["whole"] for one in status["pools"]) and all(
+                one["why"] == "this host is overloaded" for one in status["account"]["incidents"])
+        wait_until(is_well, "all to be well", 60)
+
     def fill(self, proxy, pool="p"):
         self.wait_until_well(proxy)
         wait_until(lambda: set(self.answers(proxy, [("SET", key, key) for key in KEYS], pool)) == {b"OK"},
@@ -305,6 +313,7 @@ class Members(HintsTest):
                 time.sleep(0.03)
             return "give the proxy more CPU" in self.cli(proxy, "status").stdout
         wait_until(is_told_while_starved, "the hint")
+        AccountTest.wait_until_well(self, proxy)
         self.assert_mended(proxy)
 
     @covers("removed")
