@@ -393,8 +393,9 @@ class Members(HintsTest):
         one, other = (member for member in members if member is not leader)
         self.fill(one.proxy)
         links.cut_both(one.name, other.name)
-        self.hint(one.proxy, "owner_unreachable:p", "check the network")
         self.hint(leader.proxy, "link_down:.*", "check the network")
+        links.cut_both(one.name, leader.name)  # after one cut, the slots soon have owners that all reach
+        self.hint(one.proxy, "owner_unreachable:p", "check the network")
         links.heal()
         for member in members:
             self.assert_mended(member.proxy)
