@@ -2,7 +2,11 @@
 
 namespace quorate::group {
 
-void LinkStates::on_message(MemberId member, Instant now) { neighbors_[member] = {now, true}; }
+void LinkStates::on_message(MemberId member, Instant now) {
+  Neighbor& neighbor = neighbors_.try_emplace(member, Neighbor{now, now}).first->second;
+  neighbor.heard = now;
+  neighbor.is_connected = true;
+}
 
 void LinkStates::on_connection_lost(MemberId member) {
   if (const auto found = neighbors_.find(member); found != neighbors_.end()) {
@@ -12,6 +16,7 @@ void LinkStates::on_connection_lost(MemberId member) {
 
 void LinkStates::on_advertisements(MemberId from, const Advertisements& message,
                                    const raft::Configuration& configuration, Instant now) {
+  if (neighbors_.contains(from)) neighbors_.at(from).advertised = now;
   bool has_news = false;
   for (const Advertisement& one : message.all) {
     if (one.origin == self_ || !configuration.contains(one.origin)) continue;
@@ -32,7 +37,10 @@ void LinkStates::on_advertisements(MemberId from, const Advertisements& message,
 }
 
 void LinkStates::forgive(Duration gap) {
-  for (auto& [id, neighbor] : neighbors_) neighbor.heard += gap;
+  for (auto& [id, neighbor] : neighbors_) {
+    neighbor.heard += gap;
+    neighbor.advertised += gap;
+  }
 }
 
 Advertisements LinkStates::advertise(LinkState own, const raft::Configuration& configuration,
@@ -42,8 +50,8 @@ Advertisements LinkStates::advertise(LinkState own, const raft::Configuration& c
   std::erase_if(entries_, has_left);
   for (const auto& [id, address] : configuration.addresses) {
     if (id == self_) continue;
-    const Neighbor& neighbor = neighbors_.try_emplace(id, Neighbor{now}).first->second;
-    if (now - neighbor.heard >= dead_interval()) own.unreached_members.push_back(id);
+    const Neighbor& neighbor = neighbors_.try_emplace(id, Neighbor{now, now}).first->second;
+    if (now - neighbor.advertised >= dead_interval()) own.unreached_members.push_back(id);
   }
   entries_[self_] = {{self_, life_, ++sequence_, {}, std::move(own)}, now};
   publish(now);

@@ -33,7 +33,7 @@ class LinkStates {
   /// Multiplies the silence after which a member counts as unreached (local_health.h).
   void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 
-  /// Completes `own` with the members that this member does not hear, and expires old states.
+  /// Completes `own` with the members to which this member has no link, and expires old states.
   /// Returns the message for the other members. Must be called once per interval().
   Advertisements advertise(LinkState own, const raft::Configuration& configuration, Instant now);
   /// Returns true if a recent message shows which program the member runs now.
@@ -45,6 +45,9 @@ class LinkStates {
  private:
   struct Neighbor {
     Instant heard{};  ///< the last message, or the time since which the member is known
+    /// The same for link states. A member sends them only to members that it hears, so they prove
+    /// both directions of the link.
+    Instant advertised{};
     bool is_connected = false;
   };
   struct Entry {
