@@ -176,11 +176,13 @@ class FleetComparison {
   }
 
   /// With a leader, an unknown voter is cut off from the majority. A voter whose host refuses the
-  /// connection does not run.
+  /// connection does not run. A leader that sends no link state does not hear this proxy.
   bool knows_all_voters() const {
     const ClusterSight& sight = situation_.cluster;
     const auto is_gone = [](const std::string& why) { return why.ends_with("connection refused"); };
-    if (sight.in_touch || is_gone(sight.problem)) return true;
+    const cluster::Member* leader = situation_.map.find_member(sight.leader);
+    const bool is_heard = leader == nullptr || sight.connectivity.find(leader->id) != nullptr;
+    if ((sight.in_touch && is_heard) || is_gone(sight.problem)) return true;
     return std::ranges::all_of(situation_.map.members, [&](const auto& entry) {
       const cluster::Member& member = entry.second;
       const auto unreached = sight.unreached.find(member.name);

@@ -2,24 +2,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/wording.h"
 
 namespace quorate::control {
-
-namespace {
-
-/// Calls `visit` with each set of members whose majority the slots need.
-template <class Visit>
-void for_each_set(const cluster::Pool& pool, const cluster::SlotRun& run, Visit visit) {
-  visit(pool.member_sets[run.members]);
-  if (run.phase == cluster::SlotPhase::kJoint) visit(pool.member_sets[run.next]);
-}
-
-}  // namespace
 
 /// Returns false also for a server that should serve and is not in use, such as a silent one. A
 /// server that is being filled is a copy of the slots that it has got.
@@ -44,19 +35,23 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
     return std::ranges::count_if(members.all(),
                                  [this](const auto& one) { return is_copy(one.backend); });
   };
+  // Thousands of runs share a few sets of members.
+  std::vector<uint8_t> has_majority;
+  std::vector<uint8_t> is_thin;
+  for (const cluster::SlotMembers& members : agreed.member_sets) {
+    has_majority.push_back(able_in(members) > members.count / 2 ? 1 : 0);
+    is_thin.push_back(std::cmp_less(copies_in(members), agreed.rules.replicas) ? 1 : 0);
+  }
   uint32_t frozen = 0;
   uint32_t lacking = 0;
   uint32_t thin = 0;
   for (const cluster::SlotRun& run : agreed.slots) {
-    bool has_majority = true;
-    for_each_set(agreed, run, [&](const cluster::SlotMembers& members) {
-      has_majority = has_majority && able_in(members) > members.count / 2;
-    });
+    const bool is_joint = run.phase == cluster::SlotPhase::kJoint;
     if (is_frozen(agreed, run)) {
       frozen += run.count;
-    } else if (!has_majority) {
+    } else if (has_majority[run.members] == 0 || (is_joint && has_majority[run.next] == 0)) {
       lacking += run.count;
-    } else if (std::cmp_less(copies_in(agreed.member_sets[run.members]), agreed.rules.replicas)) {
+    } else if (is_thin[run.members] != 0) {
       thin += run.count;
     }
   }
@@ -135,10 +130,12 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
   const ClusterSight& sight = situation_.cluster;
   const cluster::Member* self = situation_.map.find_member(sight.self);
   const group::LinkState* own = self != nullptr ? sight.connectivity.find(self->id) : nullptr;
+  std::map<cluster::SessionId, uint32_t> owned;
+  for (const cluster::SlotRun& run : agreed.slots) owned[run.owner] += run.count;
   uint32_t slots = 0;
   std::set<std::string> owners;
-  for (const cluster::SlotRun& run : agreed.slots) {
-    const auto session = situation_.map.sessions.find(run.owner);
+  for (const auto& [id, count] : owned) {
+    const auto session = situation_.map.sessions.find(id);
     if (session == situation_.map.sessions.end()) continue;
     const cluster::MemberId owner = session->second.member;
     const std::string name = name_of(situation_.map, owner);
@@ -146,7 +143,7 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
                        : !sight.unreached.contains(name)) {
       continue;
     }
-    slots += run.count;
+    slots += count;
     owners.insert(name);
   }
   if (slots == 0) return;

@@ -1,9 +1,9 @@
-# A seed names one scenario (scenario.h), and any 3731 seeds in a row name all of them. Debug and
+# A seed names one scenario (scenario.h), and any 2437 seeds in a row name all of them. Debug and
 # sanitizer builds are many times slower, so they run a part.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 30 --allow-zero)
 else()
-  set(seeds 3731)
+  set(seeds 2437)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(partitions_simulation ${sources} ../shards/server.cpp)

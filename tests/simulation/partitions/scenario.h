@@ -51,6 +51,20 @@ struct Scenario {
   }
 };
 
+/// The servers of a `quorum` pool are alike. So of the scenarios that differ only in the servers'
+/// names, one is enough: the one that names the servers in their order.
+inline bool names_servers_in_order(const Scenario& scenario) {
+  std::vector<Node> named;
+  named.reserve(scenario.cuts.size() + 1);
+  for (const Cut& cut : scenario.cuts) named.push_back(cut.to);
+  named.push_back(scenario.dies);
+  int next = kS1;
+  return std::ranges::all_of(named, [&](Node node) {
+    if (node == next) ++next;
+    return node < next || node == kNobody;
+  });
+}
+
 inline void add_scenarios(bool is_quorum, std::vector<Scenario>& scenarios) {
   std::vector<Cut> cuts;
   if (!is_quorum) cuts.push_back({kS1, kS2});
@@ -67,7 +81,7 @@ inline void add_scenarios(bool is_quorum, std::vector<Scenario>& scenarios) {
   std::vector<std::vector<Cut>> sets = {{}};
   for (size_t first = 0; first < cuts.size(); ++first) {
     sets.push_back({cuts[first]});
-    for (size_t second = 0; second < first; ++second) sets.push_back({cuts[first], cuts[second]});
+    for (size_t second = 0; second < first; ++second) sets.push_back({cuts[second], cuts[first]});
   }
   for (const std::vector<Cut>& set : sets) {
     for (const Node dies : {kNobody, kA, kB, kC}) scenarios.push_back({is_quorum, set, dies});
@@ -80,6 +94,8 @@ inline std::vector<Scenario> all_scenarios() {
   std::vector<Scenario> scenarios;
   add_scenarios(false, scenarios);
   add_scenarios(true, scenarios);
+  std::erase_if(scenarios,
+                [](const Scenario& one) { return one.is_quorum && !names_servers_in_order(one); });
   return scenarios;
 }
 
