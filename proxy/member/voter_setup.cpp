@@ -97,6 +97,16 @@ void Voter::propose_setup() {
       (own->second.name != settings_.member || own->second.address != own_address_)) {
     propose("name", cluster::DescribeMember{identity_.id, settings_.member, own_address_});
   }
+  // A member that has moved may not know where the leader is. The leader dials the stored address.
+  std::vector<cluster::DescribeMember> moved;
+  for (const auto& [id, member] : map_->members) {
+    const peer::Hello* hello = port_->hello_of(id);
+    if (hello != nullptr && hello->name == member.name && !hello->address.empty() &&
+        hello->address != member.address) {
+      moved.push_back({id, member.name, hello->address});
+    }
+  }
+  for (const cluster::DescribeMember& one : moved) propose("address of " + one.name, one);
   for (const cluster::DefinePool& seed : seeds_) {
     if (map_->find_pool(seed.rules.name) == nullptr) propose("pool " + seed.rules.name, seed);
   }

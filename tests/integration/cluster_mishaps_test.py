@@ -191,6 +191,8 @@ class Mishaps(ShardsTest):
         self.wait_for_voters(members, "abcd")
         observer = self.join("o", founders, self.pool, role="observer")
         for moved in (members, members[:1]):
+            if len(moved) == 1:  # the leader's address is then in no file
+                wait_until(lambda: members[0].cli("member", "transfer-leader", "d").returncode == 0, "d to lead")
             for one in moved:
                 self.move(one)
             observer.kill()
