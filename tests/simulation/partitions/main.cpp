@@ -4,8 +4,7 @@
 //
 // Two seconds after each fault, and for two more seconds, the world checks:
 //   - a majority of voters that reach each other and enough servers serves;
-//   - while any proxy serves, each other proxy serves or is unready (a second later, if no
-//     proxy has served before);
+//   - once a voter has served for a second, each other proxy serves or is unready;
 //   - a proxy that serves is ready, and while a leader exists, some proxy is ready;
 //   - a proxy says "All is well" only if all proxies serve with all copies;
 //   - the leadership and the slots stay where they are;
@@ -136,18 +135,22 @@ class World {
       return one.node() != kObserver && truth_->serves(one);
     };
     const raft::Term before = term();
-    agenda_.run_for(kBound);
+    base::Instant served_from{};
+    const auto wait = [&] {
+      if (std::ranges::none_of(proxies_, serves)) served_from = agenda_.now() + 1s;
+      agenda_.run_for(kBetweenChecks);
+    };
+    for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) wait();
     const raft::Term settled = term();
     const std::vector<cluster::SessionId> excluded = pool().excluded_owners;
     counts[kElections] += settled - before;
-    base::Instant served_from = agenda_.now();
     for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) {
-      if (std::ranges::none_of(proxies_, serves)) served_from = agenda_.now() + 1s;
+      const bool is_served = agenda_.now() >= served_from && std::ranges::any_of(proxies_, serves);
       for (const Proxy& proxy : proxies_) {
-        if (proxy.is_alive()) check(proxy, agenda_.now() >= served_from);
+        if (proxy.is_alive()) check(proxy, is_served);
       }
       check_fleet();
-      agenda_.run_for(kBetweenChecks);
+      wait();
     }
     if (term() != settled) agenda_.violate("the leadership does not come to rest");
     if (!std::ranges::includes(excluded, pool().excluded_owners)) {
