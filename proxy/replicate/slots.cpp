@@ -278,6 +278,9 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
     if (is_news && is_alive && !state.is_due) state.owner = session;
   } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
     lose(slot);  // even if the term was already seen during the install
+    // A voter with broken links has raised its term just before it learned that its slots are gone.
+    const cluster::ReplicaSession* rival = context_.table().find_session(session);
+    if (rival != nullptr && !rival->coordinator && is_left_to_us(slot)) install_soon(slot);
   }
 }
 
