@@ -1,5 +1,5 @@
 """Soak test (`make soak`): the untouched playground on a host with ten busy processes for each core.
-No server may be ejected. QUORATE_SECONDS (600) is the duration."""
+No server may be ejected, and the proxies must report the overload. QUORATE_SECONDS (600) is the duration."""
 
 import json
 import os
@@ -36,6 +36,7 @@ class Overload(harness.Test):
         kinds = [one["kind"] for one in seen]
         print(f"      {kinds.count('ejected')} ejections, {kinds.count('leader')} new leaders, "
               f"{sum('overloaded' in one['text'] for one in seen)} events about overload")
+        self.assertTrue(any("this host is overloaded" in one["text"] for one in seen))
         self.assertEqual([one["text"] for one in seen if one["kind"] == "ejected"], [])
 
 

@@ -1,8 +1,11 @@
 #include "proxy/process/account/accountant.h"
 
 #include <fmt/format.h>
+#include <unistd.h>
 
+#include <algorithm>
 #include <filesystem>
+#include <fstream>
 #include <system_error>
 
 #include "backends/tls/tally.h"
@@ -41,6 +44,15 @@ std::string admin_option_of(const config::Settings& settings, uint16_t port) {
   if (address.host == "0.0.0.0" || address.host == "::") address.host = "127.0.0.1";
   address.port = port;
   return address.host == "127.0.0.1" && port == kUsualAdminPort ? "" : " --admin " + address.text();
+}
+
+/// Returns 0 if the kernel does not tell. Both numbers are the host's, also in a container.
+double runnable_threads_per_core() {
+  std::ifstream file("/proc/loadavg");  // "0.20 0.18 0.12 1/80 11206"
+  double average = 0;
+  double runnable = 0;
+  file >> average >> average >> average >> runnable;
+  return runnable / std::max(1.0, static_cast<double>(::sysconf(_SC_NPROCESSORS_ONLN)));
 }
 
 }  // namespace
@@ -176,7 +188,9 @@ void Accountant::on_reports(const std::vector<control::WorkerReport>& reports) {
 
 void Accountant::on_tick() {
   const base::Instant tick = io::monotonic_now();
-  local_health_.on_delay(tick - tick_due_.value_or(tick), tick);
+  const base::Duration delay = tick - tick_due_.value_or(tick);
+  local_health_.on_delay(delay, tick);
+  host_load_.on_tick(delay, runnable_threads_per_core);
   tick_due_ = tick + std::chrono::milliseconds(100);
   const member::Standing standing = membership_->standing();
   if (has_caught_up_) {
@@ -269,7 +283,8 @@ const control::Account& Accountant::fresh_account() {
       .expired_certificates = control::expired_certificates(from_.settings, io::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
       .locked_keys = from_.upkeep.copy_alarms().locked_keys(from_.topology.map()),
-      .is_overloaded = local_health_.is_overloaded(io::monotonic_now()),
+      .is_overloaded =
+          local_health_.is_overloaded(io::monotonic_now()) || host_load_.is_overloaded(),
       .imitated = imitated_,
       .config_file = config_file_,
       .admin_option = admin_option_,

@@ -18,6 +18,7 @@
 #include "consensus/group/local_health.h"
 #include "proxy/control/account/backend_book.h"
 #include "proxy/control/account/fleet.h"
+#include "proxy/control/account/host_load.h"
 #include "proxy/control/account/ledger.h"
 #include "proxy/control/account/map_story.h"
 #include "proxy/control/account/timeline.h"
@@ -105,6 +106,7 @@ class Accountant {
   control::ReadinessCheck readiness_;
   control::News news_;
   group::LocalHealth local_health_;
+  control::HostLoad host_load_;
   std::optional<base::Instant> tick_due_;
 
   bool has_caught_up_ = false;

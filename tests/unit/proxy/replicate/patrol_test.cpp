@@ -44,6 +44,16 @@ TEST_CASE("replicate: the recorded owner takes back a slot that another proxy to
   }
 }
 
+TEST_CASE("replicate: the owner does not wait for a proxy with broken links that has outbid it") {
+  Scene scene(3);
+  cross_record_and_fences(scene);
+  scene.exclude(1);
+  scene.tell_all();
+  scene.pass(2100ms);  // the first round of checks finds the fence; a vacancy would wait longer
+  CHECK(scene.owned_slots(2) == 1);
+  CHECK(scene.backend(0).floor_of(scene.slot()).session == 3);
+}
+
 TEST_CASE("replicate: a proxy that does not hear its group takes no slot back") {
   Scene scene(3);
   cross_record_and_fences(scene);

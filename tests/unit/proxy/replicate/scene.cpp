@@ -381,6 +381,11 @@ void Scene::set_duty(uint32_t proxy, replicate::Duty duty) {
   deliver_all();
 }
 
+void Scene::exclude(uint32_t proxy) {
+  map_.pools.at(kPool).excluded_owners = {proxies_[proxy].session};
+  publish();
+}
+
 void Scene::raise_configuration() {
   ++run().configuration;
   publish();

@@ -95,6 +95,8 @@ class Scene {
   void give_to(uint32_t proxy);
   /// Replaces the proxy's session by a new one, which gets the slot.
   void give_to_new_session(uint32_t proxy);
+  /// Records that the proxy has broken links, and may own no slots.
+  void exclude(uint32_t proxy);
   void raise_configuration();
   /// Starts moving the slot to these backends.
   void begin_move(const std::vector<uint32_t>& backends);
