@@ -1,9 +1,8 @@
 #include "consensus/group/leader_placement.h"
 
 #include <algorithm>
+#include <array>
 #include <chrono>
-#include <tuple>
-#include <utility>
 
 #include "consensus/cluster/pool_access.h"
 #include "consensus/raft/quorum.h"
@@ -23,7 +22,11 @@ struct Fitness {
   size_t members = 0;
   size_t servers = 0;
 
-  auto operator<=>(const Fitness&) const = default;
+  bool is_better_than(const Fitness& other) const {
+    return std::ranges::lexicographical_compare(
+        std::array{other.primaries, other.replicas, other.members, other.servers},
+        std::array{primaries, replicas, members, servers});
+  }
 };
 
 /// Returns nullopt if the member cannot lead.
@@ -64,19 +67,21 @@ std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
     const cluster::ClusterMap& map, const raft::Configuration& configuration,
     const Connectivity& table, raft::MemberId leader, base::Instant now) {
   const auto own = fitness_of(map, configuration, table, leader, true);
-  auto best = own;
+  Fitness best = own.value_or(Fitness{});
   raft::MemberId target = leader;
   for (const raft::MemberId id : configuration.voters) {
     if (!own || !table.are_linked(leader, id)) continue;
     const auto other = fitness_of(map, configuration, table, id, false);
-    if (other > best && other->pools == own->pools) std::tie(best, target) = std::pair(other, id);
+    if (!other || other->pools != own->pools || !other->is_better_than(best)) continue;
+    best = *other;
+    target = id;
   }
-  if (!own || !best || target == leader) {
+  if (!own || target == leader) {
     worse_since_ = base::kNever;
     return std::nullopt;
   }
   worse_since_ = std::min(worse_since_, now);
-  const bool has_more_members = best->members > own->members;
+  const bool has_more_members = best.members > own->members;
   if (now - worse_since_ < (has_more_members ? kMemberDetectionSkew : kServerDetectionSkew)) {
     return std::nullopt;
   }

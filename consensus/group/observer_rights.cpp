@@ -54,7 +54,7 @@ HealthSummary ObserverRights::filter(ConnectionId connection, HealthSummary heal
   const auto is_unknown = [&](const std::string& pool) { return map.find_pool(pool) == nullptr; };
   std::erase_if(health.pools, is_unknown);
   std::ranges::sort(health.pools);
-  health.pools.erase(std::ranges::unique(health.pools).begin(), health.pools.end());
+  health.pools.erase(std::unique(health.pools.begin(), health.pools.end()), health.pools.end());
   for (IncidentSummary& incident : health.incidents) {
     if (is_unknown(incident.pool)) incident.pool.clear();
     incident.what = incident.is_down ? "refuses commands" : "has an incident";
