@@ -178,10 +178,13 @@ void Executor::give_up(Operation& operation) {
 void Executor::withdraw(Operation& operation, PlaceMask full) {
   operation.key->is_known = false;
   ledger_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
+  // A replica may have the command's result, so the command must not run again.
+  if (operation.proposal.purpose == Purpose::kClient) {
+    operation.attempt.is_withdrawing_command = true;
+  }
   // Full replicas with different states would refuse each other's states without end.
   if (std::exchange(operation.attempt.has_withdrawn, true)) return reroute(operation);
   ++counters_.withdrawals;
-  operation.attempt.is_withdrawing_command = operation.proposal.purpose == Purpose::kClient;
   owner_reader_.withdraw(operation, full);
 }
 
