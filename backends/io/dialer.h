@@ -28,8 +28,8 @@ struct Endpoint {
   tls::Choice tls{};
 };
 
-/// Returns the last good address of the endpoint's name, as numeric text. Returns
-/// an empty text if no address is known, or if the name has several.
+/// Returns the last good address of the endpoint's name, as numeric text. Returns an empty text if
+/// no address is known, or if the name has several.
 std::string last_good_address(const Endpoint& endpoint);
 
 class Dialer {

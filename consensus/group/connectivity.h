@@ -51,7 +51,7 @@ struct ObserverHealth {
 
 /// What one member reaches. All lists of numbers are sorted. Only voters check the backends.
 struct LinkState {
-  std::vector<raft::MemberId> unreached_members{};           ///< it does not hear these
+  std::vector<raft::MemberId> unreached_members{};           ///< it has no link to these
   std::vector<cluster::BackendSerial> unreached_backends{};  ///< these fail its health checks
   std::vector<cluster::BackendSerial> silent_backends{};     ///< these have missed its last check
   HealthSummary health{};

@@ -196,7 +196,7 @@ bool Operations::let_step_pass(Key& key) {
   return true;
 }
 
-Operation* Operations::set_demote(Key& key) {
+Operation* Operations::set_step_aside(Key& key) {
   Operation* step = take_waiting_step(key, [](const redis::Step&) { return true; });
   if (step == nullptr) return nullptr;
   Key& alone = keys_.make_private(key.name, key.slot);

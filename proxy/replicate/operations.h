@@ -105,7 +105,7 @@ class Operations {
   bool let_step_pass(Key& key);
   /// Returns nullptr if no step waits behind the key's first operation. Otherwise moves
   /// such a step to a private queue, in which it is running.
-  Operation* set_demote(Key& key);
+  Operation* set_step_aside(Key& key);
   /// Ends the key's first operation. REQUIRES: that operation is Ready.
   void pop_front(Key& key);
   /// Ends the key's first unstarted operation, without waiting for the operations before it.

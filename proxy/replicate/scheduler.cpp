@@ -110,7 +110,7 @@ bool Scheduler::serve_waiting_steps(Key& key) {
   if (key.first->is<Blocked>()) return operations_.let_step_pass(key);
   if (!key.first->is<Forwarded>()) return false;
   // The slot has another owner now. There the first operation may be waiting for these steps.
-  while (Operation* step = operations_.set_demote(key)) router_.route_later(*step);
+  while (Operation* step = operations_.set_step_aside(key)) router_.route_later(*step);
   return false;
 }
 

@@ -274,8 +274,7 @@ void Slots::note_seen(uint16_t slot, base::Term term) {
   if (state.stage == Slot::Stage::kNotOurs) {
     // The group's record is newer than a fence of a session that has ended.
     // The fence of a slot that is due belongs to the former owner.
-    const bool is_alive = may_own(context_.table(), session);
-    if (is_news && is_alive && !state.is_due) state.owner = session;
+    if (is_news && may_own(context_.table(), session) && !state.is_due) state.owner = session;
   } else if (term > state.term && state.stage == Slot::Stage::kOwned) {
     lose(slot);  // even if the term was already seen during the install
     // A voter with broken links has raised its term just before it learned that its slots are gone.

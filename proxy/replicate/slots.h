@@ -113,7 +113,8 @@ class Slots {
   }
 
  private:
-  /// Returns true if the slot's only change is its new owner, whose session has just begun.
+  /// Returns true if the slot's only change is its new owner, which has just become able to own
+  /// slots.
   bool goes_to_newcomer(uint16_t slot, const cluster::ReplicaTable& before) const;
   void send_install(uint16_t slot, const ReplicaSet::Place& place);
   void send_installs(uint16_t slot);

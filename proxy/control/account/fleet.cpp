@@ -18,7 +18,7 @@ constexpr size_t kMaxImpairedObservers = 8;
 /// The time in which the other proxies notice a fault that they share, and tell it.
 constexpr uint64_t kSharedFaultMs = 1000;
 /// Another proxy must do better for this long, because the proxies recover at different times.
-constexpr uint64_t kOwnFaultMs = 300;
+constexpr uint64_t kRecoverySkewMs = 300;
 
 std::string for_peer(std::string_view text) {
   return std::string(text.substr(0, group::kMaxSummaryTextBytes));
@@ -264,7 +264,7 @@ void ReadinessCheck::on_account(const Account& account, const Situation& situati
   }
   worse_since_ms_ = std::min(worse_since_ms_.value_or(now_ms), now_ms);
   const bool is_own_fault = better->is_own_fault || now_ms - *refuses_since_ms_ >= kSharedFaultMs;
-  if (reason_.empty() && (!is_own_fault || now_ms - *worse_since_ms_ < kOwnFaultMs)) return;
+  if (reason_.empty() && (!is_own_fault || now_ms - *worse_since_ms_ < kRecoverySkewMs)) return;
   const Incident& worst = comparison.worst();
   reason_ = fmt::format("{} {}, and {}", worst.subject(), worst.what, better->words);
 }

@@ -100,7 +100,7 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
     if (std::ranges::any_of(ids, is_own_fault)) {
       incident.what = "reaches too few servers for " + slots_text(lacking);
       incident.details.emplace_back(
-          "an owner that reaches the servers runs the commands on keys; SCAN and pub/sub fail "
+          "an owner that reaches the servers runs the commands on keys; SCAN and SUBSCRIBE fail "
           "here");
     }
     const bool may_be_lost = incident.command.starts_with("quorate backend replace");
