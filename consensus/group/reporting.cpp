@@ -35,7 +35,8 @@ void Group::State::pulse() {
 }
 
 void Group::State::handle(MemberId from, const Pulse& message) {
-  if (leader_ != from || message.term != term_) return;
+  // The first Pulse of a term arrives before the leader's first Raft message.
+  if (leader_.value_or(from) != from || message.term != term_) return;
   // Ignore a Pulse that a newer Pulse has overtaken, but only for one interval. Otherwise a single
   // stamp far in the future would silence this voter for the rest of the term.
   const bool late = last_pulse_ && last_pulse_->from == from && last_pulse_->term == message.term &&

@@ -107,6 +107,8 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
       proves_set_back(*of_raft, self_, process_.nonce, raft_.log().last_index())) {
     was_set_back_ = true;
   }
+  // The rules of a new cluster wait for the Roster of its last founder.
+  if (census_.program_of(from) == nullptr) next_pulse_ = now_;
   census_.on_message(from, program);
   link_states_.on_message(from, now_);
   // A lost leader counts as reachable only after a leader's message: it may have restarted.

@@ -1,6 +1,7 @@
 """Helpers for cluster tests: found a cluster, and add, kill and restart members. Each member has
 its own configuration and data directory. All members serve a pool "p" with the same servers."""
 
+import contextlib
 import json
 import os
 import shutil
@@ -66,11 +67,25 @@ class Member:
     def lose_disk(self):
         shutil.rmtree(self.data_dir)
 
+    @contextlib.contextmanager
+    def stalled_disk(self):
+        """The test must have called preload("stalled_disk") before the member started."""
+        marker = self.data_dir + ".stalled"
+        open(marker, "w").close()
+        try:
+            yield
+        finally:
+            os.remove(marker)
+
     def get(self, path):
         return self.proxy.get(path)
 
     def standing(self):
         return json.loads(self.get("/api/v1/status")[1])["cluster"]
+
+    def has_newest_rules(self):
+        standing = self.standing()
+        return standing.get("rules") == standing.get("known_rules")  # release 0.1.0 tells neither
 
     def epoch(self, pool="p"):
         for one in json.loads(self.get("/api/v1/status")[1])["pools"]:
@@ -148,6 +163,7 @@ class ClusterTest(Test):
             member.start()
         for member in members:
             member.proxy.wait_until_ready()
+            wait_until(member.has_newest_rules, "the rules to rise")
         return members
 
     def join(self, member_name, to, pool, **cluster):

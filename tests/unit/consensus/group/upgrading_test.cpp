@@ -22,23 +22,27 @@ const Program kOldProgram{1, "old"};
 /// Members 1 to 3 vote; further members are learners. Network and disks have no delay.
 class Fleet {
  public:
-  explicit Fleet(const std::vector<Program>& programs) {
+  /// Starts all members, and makes member 1 the leader.
+  explicit Fleet(const std::vector<Program>& programs) : Fleet(programs.size()) {
+    for (uint64_t id = 1; id <= programs.size(); ++id) start(id, programs[id - 1]);
+    pass(1s);
+    lead(1);
+  }
+  /// Starts no member.
+  explicit Fleet(size_t members) {
     options_.rules_delay = 2s;
     options_.snapshot_every = 8;
     options_.raft.trailing_entries = 100;
     raft::Configuration founders;
-    for (uint64_t id = 1; id <= programs.size(); ++id) {
+    for (uint64_t id = 1; id <= members; ++id) {
       founders.addresses[MemberId{id}] = "m" + std::to_string(id);
       if (id <= 3) founders.voters.push_back(MemberId{id});
       if (id > 3) founders.learners.push_back({MemberId{id}, false});
     }
     const raft::Persist order = raft::founding(founders);
-    for (uint64_t id = 1; id <= programs.size(); ++id) {
+    for (uint64_t id = 1; id <= members; ++id) {
       nodes_[id].disk = {*order.hard_state, nullptr, order.entries};
-      start(id, programs[id - 1]);
     }
-    pass(1s);
-    lead(1);
   }
 
   void start(uint64_t id, const Program& program) {
@@ -142,6 +146,29 @@ TEST_CASE("a new cluster uses the newest rules at once, and notes the release of
   Fleet fleet({kNewProgram, kNewProgram, {2, "newer"}});
   CHECK(fleet.rules() == 2);
   CHECK(fleet[2].map().members.at(MemberId{3}).release == "newer");
+}
+
+TEST_CASE("a new cluster has the newest rules as soon as its last founder has a map") {
+  for (const Duration delay : {0ms, 1000ms, 1070ms, 1140ms}) {
+    CAPTURE(delay.count());
+    Fleet fleet(3);
+    fleet.start(1, kNewProgram);
+    fleet.start(2, kNewProgram);
+    fleet.pass(delay);
+    fleet.start(3, kNewProgram);
+    while (!fleet[3].map().cluster) fleet.pass(10ms);
+    fleet.stop(3);
+    fleet.pass(1s);
+    CHECK(fleet.rules() == 2);
+  }
+}
+
+TEST_CASE("a new leader takes an operator's raise at once") {
+  Fleet fleet({kNewProgram, kNewProgram, kOldProgram});
+  fleet.start(3, kNewProgram);
+  fleet.pass(1200ms);
+  REQUIRE(std::holds_alternative<Done>(fleet.ask(2, TransferLeadership{MemberId{2}})));
+  CHECK(std::holds_alternative<Done>(fleet.ask(2, cluster::RaiseRules{2})));
 }
 
 TEST_CASE("the rules rise a while after the last voter or learner was upgraded") {
