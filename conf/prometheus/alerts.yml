@@ -122,7 +122,7 @@ groups:
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemberDown.md
 
       - alert: QuorateMemberUnfit
-        expr: quorate_cluster_incidents{kind=~"outdated|stopped|removed"} > 0
+        expr: quorate_cluster_incidents{kind=~"outdated|stopped|removed|disk_stalled"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:

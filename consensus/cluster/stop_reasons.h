@@ -10,6 +10,7 @@ namespace quorate::cluster {
 /// The member votes again as soon as its disk takes writes.
 inline constexpr std::string_view kDiskFailed = "the disk failed";
 inline constexpr std::string_view kDiskIsFull = "the disk failed: it is full";
+inline constexpr std::string_view kDiskIsStalled = "the disk failed: it is stalled";
 /// The member has forgotten entries, and perhaps votes. It never votes under its id again.
 inline constexpr std::string_view kSetBack = "data_dir was set back to an earlier state";
 

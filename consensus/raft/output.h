@@ -81,6 +81,8 @@ struct Status {
   Index applied = 0;  ///< the last index handed out in Output::apply
   Index last = 0;
   Index snapshot = 0;
+  Index persisted = 0;            ///< the last index that is on this member's disk
+  uint64_t pending_write = 0;     ///< the sequence of the oldest unconfirmed Persist, or 0
   std::vector<PeerStatus> peers;  ///< empty unless this member leads
 };
 

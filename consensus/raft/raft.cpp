@@ -245,6 +245,8 @@ Status Raft::status() const {
   status.commit = commit_index_;
   status.applied = applied_index_;
   status.last = log_.last_index();
+  status.persisted = persisted_index_;
+  status.pending_write = writes_.empty() ? 0 : writes_.front().sequence;
   status.snapshot = snapshot_ == nullptr ? 0 : snapshot_->head.index;
   if (const Leader* leading = leader()) {
     for (const auto& [id, progress] : leading->progress) {

@@ -15,7 +15,10 @@ DiskThread::DiskThread(std::unique_ptr<storage::Directory> directory,
       upcalls_(std::make_shared<Upcalls>(std::move(upcalls))),
       thread_([this] { run(); }) {}
 
-DiskThread::~DiskThread() { stop(); }
+DiskThread::~DiskThread() {
+  stop();
+  thread_.join();
+}
 
 void DiskThread::write(raft::Persist order) {
   {
@@ -31,7 +34,6 @@ void DiskThread::stop() {
     stopping_ = true;
   }
   wake_.notify_one();
-  if (thread_.joinable()) thread_.join();
   *upcalls_ = {};
 }
 
@@ -42,11 +44,13 @@ void DiskThread::run() {
     {
       std::unique_lock lock(mutex_);
       wake_.wait(lock, [this] { return stopping_ || !orders_.empty(); });
-      if (orders_.empty()) return;
+      if (orders_.empty()) break;
       orders.swap(orders_);
     }
     if (works) works = write_all(orders);
   }
+  storage_.reset();
+  directory_.reset();
 }
 
 bool DiskThread::write_all(const std::vector<raft::Persist>& orders) {

@@ -31,18 +31,20 @@ class DiskThread {
   /// Upcalls come through `mailbox`, on its loop, until stop().
   DiskThread(std::unique_ptr<storage::Directory> directory,
              std::unique_ptr<storage::Storage> storage, io::Mailbox& mailbox, Upcalls upcalls);
+  /// Waits for the thread.
   ~DiskThread();
 
   void write(raft::Persist order);
-  /// Writes the queued orders and ends the thread. No upcall comes afterwards.
+  /// Returns at once, and no upcall comes afterwards. The thread writes the queued orders, unlocks
+  /// the directory, and ends.
   void stop();
 
  private:
   void run();
   bool write_all(const std::vector<raft::Persist>& orders);
 
-  const std::unique_ptr<storage::Directory> directory_;
-  const std::unique_ptr<storage::Storage> storage_;
+  std::unique_ptr<storage::Directory> directory_;
+  std::unique_ptr<storage::Storage> storage_;
   io::Mailbox& mailbox_;
   const std::shared_ptr<Upcalls> upcalls_;  // emptied when stopped
   std::mutex mutex_;

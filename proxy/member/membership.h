@@ -71,6 +71,7 @@ struct Standing {
   std::string voter;      ///< address of the voter that an observer follows or dials
   std::string problem;    ///< "address: reason" of the last failure to follow, or empty
   std::string stopped;    ///< why the member has stopped, or empty
+  bool is_disk_stalled = false;
   cluster::RulesVersion known_rules = cluster::kNewestRules;
   std::string outdated;  ///< why this proxy is too old to follow its cluster, or empty
   /// The proxies that keep the rules from rising. Only the leader knows them.

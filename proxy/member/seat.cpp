@@ -7,7 +7,6 @@
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/storage/posix_directory.h"
 #include "proxy/io/log.h"
-#include "proxy/member/data_dir.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/peer_port.h"
@@ -29,6 +28,18 @@ config::ClusterSettings as_observer(config::ClusterSettings settings) {
   settings.session = false;
   settings.observer_secret.clear();
   return settings;
+}
+
+/// Returns nullopt while the disk takes no writes. A failure is a text for Standing::stopped.
+std::optional<base::Result<DataDir, std::string>> read_if_writable(
+    const config::ClusterSettings& settings) {
+  auto directory = storage::open_directory(settings.data_dir);
+  if (!directory || try_disk(*directory.value())) return std::nullopt;
+  if (is_marked_as_set_back(*directory.value()))
+    return base::Failure{std::string(cluster::kSetBack)};
+  auto found = read_data_dir(std::move(directory).value(), settings);
+  if (!found) return base::Failure{std::string(cluster::kDiskFailed) + ": " + found.error()};
+  return found;
 }
 
 }  // namespace
@@ -78,16 +89,31 @@ base::Result<bool, std::string> Seat::open_log() {
   if (is_marked_as_set_back(*directory.value())) stopped_ = cluster::kSetBack;
   if (is_set_back()) return base::Failure{stopped_};
   auto found = read_data_dir(std::move(directory).value(), settings_);
-  if (!found && !stopped_.empty())
-    stopped_ = std::string(cluster::kDiskFailed) + ": " + found.error();
   if (!found) return base::Failure{found.error()};
+  return start_voter(std::move(found).value());
+}
+
+base::Result<bool, std::string> Seat::reopen_log() {
+  if (reopened_.valid()) {
+    if (reopened_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+    if (auto found = reopened_.get()) {
+      if (found->ok()) return start_voter(std::move(*found).value());
+      stopped_ = found->error();
+      return base::Failure{stopped_};
+    }
+  }
+  reopened_ = std::async(std::launch::async, read_if_writable, settings_);
+  return false;
+}
+
+base::Result<bool, std::string> Seat::start_voter(DataDir found) {
   if (refusing_port_) refusing_port_->close();
   must_demote_ = false;
   voter_ = {};
   ++voters_started_;
   guests_ = 0;
   has_caught_up_ = !observer_.runs();
-  auto voter = Voter::open(loop_, buffer_, mailbox_, settings_, seeds_, std::move(found).value(),
+  auto voter = Voter::open(loop_, buffer_, mailbox_, settings_, seeds_, std::move(found),
                            peer_socket_(), upcalls_for(voter_));
   if (!voter) return base::Failure{voter.error()};
   voter_.membership = std::move(voter).value();
@@ -113,6 +139,7 @@ void Seat::follow_and_refuse_peers() {
   // The refusal comes before the proof of the secret, so it names no file.
   std::string_view reason = cluster::kDiskFailed;
   if (stopped_.starts_with(cluster::kDiskIsFull)) reason = cluster::kDiskIsFull;
+  if (stopped_ == cluster::kDiskIsStalled) reason = cluster::kDiskIsStalled;
   if (is_set_back()) reason = cluster::kSetBack;
   peer::Local local;
   local.hello.cluster = settings_.name;
@@ -126,18 +153,6 @@ void Seat::follow_and_refuse_peers() {
 }
 
 bool Seat::is_set_back() const { return stopped_ == cluster::kSetBack; }
-
-bool Seat::has_working_disk() {
-  if (disk_test_.valid()) {
-    if (disk_test_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
-    if (disk_test_.get()) return true;
-  }
-  disk_test_ = std::async(std::launch::async, [path = settings_.data_dir] {
-    const auto directory = storage::open_directory(path);
-    return directory && !try_disk(*directory.value());
-  });
-  return false;
-}
 
 void Seat::follow() {
   if (observer_.runs()) return;

@@ -8,7 +8,7 @@
 // A member whose disk has failed, or whose data_dir was set back, follows as an Observer too. Its
 // peer port tells the reason to the other proxies.
 //
-//   Voter ─demote()─► Observer ─open_log(), once the disk takes writes─► both ─► Voter
+//   Voter ─demote()─► Observer ─reopen_log(), once the disk takes writes─► both ─► Voter
 //
 // With both parts the newer map counts, and each forward gets its reply from the part that sent it.
 // The seat decides nothing about the order of these steps: process::Changeover does.
@@ -31,6 +31,7 @@
 #include "consensus/base/result.h"
 #include "proxy/config/settings.h"
 #include "proxy/io/mailbox.h"
+#include "proxy/member/data_dir.h"
 #include "proxy/member/membership.h"
 
 namespace quorate::member {
@@ -51,7 +52,8 @@ class Seat final : public Membership {
   /// Returns true if the Voter has started, false if another process has locked the data directory,
   /// or an error message for the operator. The Voter takes over as soon as it has a session.
   base::Result<bool, std::string> open_log();
-  /// Ends the Voter and frees the data directory. REQUIRES: follow() has been called.
+  /// Ends the Voter, which frees the data directory after its last write.
+  /// REQUIRES: follow() has been called.
   void close_log();
   /// Starts the Observer, unless it runs.
   void follow();
@@ -67,8 +69,9 @@ class Seat final : public Membership {
   /// Returns why this member has given up its vote, or an empty text.
   const std::string& stopped() const { return stopped_; }
   bool is_set_back() const;
-  /// Returns true if a test write has succeeded since the last call; else starts one on a thread.
-  bool has_working_disk();
+  /// Like open_log(), but after a disk failure: a thread tests the disk and reads the log. Returns
+  /// false until a later call finds that done.
+  base::Result<bool, std::string> reopen_log();
 
   bool has_log() const { return voter_.runs(); }
   /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
@@ -125,6 +128,7 @@ class Seat final : public Membership {
   Part& front() { return votes() ? voter_ : observer_; }
   const Part& front() const { return votes() ? voter_ : observer_; }
   const Voter& voter() const;
+  base::Result<bool, std::string> start_voter(DataDir found);
   Upcalls upcalls_for(Part& part);
   void on_map(std::shared_ptr<const cluster::ClusterMap> map);
   /// Returns the Voter's id of the connection, or 0 if an earlier Voter had the connection.
@@ -146,7 +150,8 @@ class Seat final : public Membership {
   std::string stopped_;  ///< lasts until a new Voter has a session
   bool must_demote_ = false;
   std::unique_ptr<PeerPort> refusing_port_;  ///< stays after its close(), like a Part
-  std::future<bool> disk_test_;
+  /// The result is nullopt if the disk takes no writes yet.
+  std::future<std::optional<base::Result<DataDir, std::string>>> reopened_;
   uint16_t voters_started_ = 0;  ///< the high bits of each `way_back`
   bool has_caught_up_ = false;   ///< the Voter has been alone, or has had a session
   bool forwards_as_observer_ = false;

@@ -88,6 +88,7 @@ void Voter::begin(DataDir found) {
       [](uv_timer_t* timer) {
         auto& voter = *static_cast<Voter*>(timer->data);
         voter.measure_delay();
+        voter.watch_disk();
         voter.tick();
       },
       1, kSetupIntervalMs);
@@ -344,6 +345,12 @@ void Voter::measure_delay() {
   tick_due_ = now + std::chrono::milliseconds(kSetupIntervalMs);
 }
 
+void Voter::watch_disk() {
+  if (!group_) return;
+  disk_stall_.on_tick(group_->status().raft);
+  if (disk_stall_.has_failed()) stop_member(std::string(cluster::kDiskIsStalled));
+}
+
 void Voter::arm_timer() {
   const base::Instant deadline = group_->next_deadline();
   if (deadline == base::kNever) {
@@ -380,7 +387,7 @@ void Voter::close() {
   requests_.clear();
   upcalls_ = {};
   port_->close();
-  disk_.reset();  // writes the rest of the log, and frees the data directory
+  if (disk_) disk_->stop();
   waiting_.reset();
   close_timer(timer_);
   close_timer(setup_timer_);

@@ -22,6 +22,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/group/disk_stall_detector.h"
 #include "consensus/group/group.h"
 #include "proxy/config/settings.h"
 #include "proxy/io/mailbox.h"
@@ -89,6 +90,7 @@ class Voter final : public Membership {
   bool carry_out(group::Output& output);
   void arm_timer();
   void measure_delay();
+  void watch_disk();
   void stop_member(const std::string& why);
 
   // Founding and joining (voter_setup.cpp).
@@ -126,6 +128,7 @@ class Voter final : public Membership {
   std::optional<DataDir> waiting_;  ///< held until the member number is known
   storage::Directory* directory_ = nullptr;
   std::optional<DiskThread> disk_;
+  group::DiskStallDetector disk_stall_;
   std::optional<group::Group> group_;
   Identity identity_;
   std::map<raft::MemberId, std::string> named_;  ///< names that were on disk at the start

@@ -36,6 +36,7 @@ Standing Voter::standing() const {
   standing.cluster = settings_.name;
   standing.id = raft::number(identity_.id);
   standing.stopped = stopped_;
+  standing.is_disk_stalled = stopped_.empty() && disk_stall_.is_stalled();
   standing.applied = map_->index;
   standing.known_rules = own_program(settings_).rules;
   standing.outdated = refused_;

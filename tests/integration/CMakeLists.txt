@@ -22,23 +22,13 @@ endforeach()
 set_tests_properties(integration/quorum_moves integration/quorum integration/hostile
   PROPERTIES COST 100)
 
-# quorum_locks_test.py finds this library beside quorate and preloads it into proxies and servers.
-add_library(wrong_clock MODULE wrong_clock.cpp)
-set_target_properties(wrong_clock PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
-  COMPILE_OPTIONS "" LINK_OPTIONS "")
-add_dependencies(quorate wrong_clock)
-
-# dns_test.py preloads this library into proxies.
-add_library(fake_dns MODULE fake_dns.cpp)
-set_target_properties(fake_dns PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
-  COMPILE_OPTIONS "" LINK_OPTIONS "")
-add_dependencies(quorate fake_dns)
-
-# tls_config_test.py preloads this library into proxies.
-add_library(silent_openssl MODULE silent_openssl.cpp)
-set_target_properties(silent_openssl PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
-  COMPILE_OPTIONS "" LINK_OPTIONS "")
-add_dependencies(quorate silent_openssl)
+# Tests find these libraries beside quorate, and preload them into proxies or servers.
+foreach(library wrong_clock fake_dns silent_openssl stalled_disk)
+  add_library(${library} MODULE ${library}.cpp)
+  set_target_properties(${library} PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
+    COMPILE_OPTIONS "" LINK_OPTIONS "")
+  add_dependencies(quorate ${library})
+endforeach()
 
 # newer_servers_test.py finds this module beside quorate and loads it into servers.
 add_library(probe_module MODULE probe_module.cpp)

@@ -1,4 +1,4 @@
-"""A member's disk fills, its data_dir is set back or mixed up, and members get new addresses."""
+"""A member's disk fills or stalls, its data_dir is set back or mixed up, and members get new addresses."""
 
 import contextlib
 import os
@@ -84,6 +84,24 @@ class Mishaps(ShardsTest):
         self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
         self.assertNotIn("start it again", observer.cli("status").stdout)
 
+    def test_a_member_with_a_stalled_disk_follows_and_then_votes_again(self):
+        self.preload("stalled_disk")
+        members = self.found("abc", self.pool)
+        for leads in (False, True):
+            leader = self.leader(members)
+            victim = next(one for one in members if (one is leader) == leads)
+            other = next(one for one in members if one is not victim)
+            with victim.stalled_disk():
+                self.commit(other)
+                self.wait_for_stop(victim, "the disk failed: it is stalled")
+                for one in members:
+                    self.wait_for_status(one, f"repair the disk of {victim.name}")
+                self.commit(victim)
+                self.wait_until_applied(victim, other)
+            wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
+        other.kill()
+        self.commit(victim)
+
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
             self.skipTest("a small file system needs the rights of root")
@@ -154,7 +172,6 @@ class Mishaps(ShardsTest):
         members = self.found("abc", self.pool)
         victim = self.leader(members)
         other, third = (one for one in members if one is not victim)
-        wait_until(lambda: victim.standing()["rules"] >= 3, "the rules to rise")
         victim.proxy.freeze()
         shutil.copytree(victim.data_dir, self.path("snapshot"))
         victim.proxy.thaw()

@@ -19,8 +19,7 @@ class Dns(ClusterTest):
         self.pool = {"backends": [f"{NAME}:{self.port}"], "resolve": "all", "resolve_interval": "100ms",
                      "probe_interval": "200ms"}
         self.publish(self.ips[:2])
-        self.env.update(LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), "libfake_dns.so"), FAKE_DNS_FILE=self.path("hosts"),
-                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        self.preload("fake_dns", FAKE_DNS_FILE=self.path("hosts"))
 
     def publish(self, ips, file="hosts"):
         os.replace(self.write("hosts.new", " ".join(ips)), self.path(file))

@@ -380,6 +380,11 @@ class Test(unittest.TestCase):
         if problems:
             self.fail("\n".join(problems))
 
+    def preload(self, library, **variables):
+        """Loads a library of this folder into the proxies that start from now on."""
+        self.env.update(variables, LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), f"lib{library}.so"),
+                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+
     def path(self, name):
         return os.path.join(self.folder, name)
 

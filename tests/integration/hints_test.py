@@ -316,6 +316,15 @@ class Members(HintsTest):
         AccountTest.wait_until_well(self, proxy)
         self.assert_mended(proxy)
 
+    @covers("disk_stalled")
+    def test_the_stalled_disk_of_a_lone_voter_works_again(self):
+        self.preload("stalled_disk")
+        member = self.one_member([self.redis()])
+        with member.stalled_disk():
+            member.change(timeout=0.1, do="member add", name="b", address="127.0.0.1:1")
+            self.hint(member.proxy, "disk_stalled", "repair the disk of a")
+        self.assert_mended(member.proxy)
+
     @covers("removed")
     def test_a_removed_member_is_stopped(self):
         members = self.three()

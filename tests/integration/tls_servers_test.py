@@ -228,9 +228,7 @@ class UnlistedServers(TlsTest):
 
     def test_the_address_of_a_dns_name_is_verified_by_that_name(self):
         server = self.secured(certificate=self.ca.issue(names=["cache.invalid"]))
-        self.env.update(LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), "libfake_dns.so"),
-                        FAKE_DNS_FILE=self.write("hosts", HOST),
-                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
         pool = self.pool(f"cache.invalid:{server.port}", resolve="all")
         client = self.client(self.proxy(pool))
         wait_until(lambda: client.ask("SET", "k", 1) == b"OK", "the name's server")

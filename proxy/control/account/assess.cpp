@@ -155,8 +155,10 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
     incident.command = "quorate member remove " + name + situation.admin_option;
   } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
     incident.why = text.substr(at);
-    incident.advice = fmt::format(
-        "make room in the data_dir of {}, or repair its disk; it then votes again by itself", name);
+    incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
+                          ? "repair the disk of " + name
+                          : "make room in the data_dir of " + name + ", or repair its disk";
+    incident.advice += "; it then votes again by itself";
     incident.command.clear();
   } else {
     return false;
@@ -255,12 +257,21 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
   findings.push_back({std::move(incident), Certainty::kPassing});
 }
 
+Finding stalled_disk(const ClusterSight& sight) {
+  return {{.kind = IncidentKind::kDiskStalled,
+           .what = "cannot store the cluster's changes",
+           .why = "its disk is stalled",
+           .advice = "repair the disk of " + sight.self,
+           .details = {"nothing fails over unless a majority of the voters can write"}}};
+}
+
 std::vector<Finding> assess_cluster(const Situation& situation) {
   const ClusterSight& sight = situation.cluster;
   std::vector<Finding> findings;
   if (sight.is_alone) return findings;
   if (!sight.in_touch || sight.is_removed || !sight.stopped.empty())
     findings.push_back(out_of_touch(situation));
+  if (sight.is_disk_stalled) findings.push_back(stalled_disk(sight));
   // The leader ends the session of a member that it does not hear.
   std::set<cluster::MemberId> heard;
   for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);

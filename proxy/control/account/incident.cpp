@@ -30,6 +30,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"commands_fail", "commands fail", "commands succeed again"},
     {"no_quorum", "quorum lost", "quorum regained"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},
+    {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"outdated", "proxy is outdated", "proxy is no longer outdated"},
     {"stopped", "member stopped", "member runs again"},
     {"removed", "member was removed", "member is in the cluster again"},

@@ -23,6 +23,7 @@ struct ClusterSight {
   bool is_alone = true;
   bool in_touch = true;
   bool is_removed = false;
+  bool is_disk_stalled = false;
   std::string self{};
   std::string leader{};
   std::string stopped{};

@@ -236,6 +236,7 @@ control::ClusterSight Accountant::cluster_sight(const member::Standing& standing
   return {.is_alone = !from_.settings.cluster.grouped(),
           .in_touch = standing.in_touch,
           .is_removed = standing.role == "removed",
+          .is_disk_stalled = standing.is_disk_stalled,
           .self = standing.member,
           .leader = standing.leader,
           .stopped = standing.stopped,

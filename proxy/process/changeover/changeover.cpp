@@ -107,6 +107,7 @@ std::string Changeover::objection_to_upgrade() const {
     return "this process is still taking back its place in the cluster; try again";
   }
   const member::Standing now = membership_.standing();
+  if (now.is_disk_stalled) return "a new process could not open the log: the disk is stalled";
   if (now.in_touch || !now.outdated.empty() || !now.stopped.empty()) return {};
   return "this proxy reaches no leader, so a new process would get no map; see quorate status";
 }
@@ -231,12 +232,14 @@ void Changeover::demote(base::Instant now) {
 }
 
 void Changeover::open_log(base::Instant now) {
-  if (member::Seat& seat = member_->parts.seat; !seat.stopped().empty()) {
-    if (on_seated_ || seat.is_set_back()) return end_seating(seat.stopped());
+  member::Seat& seat = member_->parts.seat;
+  const bool has_stopped = !seat.stopped().empty();
+  if (has_stopped && (on_seated_ || seat.is_set_back())) return end_seating(seat.stopped());
+  const auto opened = has_stopped ? seat.reopen_log() : seat.open_log();
+  if (has_stopped && opened && !opened.value()) {
     retry_at_ = now + kLogRetry;
-    if (!seat.has_working_disk()) return;
+    return;
   }
-  const auto opened = member_->parts.seat.open_log();
   if (!opened && on_seated_) return end_seating(opened.error());
   if (!opened) {
     retry_at_ = now + kLogRetry;
