@@ -92,7 +92,7 @@ void Health::on_undecided(cluster::BackendId id, base::Duration outage) {
 void Health::consider_ejecting(cluster::BackendId id, uint32_t failures) {
   Backend& backend = backends_[id];
   const Pool& pool = pools_[backend.pool];
-  if (pool.rules.eject_after == 0 || failures < pool.rules.eject_after) return;
+  if (pool.rules.eject_after == 0 || failures / multiplier_ < pool.rules.eject_after) return;
   if (ejected_.contains(id)) return;
   const auto up = std::ranges::count_if(
       pool.backends, [this](cluster::BackendId other) { return !ejected_.contains(other); });

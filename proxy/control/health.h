@@ -37,6 +37,8 @@ class Health {
                 const std::vector<cluster::BackendId>& backends);
   void remove_pool(cluster::PoolId pool);
 
+  /// Multiplies `eject_after` while this process is slow itself (group/local_health.h).
+  void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
   void on_probe(cluster::BackendId backend, bool answered);
   /// Records an unanswered probe that is no failure yet. `outage` is the length of the silence.
   void on_undecided(cluster::BackendId backend, base::Duration outage);
@@ -72,6 +74,7 @@ class Health {
   std::map<cluster::BackendId, Backend> backends_;
   std::set<cluster::BackendId> ejected_;
   std::vector<HealthChange> changes_;
+  uint32_t multiplier_ = 1;
 };
 
 }  // namespace quorate::control

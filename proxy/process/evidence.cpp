@@ -162,6 +162,7 @@ void Evidence::on_probe(const ProbeResult& result) {
   }
   if (result.backend >= kForeignBackend) return;
   if (is_alone_) note_identity(result);
+  health_.set_multiplier(accountant_.local_health().multiplier(io::monotonic_now()));
   health_.on_probe(result.backend, result.answered);
   apply_health();
   if (health_.in_doubt(result.backend)) probe_soon(result.backend);

@@ -297,7 +297,7 @@ Finding overload() {
            .what = "runs late",
            .why = "this host is overloaded",
            .advice = "move other work away from this host, or give the proxy more CPU",
-           .details = {"a slow voter waits longer before it accuses a server or a proxy"}}};
+           .details = {"a slow proxy waits longer before it accuses a server or a member"}}};
 }
 
 Finding expired_certificate(const Situation& situation) {

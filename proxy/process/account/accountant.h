@@ -81,6 +81,7 @@ class Accountant {
   /// Returns why a load balancer should prefer other proxies, or "". See fresh_account().
   const std::string& unready_reason() const { return readiness_.reason(); }
   bool has_caught_up() const { return has_caught_up_; }
+  const group::LocalHealth& local_health() const { return local_health_; }
   uint64_t now_ms() const;
 
  private:
