@@ -90,7 +90,30 @@ bool is_alive(const sockaddr_un& address) {
   return alive;
 }
 
+using BindAddresses = std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)>;
+
+base::Result<BindAddresses, std::string> addresses_to_bind(const ListenSpec& spec) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  hints.ai_flags = AI_PASSIVE;
+  addrinfo* found = nullptr;
+  const std::string service = std::to_string(spec.port);
+  const int status = ::getaddrinfo(spec.host.c_str(), service.c_str(), &hints, &found);
+  if (status != 0)
+    return base::Failure{"cannot listen on " + spec.text + ": " + ::gai_strerror(status)};
+  return BindAddresses(found, &::freeaddrinfo);
+}
+
 }  // namespace
+
+base::Result<std::string, std::string> resolve_host(const ListenSpec& spec) {
+  const auto found = addresses_to_bind(spec);
+  if (!found) return base::Failure{found.error()};
+  char text[NI_MAXHOST] = "";
+  ::getnameinfo(found.value()->ai_addr, found.value()->ai_addrlen, text, sizeof text, nullptr, 0,
+                NI_NUMERICHOST);
+  return std::string(text);
+}
 
 base::Result<ListeningSocket, std::string> ListeningSocket::bind(
     const ListenSpec& spec, uint32_t workers, const std::vector<const ListeningSocket*>& leaving) {
@@ -119,14 +142,9 @@ base::Result<ListeningSocket, std::string> ListeningSocket::bind(
     return socket;
   }
 
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  hints.ai_flags = AI_PASSIVE;
-  addrinfo* found = nullptr;
-  const std::string service = std::to_string(spec.port);
-  const int status = ::getaddrinfo(spec.host.c_str(), service.c_str(), &hints, &found);
-  if (status != 0) return Failure{"cannot listen on " + spec.text + ": " + ::gai_strerror(status)};
-  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owned(found, &::freeaddrinfo);
+  const auto resolved = addresses_to_bind(spec);
+  if (!resolved) return Failure{resolved.error()};
+  addrinfo* found = resolved.value().get();
 
   socket.port_ = spec.port;
   const TcpPlace wanted = tcp_place_of(found->ai_addr);

@@ -21,6 +21,10 @@ struct ListenSpec {
   std::vector<std::string> leaving{};
 };
 
+/// Returns the numeric address that bind() would take for `spec`, or an error text for the
+/// operator. Blocks until the resolver answers. REQUIRES: `spec` is for TCP.
+base::Result<std::string, std::string> resolve_host(const ListenSpec& spec);
+
 /// For TCP, each worker has its own socket (SO_REUSEPORT), and the kernel spreads the connections.
 /// Workers share a unix socket.
 class ListeningSocket {

@@ -33,7 +33,9 @@ base::Result<ListeningSocket*, std::string> ListeningSockets::open(const ListenS
   for (const std::string& key : spec.leaving) {
     if (const auto old = open_.find(key); old != open_.end()) add(key, old->second);
   }
-  auto bound = ListeningSocket::bind(spec, workers, leaving);
+  ListenSpec resolved = spec;
+  if (resolved_.contains(spec.host)) resolved.host = resolved_.at(spec.host);
+  auto bound = ListeningSocket::bind(resolved, workers, leaving);
   if (!bound.ok()) return base::Failure{bound.error()};
   if (is_taken(bound.value())) return in_use();
   return &open_.emplace(spec.key, std::move(bound).value()).first->second;

@@ -17,6 +17,9 @@
 
 namespace quorate::io {
 
+/// The numeric address of each host name.
+using ResolvedHosts = std::map<std::string, std::string>;
+
 class ListeningSockets {
  public:
   /// One descriptor of the socket with this ListenSpec::key. A key may have several entries.
@@ -29,6 +32,8 @@ class ListeningSockets {
   /// Returns the socket with the key of `spec`, or an error text for the operator. The socket is
   /// the one that is open, or an inherited one, or a new one. It lives until it is closed.
   base::Result<ListeningSocket*, std::string> open(const ListenSpec& spec, uint32_t workers);
+  /// Lets open() bind these hosts without waiting for DNS.
+  void set_resolved(const ResolvedHosts& hosts) { resolved_ = hosts; }
   bool is_open(const std::string& key) const { return open_.contains(key); }
   /// A lent socket stays open in the service manager, so it is kept for a later open().
   void close(const std::string& key);
@@ -47,6 +52,7 @@ class ListeningSockets {
   std::map<std::string, ListeningSocket> open_;
   std::map<std::string, ListeningSocket> inherited_;
   std::set<std::string> lent_;
+  ResolvedHosts resolved_;
 };
 
 }  // namespace quorate::io

@@ -71,6 +71,29 @@ io::ListenSpec listen_spec(const config::Address& address, std::string_view owne
           .key = is_any_port ? address.text() + " of " + std::string(owner) : address.text()};
 }
 
+io::ListenSpec admin_spec(const config::AdminSettings& admin) {
+  return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
+}
+
+base::Result<io::ResolvedHosts, std::string> resolve_new_sockets(
+    const config::Settings& settings, const std::vector<io::ListeningSockets::Entry>& known) {
+  std::vector<WantedSocket> wanted = sockets_wanted_by(settings);
+  if (settings.admin.listen)
+    wanted.push_back({nullptr, &*settings.admin.listen, admin_spec(settings.admin)});
+  io::ResolvedHosts hosts;
+  for (const auto& [pool, address, spec] : wanted) {
+    const bool is_new = std::ranges::count(known, spec.key, &io::ListeningSockets::Entry::key) == 0;
+    if (!is_new || address->is_unix()) continue;
+    const auto host = io::resolve_host(spec);
+    if (!host) {
+      return base::Failure{host.error() +
+                           (pool != nullptr ? " (pool " + pool->name + ")" : " (admin.listen)")};
+    }
+    hosts[spec.host] = host.value();
+  }
+  return hosts;
+}
+
 Listeners::~Listeners() {
   for (Bound& bound : bound_) close_copies(bound);
   for (Bound& bound : next_) close_copies(bound);

@@ -24,6 +24,14 @@ namespace quorate::process {
 /// Returns the request for a socket. `owner` tells apart the sockets that ask for any free port.
 io::ListenSpec listen_spec(const config::Address& address, std::string_view owner);
 
+/// Returns the request for the socket of the admin port.
+io::ListenSpec admin_spec(const config::AdminSettings& admin);
+
+/// Returns the addresses of the TCP sockets that `settings` needs besides `known`, or an error text
+/// for the operator. Blocks until the resolver answers, so the control loop must not call it.
+base::Result<io::ResolvedHosts, std::string> resolve_new_sockets(
+    const config::Settings& settings, const std::vector<io::ListeningSockets::Entry>& known);
+
 class Listeners {
  public:
   struct Bound {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "proxy/io/log.h"
+#include "proxy/process/listeners.h"
 
 namespace quorate::process {
 
@@ -41,14 +42,18 @@ std::string problem_with_log_file(const std::string& file) {
 }  // namespace
 
 void ReloadReader::read(std::string config_file, config::LogSettings log, bool reopens_log,
+                        std::vector<io::ListeningSockets::Entry> sockets,
                         std::function<void(const ReloadFiles&)> done) {
   std::packaged_task<void()> task([this, shared = shared_, config_file = std::move(config_file),
-                                   log = std::move(log), reopens_log, done = std::move(done)] {
+                                   log = std::move(log), reopens_log, sockets = std::move(sockets),
+                                   done = std::move(done)] {
     if (reopens_log) io::open_log(log);
     const auto files = std::make_shared<ReloadFiles>(
         ReloadFiles{config::load_file(config_file, config::process_environment()), {}});
-    if (files->loaded.ok() && !(files->loaded.value().settings.log == log)) {
-      files->log_problem = problem_with_log_file(files->loaded.value().settings.log.file);
+    if (files->loaded.ok()) {
+      const config::Settings& wanted = files->loaded.value().settings;
+      if (!(wanted.log == log)) files->log_problem = problem_with_log_file(wanted.log.file);
+      files->listen_hosts = resolve_new_sockets(wanted, sockets);
     }
     const std::lock_guard lock(shared->mutex);
     if (shared->mailbox == nullptr) return;

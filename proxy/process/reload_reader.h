@@ -1,6 +1,6 @@
-// ReloadReader: reads the files of a reload on a thread, because a pipe or a network file system
-// can block a read without end. One read runs at a time. Process applies the result
-// (reloading.cpp).
+// ReloadReader: reads the files of a reload and resolves its new `listen` names. A thread does
+// that, because a pipe, a network file system or DNS can block it. One read runs at a time. Process
+// applies the result (reloading.cpp).
 #pragma once
 
 #include <functional>
@@ -9,8 +9,10 @@
 #include <mutex>
 #include <string>
 #include <thread>
+#include <vector>
 
 #include "proxy/config/load.h"
+#include "proxy/io/listening_sockets.h"
 #include "proxy/io/mailbox.h"
 
 namespace quorate::process {
@@ -18,6 +20,7 @@ namespace quorate::process {
 struct ReloadFiles {
   config::LoadResult loaded;
   std::string log_problem;  ///< why the new log file cannot be opened, or empty
+  base::Result<io::ResolvedHosts, std::string> listen_hosts = io::ResolvedHosts{};
 };
 
 class ReloadReader {
@@ -28,8 +31,9 @@ class ReloadReader {
 
   bool is_reading() const { return thread_.joinable(); }
   /// Calls `done` through the mailbox. `log` is the running log, which `reopens_log` opens anew
-  /// first. REQUIRES: !is_reading().
+  /// first. The names of `sockets` are not resolved again. REQUIRES: !is_reading().
   void read(std::string config_file, config::LogSettings log, bool reopens_log,
+            std::vector<io::ListeningSockets::Entry> sockets,
             std::function<void(const ReloadFiles&)> done);
   /// Leaves a blocked thread behind. No call comes afterwards.
   void close();

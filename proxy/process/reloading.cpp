@@ -22,10 +22,6 @@ namespace {
 
 constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
 
-io::ListenSpec admin_spec(const config::AdminSettings& admin) {
-  return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
-}
-
 std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted) {
   std::vector<std::string> lines;
@@ -50,7 +46,7 @@ void Process::refuse_blocked_reloads() {
   if (waiting_reloads_.empty() || io::monotonic_now() - reload_began_ < kLongestReloadRead) return;
   admin::ReloadOutcome refusal;
   refusal.diagnostics = "error: an earlier reload still waits for " + options_.config_file +
-                        ", or for a file that it names\n";
+                        ", or for a file or a host that it names\n";
   for (const ReloadOrder& order : std::exchange(waiting_reloads_, {})) order.answer(refusal);
 }
 
@@ -79,7 +75,7 @@ void Process::read_for_reloads() {
   }
   reload_began_ = io::monotonic_now();
   reload_reader_.read(
-      options_.config_file, settings_.log, has_signal,
+      options_.config_file, settings_.log, has_signal, sockets_.list(),
       [this, has_signal, orders = std::exchange(waiting_reloads_, {})](const ReloadFiles& files) {
         if (has_signal && !postpones_reload()) {
           io::print_error_output(try_reload(files, false).diagnostics);
@@ -129,6 +125,8 @@ admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_r
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
   if (why.empty()) why = files.log_problem;
+  if (why.empty() && !files.listen_hosts) why = files.listen_hosts.error();
+  if (why.empty()) sockets_.set_resolved(files.listen_hosts.value());
   if (why.empty()) why = listeners_.prepare(next, worker_count_, is_dry_run);
   if (why.empty() && moves_admin) why = open_admin(next.admin, is_dry_run, admin_socket);
   outcome.ok = why.empty();

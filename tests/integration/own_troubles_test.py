@@ -8,7 +8,7 @@ import select
 import signal
 import time
 
-from harness import HOST, PATIENCE, QUORATE, Quorate, main, wait_until
+from harness import HOST, PATIENCE, Quorate, free_port, main, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -74,10 +74,23 @@ class OwnTroubles(ShardsTest):
         self.assertIn("still waits for", proxy.reload().stderr)
         self.assertEqual(proxy.end(), 0)
 
+    def test_a_reload_that_waits_for_the_name_of_a_new_listener_blocks_nothing(self):
+        self.preload("fake_dns", FAKE_DNS_FILE=self.path("hosts"))
+        os.mkfifo(self.path("hosts"))
+        (member,) = self.found("a", {"backends": [self.redis().address]})
+        port = free_port()
+        member.pools["p"]["listen"] = f"proxy.invalid:{port}"
+        member.write_config()
+        member.proxy.signal(signal.SIGHUP)
+        with open(self.path("hosts"), "w") as answer:  # returns when the lookup has begun
+            self.assertEqual(member.get("/metrics")[0], 200)
+            answer.write(HOST)
+        wait_until(lambda: member.proxy.events("reloaded"), "the reload to end")
+        with Resp(f"{HOST}:{port}") as client:
+            self.assertEqual(client.ask("SET", "k", "v"), b"OK")
+
     def test_a_failover_uses_the_last_good_addresses_while_dns_does_not_answer(self):
-        self.env.update(LD_PRELOAD=os.path.join(os.path.dirname(QUORATE), "libfake_dns.so"),
-                        FAKE_DNS_FILE=self.write("hosts", HOST),
-                        ASAN_OPTIONS=os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0")
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
         servers = [self.shard_server(program=self.with_fake_dns()) for _ in range(2)]
         for number, server in enumerate(servers):
             server.address = f"s{number}.invalid:{server.port}"
@@ -99,27 +112,35 @@ class OwnTroubles(ShardsTest):
         wait_until(lambda: ask("SET", "after", "v") == b"OK", "a write at the new primary")
         self.assertEqual(ask("GET", "before"), b"v")
 
-    def test_a_starved_host_says_so_and_ejects_no_server_that_starves_with_it(self):
+    def test_a_starved_voter_says_so_and_ejects_no_server_that_starves_with_it(self):
         server = self.redis()
         (member,) = self.found("a", {"backends": [server.address, self.redis().address]})
+        self.check_starved(member.proxy, server)
 
+    def test_a_starved_proxy_without_a_cluster_does_the_same(self):
+        server = self.redis()
+        self.check_starved(self.quorate({"p": {"backends": [server.address, self.redis().address]}}), server)
+
+    def check_starved(self, proxy, server):
         def starve():
-            member.proxy.freeze()
+            proxy.freeze()
             time.sleep(0.2)
-            member.proxy.thaw()
+            proxy.thaw()
             time.sleep(0.03)
         for _ in range(12):
             starve()
-        wait_until(lambda: starve() or "this host is overloaded" in member.cli("status").stdout, "the incident")
+        wait_until(lambda: starve() or "this host is overloaded" in proxy.get("/api/v1/status")[1], "the incident")
 
-        # Four failed probes would eject a server on a quiet host. This voter needs many more.
+        # Four failed probes would eject a server on a quiet host. This proxy needs many more.
         server.kill()
         for _ in range(6):
             starve()
+        proxy.freeze()
         server.start()
-        self.assertNotIn('"ejected"', member.get("/api/v1/timeline")[1])
+        proxy.thaw()
+        self.assertNotIn('"ejected"', proxy.get("/api/v1/timeline")[1])
         server.kill()
-        wait_until(lambda: member.state(server.address) == "ejected", "a dead server to be ejected", 40)
+        wait_until(lambda: proxy.backend_state(server.address) == "ejected", "a dead server to be ejected", 40)
 
     def with_fake_dns(self):
         """Returns a script that runs a Redis server, which can then resolve its primary's name."""
