@@ -11,6 +11,7 @@ namespace quorate::cluster {
 inline constexpr std::string_view kDiskFailed = "the disk failed";
 inline constexpr std::string_view kDiskIsFull = "the disk failed: it is full";
 inline constexpr std::string_view kDiskIsStalled = "the disk failed: it is stalled";
+inline constexpr std::string_view kDataDirIsEmpty = "the disk failed: data_dir is empty";
 /// The member has forgotten entries, and perhaps votes. It never votes under its id again.
 inline constexpr std::string_view kSetBack = "data_dir was set back to an earlier state";
 

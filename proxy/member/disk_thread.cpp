@@ -50,6 +50,7 @@ void DiskThread::run() {
     if (works) works = write_all(orders);
   }
   storage_.reset();
+  has_ended_ = true;
   directory_.reset();
 }
 

@@ -1,4 +1,4 @@
-// DiskThread: writes the member's log, so that no other thread waits for the disk.
+// DiskThread: writes the member's log, so that the control loop does not wait for it.
 //
 //   control loop ── order ──►  queue ──► append … append, one fsync for the whole batch
 //        ▲                                      │
@@ -7,6 +7,7 @@
 // After an error, the thread writes and confirms nothing more.
 #pragma once
 
+#include <atomic>
 #include <condition_variable>
 #include <functional>
 #include <memory>
@@ -38,6 +39,7 @@ class DiskThread {
   /// Returns at once, and no upcall comes afterwards. The thread writes the queued orders, unlocks
   /// the directory, and ends.
   void stop();
+  bool has_ended() const { return has_ended_; }
 
  private:
   void run();
@@ -51,6 +53,7 @@ class DiskThread {
   std::condition_variable wake_;
   std::vector<raft::Persist> orders_;
   bool stopping_ = false;
+  std::atomic<bool> has_ended_ = false;
   std::thread thread_;
 };
 

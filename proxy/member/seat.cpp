@@ -18,6 +18,7 @@ namespace quorate::member {
 namespace {
 
 constexpr int kLinkBits = 48;
+constexpr base::Duration kLongestReopening = std::chrono::seconds(5);
 
 /// The group refuses a session to an observer with a member's name.
 config::ClusterSettings as_observer(config::ClusterSettings settings) {
@@ -30,14 +31,20 @@ config::ClusterSettings as_observer(config::ClusterSettings settings) {
   return settings;
 }
 
-/// Returns nullopt while the disk takes no writes. A failure is a text for Standing::stopped.
+/// Returns nullopt if the directory is locked. A failure is a text for Standing::stopped.
 std::optional<base::Result<DataDir, std::string>> read_if_writable(
-    const config::ClusterSettings& settings) {
-  auto directory = storage::open_directory(settings.data_dir);
-  if (!directory || try_disk(*directory.value())) return std::nullopt;
-  if (is_marked_as_set_back(*directory.value()))
-    return base::Failure{std::string(cluster::kSetBack)};
-  auto found = read_data_dir(std::move(directory).value(), settings);
+    const config::ClusterSettings& settings, bool is_member) {
+  auto opened = storage::open_directory(settings.data_dir);
+  if (!opened && opened.error().kind == storage::ErrorKind::kLocked) return std::nullopt;
+  if (!opened) return base::Failure{disk_failure(opened.error())};
+  storage::Directory& directory = *opened.value();
+  if (is_marked_as_set_back(directory)) return base::Failure{std::string(cluster::kSetBack)};
+  // The disk may only be unmounted for its repair, so no new log may begin here.
+  if (const auto identity = read_identity(directory); is_member && identity && !identity.value()) {
+    return base::Failure{std::string(cluster::kDataDirIsEmpty)};
+  }
+  if (const auto error = try_disk(directory)) return base::Failure{disk_failure(*error)};
+  auto found = read_data_dir(std::move(opened).value(), settings);
   if (!found) return base::Failure{std::string(cluster::kDiskFailed) + ": " + found.error()};
   return found;
 }
@@ -93,22 +100,33 @@ base::Result<bool, std::string> Seat::open_log() {
   return start_voter(std::move(found).value());
 }
 
-base::Result<bool, std::string> Seat::reopen_log() {
-  if (reopened_.valid()) {
-    if (reopened_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return false;
+base::Result<bool, std::string> Seat::reopen_log(base::Instant now) {
+  reopening_since_ = reopening_since_.value_or(now);
+  if (reopened_.valid() &&
+      reopened_.wait_for(std::chrono::seconds(0)) == std::future_status::ready) {
     if (auto found = reopened_.get()) {
+      reopening_since_.reset();
       if (found->ok()) return start_voter(std::move(*found).value());
       stopped_ = found->error();
       return base::Failure{stopped_};
     }
   }
-  reopened_ = std::async(std::launch::async, read_if_writable, settings_);
+  // A write that does not end also keeps the lock of an earlier Voter, or of a killed process.
+  if (now - *reopening_since_ >= kLongestReopening) stopped_ = cluster::kDiskIsStalled;
+  if (!reopened_.valid()) {
+    const cluster::Member* self = map_->find_member(settings_.member);
+    const bool is_member = self != nullptr && self->role != cluster::MemberRole::kObserver;
+    reopened_ = std::async(std::launch::async, read_if_writable, settings_, is_member);
+  }
   return false;
 }
 
 base::Result<bool, std::string> Seat::start_voter(DataDir found) {
   if (refusing_port_) refusing_port_->close();
   must_demote_ = false;
+  if (voter_.membership != nullptr) stalled_voters_.push_back(std::move(voter_.membership));
+  std::erase_if(stalled_voters_,
+                [](const auto& one) { return !static_cast<const Voter&>(*one).is_writing(); });
   voter_ = {};
   ++voters_started_;
   guests_ = 0;
@@ -176,6 +194,10 @@ void Seat::end(Part& part) {
 }
 
 void Seat::close() {
+  if (stopped_ == cluster::kDiskIsStalled ||
+      (voter_.runs() && voter().standing().is_disk_stalled)) {
+    io::log_warn("the exit waits for a stalled disk", {{"data_dir", settings_.data_dir}});
+  }
   if (refusing_port_) refusing_port_->close();
   for (Part* part : {&voter_, &observer_}) {
     part->open.clear();

@@ -69,9 +69,10 @@ class Seat final : public Membership {
   /// Returns why this member has given up its vote, or an empty text.
   const std::string& stopped() const { return stopped_; }
   bool is_set_back() const;
-  /// Like open_log(), but after a disk failure: a thread tests the disk and reads the log. Returns
-  /// false until a later call finds that done.
-  base::Result<bool, std::string> reopen_log();
+  /// Like open_log(), but for a process that serves clients: a thread tests the disk and reads the
+  /// log. Returns false until a later call finds that done. A failure or a long wait sets
+  /// stopped().
+  base::Result<bool, std::string> reopen_log(base::Instant now);
 
   bool has_log() const { return voter_.runs(); }
   /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
@@ -150,8 +151,11 @@ class Seat final : public Membership {
   std::string stopped_;  ///< lasts until a new Voter has a session
   bool must_demote_ = false;
   std::unique_ptr<PeerPort> refusing_port_;  ///< stays after its close(), like a Part
-  /// The result is nullopt if the disk takes no writes yet.
+  /// The result is nullopt if the data directory is locked.
   std::future<std::optional<base::Result<DataDir, std::string>>> reopened_;
+  std::optional<base::Instant> reopening_since_;
+  /// Earlier Voters whose last write has not ended: one for each stalled disk that was replaced.
+  std::vector<std::unique_ptr<Membership>> stalled_voters_;
   uint16_t voters_started_ = 0;  ///< the high bits of each `way_back`
   bool has_caught_up_ = false;   ///< the Voter has been alone, or has had a session
   bool forwards_as_observer_ = false;

@@ -73,6 +73,8 @@ class Voter final : public Membership {
   void list_members(std::function<void(MemberTable)> answer) override;
   void close() override;
 
+  /// Returns true if the destructor of this closed member would wait for the disk.
+  bool is_writing() const { return disk_ && !disk_->has_ended(); }
   /// Returns the voter that can take the lead soonest, or nullopt unless this member leads.
   std::optional<raft::MemberId> heir() const;
   /// Returns true if all observers that follow this member have applied the entry at `index`.

@@ -70,7 +70,7 @@ class Member:
     @contextlib.contextmanager
     def stalled_disk(self):
         """The test must have called preload("stalled_disk") before the member started."""
-        marker = self.data_dir + ".stalled"
+        marker = os.path.realpath(self.data_dir) + ".stalled"
         open(marker, "w").close()
         try:
             yield

@@ -31,7 +31,9 @@ class Mishaps(ShardsTest):
         wait_until(lambda: member.standing()["applied"] >= index, f"{member.name} to follow")
 
     def wait_for_status(self, member, text):
-        wait_until(lambda: text in member.cli("status").stdout, f"{member.name} to say: {text}")
+        """Returns the first output of `quorate status` that has the text."""
+        return wait_until(lambda: text in (status := member.cli("status").stdout) and status,
+                          f"{member.name} to say: {text}")
 
     def wait_for_stop(self, member, text):
         wait_until(lambda: text in member.standing().get("stopped", ""), f"{member.name} to stop")
@@ -81,8 +83,8 @@ class Mishaps(ShardsTest):
         self.commit(leader)
         wait_until(lambda: f"member_down:{victim.name}" in leader.get("/api/v1/status")[1], "its session to end")
         self.wait_until_applied(observer, leader)
-        self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
-        self.assertNotIn("start it again", observer.cli("status").stdout)
+        status = self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
+        self.assertNotIn("start it again", status)
 
     def test_a_member_with_a_stalled_disk_follows_and_then_votes_again(self):
         self.preload("stalled_disk")
@@ -101,6 +103,43 @@ class Mishaps(ShardsTest):
             wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
         other.kill()
         self.commit(victim)
+
+    def test_a_disk_stalls_in_an_upgrade_and_is_unmounted_and_replaced_by_a_copy(self):
+        self.preload("stalled_disk")
+        os.mkdir(self.path("disk"))
+        os.mkdir(self.path("empty"))
+
+        def mount(folder):
+            os.symlink(self.path(folder), self.path("link"))
+            os.replace(self.path("link"), self.path("data-c"))
+        mount("disk")
+        a, _, c = members = self.found("abc", self.pool)
+        self.wait_for_voters(members, "abc")
+        with c.stalled_disk():
+            self.commit(a)
+            self.assertEqual(c.cli("upgrade", "--timeout", "3s").returncode, 1)
+            for one in (a, c):
+                self.wait_for_status(one, "repair the disk of c")
+            mount("empty")
+            for one in (a, c):
+                self.wait_for_status(one, "mount the disk of c again")
+            shutil.copytree(self.path("disk"), self.path("copy"))
+            mount("copy")
+            wait_until(lambda: "stopped" not in c.standing(), "it to vote again")
+            a.kill()
+            self.commit(c)
+
+    def test_a_stalled_disk_that_prevents_an_election_is_named(self):
+        self.preload("stalled_disk")
+        members = self.found("abc", self.pool)
+        leader = self.leader(members)
+        other, victim = (one for one in members if one is not leader)
+        for one in members:
+            wait_until(lambda: one.proxy.events("caught up"), "the start to end")
+        with victim.stalled_disk():
+            leader.kill()
+            self.wait_for_status(other, "is stalled")
+        self.commit(other)
 
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
@@ -156,7 +195,7 @@ class Mishaps(ShardsTest):
         for one in (victim, other):
             self.wait_for_status(one, f"stop {victim.name}, remove it, empty its data_dir")
         victim.end()
-        self.ok(leader.cli("member", "remove", victim.name, "--yes"))
+        wait_until(lambda: leader.cli("member", "remove", victim.name, "--yes").returncode == 0, "the removal")
         victim.lose_disk()
         again = self.join(victim.name, [leader, other], self.pool)
         self.wait_for_voters([leader, other, again], "abc")
@@ -176,6 +215,7 @@ class Mishaps(ShardsTest):
         shutil.copytree(victim.data_dir, self.path("snapshot"))
         victim.proxy.thaw()
         self.commit(victim)
+        self.wait_until_applied(other, victim)
         third.kill()
         wait_until(lambda: "down" in other.cli("member", "list").stdout, "the member to be missed")
         victim.kill()

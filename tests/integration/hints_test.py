@@ -321,8 +321,8 @@ class Members(HintsTest):
         self.preload("stalled_disk")
         member = self.one_member([self.redis()])
         with member.stalled_disk():
-            member.change(timeout=0.1, do="member add", name="b", address="127.0.0.1:1")
-            self.hint(member.proxy, "disk_stalled", "repair the disk of a")
+            member.change(timeout=2, do="member add", name="b", address="127.0.0.1:1")  # gets no reply
+            self.hint(member.proxy, "disk_stalled", "repair the disk")
         self.assert_mended(member.proxy)
 
     @covers("removed")
@@ -330,7 +330,7 @@ class Members(HintsTest):
         members = self.three()
         leader = self.leader(members)
         removed = next(one for one in members if one is not leader)
-        self.ok(leader.cli("member", "remove", removed.name, "--yes"))
+        wait_until(lambda: leader.cli("member", "remove", removed.name, "--yes").returncode == 0, "the removal")
         self.hint(removed.proxy, "removed", "stop this proxy")
         removed.end()
         self.assert_mended(leader.proxy)

@@ -153,6 +153,13 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
         "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
         name);
     incident.command = "quorate member remove " + name + situation.admin_option;
+  } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
+    incident.why = cluster::kDataDirIsEmpty;
+    incident.advice = fmt::format(
+        "mount the disk of {0} again; if it is lost, stop {0}, remove it, and start it with `join` "
+        "in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + situation.admin_option;
   } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
     incident.why = text.substr(at);
     incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
@@ -257,12 +264,12 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
   findings.push_back({std::move(incident), Certainty::kPassing});
 }
 
-Finding stalled_disk(const ClusterSight& sight) {
-  return {{.kind = IncidentKind::kDiskStalled,
-           .what = "cannot store the cluster's changes",
-           .why = "its disk is stalled",
-           .advice = "repair the disk of " + sight.self,
-           .details = {"nothing fails over unless a majority of the voters can write"}}};
+Finding stalled_disk() {
+  return {
+      {.kind = IncidentKind::kDiskStalled,
+       .what = "cannot store the cluster's changes",
+       .why = "its disk is stalled",
+       .advice = "repair the disk; nothing fails over unless a majority of the voters can write"}};
 }
 
 std::vector<Finding> assess_cluster(const Situation& situation) {
@@ -271,7 +278,7 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   if (sight.is_alone) return findings;
   if (!sight.in_touch || sight.is_removed || !sight.stopped.empty())
     findings.push_back(out_of_touch(situation));
-  if (sight.is_disk_stalled) findings.push_back(stalled_disk(sight));
+  if (sight.is_disk_stalled) findings.push_back(stalled_disk());
   // The leader ends the session of a member that it does not hear.
   std::set<cluster::MemberId> heard;
   for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);

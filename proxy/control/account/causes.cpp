@@ -248,6 +248,7 @@ bool fails_only_here(const Situation& situation, const BackendSight& backend) {
   const uint64_t check_ms = uint64_t{rules.interval_ms} + rules.deadline_ms;
   if (std::cmp_greater_equal(2 * answered, voters) && answered > 0 && failing_ms > check_ms)
     return true;
+  if (answered == 0 && !situation.cluster.connectivity.members.empty()) return false;
   // Otherwise, the voters have had the time to eject the backend, and nothing has kept them.
   return objection_to_ejection(situation, backend) == "" &&
          failing_ms > kEjectionMs + (uint64_t{rules.count} + 1) * check_ms;

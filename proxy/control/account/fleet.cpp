@@ -15,6 +15,7 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kMaxImpairedObservers = 8;
+constexpr const char* kHasNoLeader = "has no leader";
 /// The time in which the other proxies notice a fault that they share, and tell it.
 constexpr uint64_t kSharedFaultMs = 1000;
 /// Another proxy must do better for this long, because the proxies recover at different times.
@@ -35,7 +36,7 @@ bool is_explained(const group::IncidentSummary& theirs, const std::vector<Findin
   return std::ranges::any_of(findings, [&](const Finding& one) {
     const Incident& own = one.incident;
     if (one.is_covered || own.pool != theirs.pool) return false;
-    return own.pool.empty() ? own.kind == IncidentKind::kNoQuorum
+    return own.pool.empty() ? own.kind == IncidentKind::kNoQuorum && theirs.what == kHasNoLeader
                             : own.severity == Severity::kDown || !theirs.is_down;
   });
 }
@@ -216,7 +217,7 @@ group::HealthSummary summary_for_peers(const Account& account, const relay::Serv
         {.pool = for_peer(one.pool),
          .is_down = one.severity == Severity::kDown &&
                     (!one.pool.empty() || one.kind == IncidentKind::kCertificate),
-         .what = one.kind == IncidentKind::kNoQuorum ? "has no leader" : for_peer(one.what),
+         .what = one.kind == IncidentKind::kNoQuorum ? kHasNoLeader : for_peer(one.what),
          .why = for_peer(one.why),
          .next = for_peer(one.next())});
   }

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/account/pool_assessment.h"
 #include "proxy/control/account/wording.h"
 
@@ -141,6 +142,12 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
     const std::string name = name_of(situation_.map, owner);
     if (own != nullptr ? sight.connectivity.are_linked(self->id, owner)
                        : !sight.unreached.contains(name)) {
+      continue;
+    }
+    // Voters take a slot over at once if its owner refuses them (replicate/router.cpp).
+    const auto why = sight.unreached.find(name);
+    if (own != nullptr && sight.in_touch && why != sight.unreached.end() &&
+        why->second.find(cluster::kDiskFailed) != std::string::npos) {
       continue;
     }
     slots += count;

@@ -235,9 +235,10 @@ void Changeover::open_log(base::Instant now) {
   member::Seat& seat = member_->parts.seat;
   const bool has_stopped = !seat.stopped().empty();
   if (has_stopped && (on_seated_ || seat.is_set_back())) return end_seating(seat.stopped());
-  const auto opened = has_stopped ? seat.reopen_log() : seat.open_log();
+  // The new process of an upgrade has no clients yet, so it may wait for the disk.
+  const auto opened = on_seated_ ? seat.open_log() : seat.reopen_log(now);
   if (has_stopped && opened && !opened.value()) {
-    retry_at_ = now + kLogRetry;
+    retry_at_ = now + std::chrono::milliseconds(kWaitingStepMs);
     return;
   }
   if (!opened && on_seated_) return end_seating(opened.error());
