@@ -141,6 +141,17 @@ class Mishaps(ShardsTest):
             self.wait_for_status(other, "is stalled")
         self.commit(other)
 
+    def test_no_hint_gives_up_a_shard_whose_failover_waits_for_stalled_disks(self):
+        self.preload("stalled_disk")
+        servers = self.shard_servers()[0]
+        a, b, c = self.found_with_shards([servers], names="abc")
+        with b.stalled_disk(), c.stalled_disk():
+            self.primary_of(a, servers).kill()
+            self.wait_for_status(a, "is stalled")
+            status = self.wait_for_status(a, "no follower has taken the lead")
+            self.assertNotIn("--force", status)
+        self.wait_for_status(a, "has only one copy")
+
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
             self.skipTest("a small file system needs the rights of root")

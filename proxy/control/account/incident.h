@@ -35,8 +35,8 @@ enum class IncidentKind : uint8_t {
   kCommandsFail,      ///< commands keep failing, and no other incident says so
   // Of the cluster.
   kNoQuorum,
-  kOverloaded,   ///< the host does not run this proxy in time
   kDiskStalled,  ///< a write to this member's Raft log does not end
+  kOverloaded,   ///< the host does not run this proxy in time
   kOutdated,
   kStopped,
   kRemoved,

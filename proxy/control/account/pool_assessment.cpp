@@ -110,6 +110,12 @@ bool PoolAssessment::is_overdue(cluster::BackendId id) const {
          elapsed_ms(backend.unable_since_ms, situation_.now_ms) > kFailoverMs;
 }
 
+/// Returns true if the shard has a replica that is in sync and answers.
+bool PoolAssessment::can_fail_over(size_t member) const {
+  const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+  return pool_.shards[member].has_successor && std::ranges::any_of(pool_.replicas[member], is_able);
+}
+
 /// Returns the backends that keep a member of the ring from serving; none if it serves.
 PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
   const cluster::BackendId server = pool_.members[member];
@@ -124,10 +130,7 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
     }
     return blockers;
   }
-  const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
-  if (shard.has_successor && std::ranges::any_of(pool_.replicas[member], is_able) &&
-      !is_overdue(server))
-    return {};
+  if (can_fail_over(member) && !is_overdue(server)) return {};
   blockers.insert(server);
   for (const cluster::BackendId follower : shard.followers) {
     if (is_unable(follower)) blockers.insert(follower);
@@ -185,16 +188,22 @@ void PoolAssessment::assess_members() {
     } else if (pool_.has_followers()) {
       incident.why += lacks_primary ? "; no follower has taken the lead"
                                     : "; replies wait for a follower that is not dropped";
-      advise_of_shard(lacks_primary, incident);
+      advise_of_shard(refusing, lacks_primary, incident);
     }
   }
   if (pool_.has_followers()) assess_shard_copies(refusing);
 }
 
-void PoolAssessment::advise_of_shard(bool lacks_primary, Incident& incident) const {
+void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
+                                     Incident& incident) const {
   if (!incident.command.starts_with("quorate backend replace")) return;
   if (!situation_.cluster.in_touch) {
     incident.advice = "start the server again, or restore the quorum, which a failover needs";
+    incident.command.clear();
+  } else if (lacks_primary &&
+             std::ranges::any_of(refusing, [this](size_t one) { return can_fail_over(one); })) {
+    incident.advice =
+        "start the server again, or end the voters' incidents, which delay the failover";
     incident.command.clear();
   } else if (lacks_primary) {
     incident.advice = "start a server of the shard again; or give up the shard's data";

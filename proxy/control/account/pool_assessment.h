@@ -24,7 +24,9 @@ class PoolAssessment {
 
   bool is_served();
   void assess_members();
-  void advise_of_shard(bool lacks_primary, Incident& incident) const;
+  bool can_fail_over(size_t member) const;
+  void advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
+                       Incident& incident) const;
   void assess_shard_copies(const std::set<size_t>& refusing);
   void assess_slots(const cluster::Pool& agreed);
   void refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking, const Ids& ids);
