@@ -77,6 +77,7 @@ class DrillCommandTest(ClusterTest):
     def wait_until_ready_for_drills(self, members):
         def is_ready(page):
             return (page["cluster"]["rules"] == page["cluster"]["known_rules"]
+                    and not any(one["id"].startswith("member_down") for one in page["account"]["incidents"])
                     and all(pool["whole"] for pool in page["pools"]))
         wait_until(lambda: all(is_ready(one.proxy.status()) for one in members),
-                   "the newest rules, and every pool to be whole", 60)
+                   "the newest rules, every member, and every pool to be whole", 60)

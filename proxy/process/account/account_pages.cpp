@@ -95,8 +95,8 @@ void mark_members_down(const control::Account& account, uint64_t now_ms,
                        member::MemberTable& table) {
   for (member::MemberRow& row : table.rows) {
     const auto down = std::ranges::find_if(account.incidents, [&row](const control::Incident& one) {
-      return row.id != 0 && (one.member == row.name || one.member == row.address) &&
-             !one.member.empty();
+      return one.kind == control::IncidentKind::kMemberDown && row.id != 0 &&
+             (one.member == row.name || one.member == row.address) && !one.member.empty();
     });
     if (down == account.incidents.end()) continue;
     // A new leader does not know when its predecessor has last heard the member.
