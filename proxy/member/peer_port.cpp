@@ -204,7 +204,8 @@ void PeerPort::on_established(PeerLink& link) {
   }
   switch (link.purpose()) {
     case Purpose::kMember: {
-      if (raft::number(remote.member) != 0 && remote.member != link.member()) {
+      // A newcomer has no id yet. It must not get the messages of the member that it replaces.
+      if (remote.member != link.member()) {
         return lose(link,
                     "member " + remote.name + " has answered at the address of another member");
       }

@@ -236,7 +236,10 @@ void Voter::answer_question(uint64_t link, const std::string& text,
 void Voter::answer_register(const Register& question, std::function<void(std::string)> answer) {
   if (!map_->cluster) return answer(encode_error("the cluster has not been created yet"));
   const cluster::Member* known = map_->find_member(question.name);
-  if (known != nullptr && known->role != cluster::MemberRole::kObserver) {
+  // A member that is being removed has already left the Raft group. Its release shows that it has
+  // run, so its id must not go to another disk.
+  if (known != nullptr &&
+      (known->role != cluster::MemberRole::kObserver || !known->release.empty())) {
     return answer(encode_error("a member named " + question.name +
                                " is in the cluster: if its disk is gone, remove it first "
                                "(quorate member remove)"));

@@ -236,6 +236,30 @@ class Mishaps(ShardsTest):
         self.wait_for_stop(victim.start(), "set back")
         self.assertEqual(victim.proxy.events("leader"), [])
 
+    def test_a_newcomer_at_the_address_of_a_removed_member_was_not_set_back(self):
+        members = self.found("abc", self.pool)
+        self.wait_for_voters(members, "abc")
+        leader = self.leader(members)
+        victim = next(one for one in members if one is not leader)
+        for _ in range(2):  # the member notes its release after the rules have risen
+            self.commit(victim)
+        victim.kill()
+        victim.lose_disk()
+        newcomer = self.join(victim.name, [leader], self.pool, listen=victim.peer)
+        self.wait_for_status(leader, "has answered at the address of another member")
+        wait_until(lambda: leader.cli("member", "remove", victim.name, "--yes").returncode == 0, "the removal")
+        self.wait_for_voters([leader], "abc")
+        self.assertNotIn("stopped", newcomer.standing())
+
+    def test_a_member_with_an_incident_is_not_listed_as_down(self):
+        a, b = self.found("ab", self.pool)
+        b.pools["lost"] = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
+                           "backends": [f"{HOST}:{free_port()}"]}
+        b.write_config()
+        self.ok(b.proxy.reload())
+        self.wait_for_status(a, "reports that lost")
+        wait_until(lambda: (row := a.members().get("b")) and "down_seconds" not in row, "b to be listed as up")
+
     def test_a_copy_of_another_members_data_dir_is_refused(self):
         a, b, c = self.found("abc", self.pool)
         wait_until(lambda: set(a.members()) == set("abc"), "all names")
