@@ -83,8 +83,8 @@ struct Format {
     io.unbounded(m.writes, m.offset);
   }
   static void fields(auto& io, Is<Enlisted> auto& m) {
-    io(m.server, m.address, m.own, m.spared_above, m.fence, m.has_diverged, m.released,
-       m.removed_shard);
+    io(m.server, m.address, m.own, m.spared_above, m.fence, m.has_diverged, m.is_persistent,
+       m.released, m.removed_shard);
     io.unbounded(m.spared_after, m.apply_errors);
   }
   static void fields(auto& io, Is<Rollback> auto& m) {

@@ -107,6 +107,8 @@ struct Enlisted {
   uint64_t apply_errors = 0;
   /// True if the server has failed to apply a replicated command. It needs a full resync.
   bool has_diverged = false;
+  /// True if the server keeps its data in files, so that a stopped process may come back with them.
+  bool is_persistent = false;
   Checkpoint released{};        ///< set when this process may take writes again outside the shard
   std::string removed_shard{};  ///< the shard of a server that this shard only releases
 

@@ -202,6 +202,25 @@ class Restarting(FaultsTest):
                 self.assert_filled(follower)
                 member.end()
 
+    def test_an_empty_primary_waits_for_a_stopped_replica_with_persistence(self):
+        for options in (("--save", "3600 1"), ("--appendonly", "yes", "--appendfsync", "always")):
+            with self.subTest(options):
+                primary, replica = self.shard_server(), self.shard_server(*options)
+                member, = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
+                wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
+                self.fill(member)
+                self.assertEqual(ask(replica, "SAVE"), b"OK")
+                replica.kill()
+                self.wait_for_stage(member, replica, None)
+                member.end()  # the next leader has never seen the replica
+                restart_empty(primary)
+                member.start()
+                self.wait_for_objection(member, primary, "may have the shard's data")
+                replica.start()
+                self.assertEqual(self.through(member, "GET", "k7"), b"7")
+                self.wait_until_follows(member, primary, replica)
+                member.end()
+
     def test_a_follower_that_returns_with_an_older_file_than_its_primary_joins(self):
         (primary, follower), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)

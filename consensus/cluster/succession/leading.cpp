@@ -86,10 +86,13 @@ std::string doubt_about(const Desk& desk, const Sighting& best) {
   for (const BackendSerial other : desk.servers()) {
     const Backend& missed = desk.map().backends.at(other);
     const std::optional<Miss>& miss = desk.watch(other).miss;
-    if (!miss || missed.by_operator || !shard.find_enlisted(other)) continue;
+    const Enlisted* known = shard.find_enlisted(other);
+    if (!miss || missed.by_operator || known == nullptr) continue;
     // A process that has refused the connection is gone, unless it answers another voter.
     const bool runs = desk.answers_others(other);
-    if (best.has_data() ? runs && best.view < shard.view : runs || miss == Miss::kSilent) {
+    const bool has_files = known->is_persistent && !mutated(ShardMutation::kIgnorePersistence);
+    const bool may_have_data = runs || miss == Miss::kSilent || has_files;
+    if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
       return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
              ", and " + missed.rules.address +
              " may have the shard's data: the shard waits until that server answers, or is removed";

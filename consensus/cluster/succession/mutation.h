@@ -37,6 +37,7 @@ enum class ShardMutation : uint8_t {
   kFenceWithoutReplicas,
   kLiftBeforeReplicaOf,
   kOverwriteOutsideWrites,
+  kIgnorePersistence,
   kEnd,
 };
 

@@ -82,7 +82,14 @@ bool note_fitness(Desk& desk) {
   for (const Enlisted& one : shard.enlisted) {
     const BackendSerial backend = one.server.backend;
     const Sighting* seen = desk.seen(backend);
-    if (seen == nullptr || seen->is_foreign || backend == shard.primary.backend) continue;
+    if (seen == nullptr || seen->is_foreign) continue;
+    if (seen->complaint.empty() && seen->is_persistent() != one.is_persistent) {
+      Shard next = shard;
+      next.find_enlisted(backend)->is_persistent = seen->is_persistent();
+      desk.propose(std::move(next));
+      return true;
+    }
+    if (backend == shard.primary.backend) continue;
     const Follower* follower = shard.find_follower(backend);
     const bool has_errors = has_apply_errors(&one, *seen) && has_data_of_shard(one, *seen);
     const bool is_promotable = seen->settings.priority != 0;

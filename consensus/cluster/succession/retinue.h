@@ -15,7 +15,7 @@ namespace quorate::cluster {
 
 /// Returns true if it has proposed. Records in the map what decides whether a replica may be
 /// promoted: its replica-priority, and commands that it has skipped. Such a replica is dropped at
-/// once, also if its primary is dead.
+/// once, also if its primary is dead. Also records whether each server is persistent.
 bool note_fitness(Desk& desk);
 
 /// Proposes the shard without the follower, in a new view.

@@ -48,6 +48,7 @@ struct Settings {
   bool is_locked = false;   ///< is_ours, and masterauth is kNoPassword
   uint32_t priority = 100;  ///< replica-priority: the lowest is promoted first, and 0 never
   uint32_t databases = 16;
+  bool saves = false;  ///< `save` is not empty
 
   bool operator==(const Settings&) const = default;
 };
@@ -111,6 +112,7 @@ struct Sighting {
   /// not -LOADING or -MASTERDOWN. `settings` means nothing unless this is empty.
   std::string complaint{};
 
+  bool is_persistent() const { return appends || settings.saves; }
   bool has_data() const { return keys != 0 || view != 0; }
   bool operator==(const Sighting&) const = default;
 };

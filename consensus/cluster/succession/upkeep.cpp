@@ -222,7 +222,8 @@ void enlist(const Desk& desk, Shard& next, BackendSerial backend, const Sighting
   next.enlisted.push_back({.server = {backend, seen.run_id},
                            .address = desk.map().backends.at(backend).rules.address,
                            .own = own,
-                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors});
+                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors,
+                           .is_persistent = seen.is_persistent()});
 }
 
 bool refuses_writes(const Sighting& seen) {

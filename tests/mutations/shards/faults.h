@@ -72,6 +72,8 @@ inline constexpr auto kShardFaults = [] {
        "a former primary takes writes between its read-back and REPLICAOF", "old_maps"},
       {kOverwriteOutsideWrites, "overwrite_outside_writes",
        "a released server joins without a read-back", "old_maps"},
+      {kIgnorePersistence, "ignore_persistence",
+       "an empty primary does not wait for a stopped server with an append-only file", "restarts"},
   });
 }();
 

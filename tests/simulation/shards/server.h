@@ -72,6 +72,7 @@ class Server {
   std::optional<cluster::DataMark> mark() const;
   bool is_neighbour() const { return view() != 0 && data_.mark.whose == Whose::kNeighbour; }
   uint32_t release() const { return release_; }
+  bool appends() const { return appends_; }
   uint32_t priority() const { return priority_; }
   bool is_replica() const { return config_.source != nullptr; }
   bool is_loading() const { return link_ == Link::kLoading; }

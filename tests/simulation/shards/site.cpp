@@ -75,6 +75,7 @@ bool Site::commit(const cluster::Change& change) {
     if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0) {
       agenda.violate("a server with replica-priority 0 was promoted");
     }
+    check_empty_start(shard);
     for (const cluster::Follower& follower : shard.followers) {
       const Server& replica = server_of(next, follower.server.backend);
       if (follower.stage == FollowerStage::kCounts && replica.run_id() == follower.server.run_id &&
@@ -85,6 +86,23 @@ bool Site::commit(const cluster::Change& change) {
   }
   announce(std::move(next));
   return true;
+}
+
+void Site::check_empty_start(const cluster::Shard& next) {
+  const cluster::Shard& shard = shard_in(map);
+  const bool is_given_up = shard.primary.run_id.empty();
+  if (is_given_up || next.rollbacks == shard.rollbacks || next.rollbacks.empty()) return;
+  if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
+  for (const auto& [serial, backend] : map->backends) {
+    if (backend.state == cluster::BackendState::kRemoved || backend.by_operator ||
+        serial == shard.primary.backend || shard.find_enlisted(serial) == nullptr) {
+      continue;
+    }
+    const Server& server = server_of(map, serial);
+    if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys]) {
+      agenda.violate("the shard begins empty, although a stopped server has its data in a file");
+    }
+  }
 }
 
 void Site::recover(const Map& earlier) {

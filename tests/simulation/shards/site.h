@@ -50,6 +50,8 @@ class Site {
 
  private:
   void announce(Map next);
+  /// An empty server must not become the primary while another one may have the data.
+  void check_empty_start(const cluster::Shard& next);
 
   std::deque<Server> storage_;
 };

@@ -58,7 +58,8 @@ std::vector<std::string> replies_of_a_follower() {
       as_setting("no"),
       as_setting("yes"),
       as_setting("0"),
-      as_setting("4")};
+      as_setting("4"),
+      as_setting("3600 1")};
 }
 
 base::Result<Seen, std::string> look_with(size_t at, std::string reply) {
@@ -71,20 +72,25 @@ TEST_CASE("a look shows the process, its view, its link and its settings") {
   const auto seen = read_look({}, replies_of_a_follower());
   REQUIRE(seen.ok());
   CHECK(seen.value().is_watched);
-  const cluster::Sighting expected{
-      .run_id = "abc1",
-      .appends = true,
-      .keys = 3,
-      .mark = kMark,
-      .is_replica = true,
-      .source = "::1:6379",
-      .is_linked = true,
-      .history = "f1",
-      .offset = 90,
-      .apply_errors = 2,
-      .software = {false, 704, {{"json", 20}}},
-      .settings = {
-          {1, 3, false, 5, 64, 30, 20, 10, false, true}, 1000, "noeviction", true, true, 0, 4}};
+  const cluster::Sighting expected{.run_id = "abc1",
+                                   .appends = true,
+                                   .keys = 3,
+                                   .mark = kMark,
+                                   .is_replica = true,
+                                   .source = "::1:6379",
+                                   .is_linked = true,
+                                   .history = "f1",
+                                   .offset = 90,
+                                   .apply_errors = 2,
+                                   .software = {false, 704, {{"json", 20}}},
+                                   .settings = {{1, 3, false, 5, 64, 30, 20, 10, false, true},
+                                                1000,
+                                                "noeviction",
+                                                true,
+                                                true,
+                                                0,
+                                                4,
+                                                true}};
   CHECK(seen.value().sighting == expected);
 }
 
