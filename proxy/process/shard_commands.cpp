@@ -197,6 +197,29 @@ class ShardPlanner {
 
   // ---- One server of a shard.
 
+  /// Returns true if the leader has noted that the shard does not serve until `replica` is repaired
+  /// or removed. No new server can be filled meanwhile.
+  bool waits_for(const Shard& shard, const Backend& replica) const {
+    const Backend& primary = map_.backends.at(shard.primary.backend);
+    if (replica.serial == primary.serial) return false;
+    if (primary.obstacle.text.find(" " + replica.rules.address + " ") != std::string::npos)
+      return true;
+    const cluster::Follower* role = shard.find_follower(replica.serial);
+    return role != nullptr && role->stage == cluster::FollowerStage::kCounts &&
+           (!replica.obstacle.text.empty() ||
+            (primary.state == BackendState::kEjected && !primary.obstacle.text.empty()));
+  }
+
+  /// A dead replica may still be in service in the map, because min_up forbids its ejection.
+  bool can_fail_over(const Shard& shard) const {
+    const bool is_down = map_.backends.at(shard.primary.backend).state == BackendState::kEjected;
+    Shard able = shard;
+    std::erase_if(able.followers, [&](const cluster::Follower& one) {
+      return is_down && waits_for(shard, map_.backends.at(one.server.backend));
+    });
+    return cluster::has_successor(map_, able);
+  }
+
   std::string eject(const Shard& shard, const Backend& server) {
     const auto cause = request_.force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     std::string problem =
@@ -237,7 +260,7 @@ class ShardPlanner {
       }
       return then_do(cluster::RemoveBackend{server.serial});
     }
-    if (!cluster::has_successor(map_, shard)) return give_up(shard, server);
+    if (!can_fail_over(shard)) return give_up(shard, server);
     remove_afterwards(command_, map_, server);
     command_.awaits.not_leading = server.rules.address;
     std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
@@ -251,7 +274,7 @@ class ShardPlanner {
     const auto heir = std::ranges::find_if(servers, [&](const Backend* one) {
       const cluster::Follower* replica = shard.find_follower(one->serial);
       return one->serial != primary.serial && !one->obstacle.foreign.origin &&
-             (replica == nullptr || replica->is_promotable) &&
+             !waits_for(shard, *one) && (replica == nullptr || replica->is_promotable) &&
              (one->state == BackendState::kUp || one->state == BackendState::kJoining);
     });
     if (!request_.force || heir == servers.end()) {
@@ -284,8 +307,7 @@ class ShardPlanner {
       return "the data of " + name_of(old) + " moves only with followers: run " +
              how_to_get_followers() + " first, or give up the data with --force";
     }
-    const bool is_only_copy =
-        old.serial == shard.primary.backend && !cluster::has_successor(map_, shard);
+    const bool is_only_copy = old.serial == shard.primary.backend && !can_fail_over(shard);
     // An earlier attempt without --force has added the new server, and has waited in vain.
     const auto added = backend_named(map_, pool_.rules.name, request_.address);
     const bool was_added =
@@ -303,11 +325,22 @@ class ShardPlanner {
              cluster::shown_shard_name(shard.name) +
              ": start it again, or give up its data with --force";
     }
+    if (follows()) tell(how_it_joins());
+    if (follows()) command_.awaits.counting.push_back(rules.address);
+    if (waits_for(shard, old)) {
+      if (!request_.force) {
+        return name_of(old) + " is down, and may have the only copy of shard " +
+               cluster::shown_shard_name(shard.name) +
+               ": start it again, or give up its data with --force";
+      }
+      tell("the keys that only " + old.rules.name + " has are lost");
+      std::string problem = remove(shard, old);
+      command_.text += ", and add " + rules.address;
+      return problem;
+    }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
                                 rules.address, cluster::shown_shard_name(shard.name), name_of(old));
-    if (follows()) tell(how_it_joins());
     tell("no key moves, and clients see no error");
-    if (follows()) command_.awaits.counting.push_back(rules.address);
     remove_afterwards(command_, map_, old);
     return {};
   }

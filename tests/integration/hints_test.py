@@ -10,7 +10,7 @@ from certificates import Authority
 from harness import HOST, free_port
 from links import Links
 from resp import Resp
-from shard_faults import ask
+from shard_faults import ask, restart_empty
 
 DAY = 86400
 KEYS = [f"k{number}" for number in range(50)]
@@ -198,6 +198,43 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "one_copy:p", "if it is lost for good")
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
         self.assert_mended(member.proxy)
+
+    def give_up_shard(self, member):
+        incident = self.hint(member.proxy, "unavailable:p", "give up the shard's data")
+        self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))
+        wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
+
+    def test_a_lost_replica_for_which_an_empty_primary_waits_is_given_up(self):
+        (primary, replica), = shards = self.shard_servers(options=("--save", "3600 1"))
+        member, = self.found_with_shards(shards, "all")
+        replica.kill()
+        wait_until(lambda: member.state(replica.address) == "ejected", "the ejection")
+        restart_empty(primary)
+        self.incident(member.proxy, "unavailable:p", "may have the shard's data")
+        refused = member.cli("backend", "replace", replica.address, self.shard_server().address, "--yes")
+        self.assertIn("may have the only copy", refused.stderr)
+        self.give_up_shard(member)
+        self.wait_until_well(member.proxy)
+
+    def test_a_shard_whose_servers_are_all_lost_is_given_up(self):
+        for name in "ab":  # the first server to be ejected is the primary, and then the replica
+            (replica, primary), = shards = self.shard_servers()
+            member, = self.found_with_shards(shards, "all", name)
+            self.ok(member.cli("backend", "drain", replica.address, "--yes"))
+            self.ok(member.cli("backend", "ready", replica.address))
+            self.wait_for_copies(member, shards)
+            first, second = (primary, replica) if name == "a" else (replica, primary)
+            second.freeze()
+            first.kill()
+            wait_until(lambda: member.state(first.address) == "ejected", "the ejection")
+            second.kill()
+            self.incident(member.proxy, "unavailable:p", "2 of 2 servers are gone")
+            if first is primary:
+                wait_until(lambda: "no follower counts that" in member.get("/api/v1/status")[1], "the obstacle")
+            self.give_up_shard(member)
+            self.obey(self.hint(member.proxy, "one_copy:p", "lost for good"), "--yes",
+                      NEW_ADDRESS=self.shard_server().address)
+            self.wait_until_well(member.proxy)
 
     def test_a_replacement_that_cannot_work_is_refused_with_its_reason(self):
         servers = [self.redis()]

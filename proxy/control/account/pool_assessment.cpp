@@ -397,6 +397,14 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
     }
     if (causes.back().reason.empty()) causes.back().reason = backend->objection;
   }
+  // The advice is about the first cause. A replica cannot be replaced while its primary is gone.
+  std::stable_partition(causes.begin(), causes.end(), [this](const Cause& one) {
+    const auto agreed = situation_.map.backends.find(one.backend->serial);
+    const cluster::Shard* shard = agreed != situation_.map.backends.end()
+                                      ? shard_of(situation_.map, agreed->second)
+                                      : nullptr;
+    return shard != nullptr && shard->primary.backend == one.backend->serial;
+  });
   return causes;
 }
 
