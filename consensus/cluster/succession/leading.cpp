@@ -69,8 +69,9 @@ uint32_t view_of_data(const Shard& shard, const Sighting& seen) {
   return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
 }
 
-/// Returns why the shard must not begin again from the data of `best`, or "".
-std::string doubt_about(const Desk& desk, const Sighting& best) {
+/// Returns why the shard must not begin again from the data of `best`, or "". Only the servers that
+/// were seen after `began` have been compared with `best`.
+std::string doubt_about(const Desk& desk, const Sighting& best, Moment began) {
   const Shard& shard = desk.shard();
   const Origin own = desk.mark(0, 0).origin;
   for (const auto& [serial, other] : desk.map().backends) {
@@ -87,11 +88,11 @@ std::string doubt_about(const Desk& desk, const Sighting& best) {
     const Backend& missed = desk.map().backends.at(other);
     const std::optional<Miss>& miss = desk.watch(other).miss;
     const Enlisted* known = shard.find_enlisted(other);
-    if (!miss || missed.by_operator || known == nullptr) continue;
+    if (desk.seen(other, began) != nullptr || missed.by_operator || known == nullptr) continue;
     // A process that has refused the connection is gone, unless it answers another voter.
     const bool runs = desk.answers_others(other);
     const bool has_files = known->is_persistent && !mutated(ShardMutation::kIgnorePersistence);
-    const bool may_have_data = runs || miss == Miss::kSilent || has_files;
+    const bool may_have_data = runs || miss != Miss::kRefused || has_files;
     if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
       return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
              ", and " + missed.rules.address +
@@ -485,7 +486,7 @@ void Leading::begin_again(Desk& desk) {
     return hinder(forbidden, kNotPromotable);
   }
   if (best->is_replica && best->has_sentinel) return hinder(backend, objection_to_role(*best));
-  if (auto words = doubt_about(desk, *best); !is_given && !words.empty()) {
+  if (auto words = doubt_about(desk, *best, began_); !is_given && !words.empty()) {
     return hinder(backend, std::move(words));
   }
 
