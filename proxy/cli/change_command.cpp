@@ -52,6 +52,7 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   body["weight"] = options.weight;
   body["spare"] = options.spare;
   body["force"] = options.force;
+  if (options.skips_check) body["skip_check"] = true;
   body["dry_run"] = dry_run;
   return body;
 }

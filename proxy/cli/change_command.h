@@ -42,6 +42,7 @@ struct ChangeOptions {
   bool yes = false;
   bool drop_strays = false;
   bool whole_shard = false;
+  bool skips_check = false;
   bool moves_keys_away = false;  ///< keys of a pool with followers may get other owners
   bool moves_keys = false;       ///< the plan includes a count of strays
   bool dangerous = false;        ///< a plan is shown first

@@ -10,18 +10,20 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/inspect_backend.h"
-#include "proxy/cli/shard_inspection.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
 #include "proxy/config/login.h"
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
-#include "proxy/io/blocking_socket.h"
 #include "proxy/io/lookup.h"
+#include "proxy/process/inspection/inspect_backend.h"
+#include "proxy/process/inspection/shard_inspection.h"
 
 namespace quorate::cli {
 namespace {
+
+using process::Inspection;
+using process::RedisRole;
 
 constexpr size_t kMostThreads = 16;
 
@@ -114,7 +116,8 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
     const config::PoolSettings& pool = *seed.pool;
     const auto add = [&](const control::ServerAddress& address, RedisRole role) {
       if (!known.emplace(pool.name, address.text()).second) return;
-      const auto backend = discovered_backend(pool, {.host = address.host, .port = address.port});
+      const auto backend =
+          process::discovered_backend(pool, {.host = address.host, .port = address.port});
       const bool is_cluster = pool.discovery == config::Discovery::kCluster;
       visits.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
     };
@@ -130,27 +133,10 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
 Inspection inspect(const Visit& visit) {
   const config::PoolSettings& pool = *visit.pool;
   if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
-    return inspect_seed(pool, visit.backend.address);
+    return process::inspect_seed(pool, visit.backend.address);
   }
-  const base::Duration timeout = pool.limits.connect_timeout;
-  const RedisRole role = pool.has_shards() ? RedisRole::kShardServer : RedisRole::kPrimary;
-  Inspection found = pool.protocol == config::Protocol::kRedis
-                         ? inspect_redis(visit.backend, visit.named_as.value_or(role), timeout)
-                         : inspect_memcached(visit.backend, timeout);
-  if (found.ok() && (pool.has_shards() || pool.versioned()))
-    inspect_replica(pool, visit.backend, found);
-  return found;
-}
-
-/// A server that has not answered in time would not answer further questions either.
-void add_advice(Visit& visit) {
-  const base::Duration timeout = visit.pool->limits.connect_timeout;
-  std::string& problem = visit.found.problem;
-  const bool is_silent =
-      !visit.backend.address.tls && problem.ends_with(io::no_answer_within(timeout));
-  if (problem.empty() || !visit.found.version.empty() || is_silent) return;
-  const std::string advice = advice_on_tls(visit.backend.address, timeout);
-  if (!advice.empty()) problem += "; " + advice;
+  if (!visit.named_as) return process::inspect_server(pool, visit.backend);
+  return process::inspect_redis(visit.backend, *visit.named_as, pool.limits.connect_timeout);
 }
 
 void compare_shards(std::vector<Visit>& visits) {
@@ -169,7 +155,8 @@ void inspect_all(std::vector<Visit>& visits) {
     for (size_t i = next++; i < visits.size(); i = next++) {
       if (!visits[i].found.ok()) continue;
       visits[i].found = inspect(visits[i]);
-      add_advice(visits[i]);
+      add_advice_on_tls(visits[i].backend.address, visits[i].pool->limits.connect_timeout,
+                        visits[i].found);
     }
   };
   std::vector<std::jthread> threads;
@@ -231,7 +218,8 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
           << "\n";
     }
     // Programs find the state in the sixth field, with or without TLS.
-    if (has_tls) row.insert(row.end() - (options.table ? 1 : 0), tls_text(visit.found.peer));
+    if (has_tls)
+      row.insert(row.end() - (options.table ? 1 : 0), process::tls_text(visit.found.peer));
   }
   (options.table ? write_table : write_lines)(rows, out);
   const bool all_ok = std::all_of(visits.begin(), visits.end(),

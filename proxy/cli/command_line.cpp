@@ -206,6 +206,8 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
         "--replicate-from", change.replicate_from,
         "host:port at which the other servers of the shard reach\n"
         "the new one, if not at its address");
+    backend.get_subcommand(verb)->add_flag("--skip-check", change.skips_check,
+                                           "do not inspect the new server first");
   }
   for (const char* verb : {"add", "remove", "weight"}) {
     backend.get_subcommand(verb)->add_flag("--moves-keys-away", change.moves_keys_away,

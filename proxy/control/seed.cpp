@@ -79,22 +79,27 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   return seed;
 }
 
+std::string withheld_password(const config::Settings& settings, const std::string& pool_name,
+                              const std::string& name, const std::string& address) {
+  const auto pool = std::ranges::find(settings.pools, pool_name, &config::PoolSettings::name);
+  const auto parsed = config::parse_address(address);
+  if (pool == settings.pools.end() || !parsed.ok()) return {};
+  if (!config::login_for(*pool, parsed.value(), name).withheld) return {};
+  const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
+  return "pool " + pool->name + ": " + address + " is sent no password: " +
+         (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
+                    : "add it to backends or password_hosts") +
+         " in the file of each proxy, and reload";
+}
+
 std::vector<std::string> withheld_passwords(const config::Settings& settings,
                                             const cluster::ClusterMap& map) {
   std::vector<std::string> warnings;
   for (const auto& [serial, backend] : map.backends) {
-    const auto pool = std::ranges::find(settings.pools, map.pools.at(backend.pool).rules.name,
-                                        &config::PoolSettings::name);
-    if (pool == settings.pools.end() || backend.state == cluster::BackendState::kRemoved) continue;
-    const auto address = config::parse_address(backend.rules.address);
-    if (!address.ok()) continue;
-    if (!config::login_for(*pool, address.value(), backend.rules.name).withheld) continue;
-    const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
-    warnings.push_back("pool " + pool->name + ": " + backend.rules.address +
-                       " is sent no password: " +
-                       (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
-                                  : "add it to backends or password_hosts") +
-                       " in the file of each proxy, and reload");
+    if (backend.state == cluster::BackendState::kRemoved) continue;
+    std::string warning = withheld_password(settings, map.pools.at(backend.pool).rules.name,
+                                            backend.rules.name, backend.rules.address);
+    if (!warning.empty()) warnings.push_back(std::move(warning));
   }
   return warnings;
 }

@@ -26,8 +26,11 @@ std::vector<std::string> differences(const config::Settings& settings,
 std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
                                 const cluster::ClusterMap& map);
 
-/// Returns a warning for each backend of the map that gets none of its pool's passwords, because
-/// the file does not cover its address.
+/// Returns a warning if the backend gets none of its pool's passwords, because the file does not
+/// cover its address. Otherwise returns "".
+std::string withheld_password(const config::Settings& settings, const std::string& pool_name,
+                              const std::string& name, const std::string& address);
+/// Returns these warnings for all backends of the map.
 std::vector<std::string> withheld_passwords(const config::Settings& settings,
                                             const cluster::ClusterMap& map);
 

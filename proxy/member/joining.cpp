@@ -50,6 +50,11 @@ std::string encode(const Question& question) {
             {"id", raft::number(two->id)},
             {"address", two->address},
             {"joining", two->joining}};
+  } else if (const auto* server = std::get_if<NewServer>(&question)) {
+    json = {{"op", "login"},
+            {"pool", server->pool},
+            {"name", server->name},
+            {"address", server->address}};
   } else {
     json = {{"op", "members"}};
   }
@@ -66,6 +71,8 @@ base::Result<Question, std::string> decode_question(const std::string& text) {
       return Question(Admit{raft::MemberId{json.at("id").get<uint64_t>()}, json.at("address"),
                             json.at("joining")});
     }
+    if (op == "login")
+      return Question(NewServer{json.at("pool"), json.at("name"), json.at("address")});
     if (op == "members") return Question(ListMembers{});
     return base::Failure{std::string("invalid message; the peer may run another version")};
   });
@@ -81,6 +88,16 @@ std::string encode_registered(const Identity& identity) {
 }
 
 std::string encode_admitted() { return text_of({{"ok", true}}); }
+
+std::string encode_objection(const std::string& objection) {
+  return text_of({{"objection", objection}});
+}
+
+std::string decode_objection(const std::string& text) {
+  const auto objection = decode<std::string>(
+      text, [](const Json& json) { return json.at("objection").get<std::string>(); });
+  return objection ? objection.value() : "";
+}
 
 std::string encode_table(const MemberTable& table) {
   Json rows = Json::array();

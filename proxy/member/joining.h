@@ -1,9 +1,10 @@
-// The requests for joining a cluster and for listing its members. A request and its response are
-// one JSON object each (frame kinds kRequest and kResponse).
+// The requests for joining a cluster, and other questions to a member. A request and its response
+// are one JSON object each (frame kinds kRequest and kResponse).
 //
 //   {"op":"register","name":"d","address":"10.0.0.4:7400"}   -> {"id":4,"cluster":"…"}
 //   {"op":"admit","id":4,"address":…,"joining":true}         -> {"ok":true}
 //   {"op":"members"}                                         -> {"term":3,"rules":2,"members":[…]}
+//   {"op":"login","pool":…,"name":…,"address":…}             -> {"objection":"…"}
 //   any request that fails                                   -> {"error":"a message"}
 //
 // A new member gets a number, stores the number, starts, and only then requests admission. So a
@@ -31,7 +32,7 @@ struct Admit {
   bool joining = true;  ///< true if the member becomes a voter once it has caught up
 };
 struct ListMembers {};
-using Question = std::variant<Register, Admit, ListMembers>;
+using Question = std::variant<Register, Admit, ListMembers, NewServer>;
 
 std::string encode(const Question& question);
 /// Returns the request, or an error message for the sender.
@@ -40,11 +41,14 @@ base::Result<Question, std::string> decode_question(const std::string& text);
 std::string encode_error(const std::string& why);
 std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
+std::string encode_objection(const std::string& objection);
 std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
 /// Returns the reason for a refusal, or nullopt if the member was admitted.
 std::optional<std::string> decode_admitted(const std::string& text);
+/// Returns an empty text also for an error: an older release does not know the request.
+std::string decode_objection(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 
 }  // namespace quorate::member

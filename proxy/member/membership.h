@@ -30,6 +30,13 @@ class Timekeeper;
 /// The remaining bytes of a long forward or of a long reply.
 using Pieces = std::vector<std::string>;
 
+/// A server that an operator's command would add to a pool.
+struct NewServer {
+  std::string pool;
+  std::string name;
+  std::string address;
+};
+
 /// Callbacks from the membership to the process.
 struct Upcalls {
   std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
@@ -47,6 +54,10 @@ struct Upcalls {
   std::function<void(const DrillNote&)> on_drill_note{};
   /// Called when a line for drill notes to that proxy has opened.
   std::function<void(const std::string& proxy)> on_drill_line{};
+  /// Returns why this proxy would send the server no password, or an empty text.
+  std::function<std::string(const NewServer&)> objection_to_login = [](const NewServer&) {
+    return "";
+  };
   /// Outlives the membership; nullptr for a proxy that is alone.
   Timekeeper* timekeeper = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
@@ -112,6 +123,7 @@ enum class Delivery : uint8_t {
 class Membership {
  public:
   using Answer = std::function<void(const group::Outcome&)>;
+  using OnObjection = std::function<void(const std::string&)>;
 
   virtual ~Membership() = default;
 
@@ -160,6 +172,11 @@ class Membership {
   virtual std::map<std::string, std::string> unreached_members() const { return {}; }
   /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;
+  /// Calls `answer` with Upcalls::objection_to_login of the member at `address`, or with an empty
+  /// text if that member does not tell.
+  virtual void check_login(const std::string& /*address*/, const NewServer&, OnObjection answer) {
+    answer({});
+  }
   /// The loop must keep running until the handles are closed.
   virtual void close() = 0;
 };

@@ -231,6 +231,13 @@ void Observer::ask_members(std::vector<std::string> addresses,
              });
 }
 
+void Observer::check_login(const std::string& address, const NewServer& server,
+                           OnObjection answer) {
+  port_->ask(
+      address, encode(Question(server)),
+      [answer](const std::string& text, const std::string&) { answer(decode_objection(text)); });
+}
+
 void Observer::list_members(std::function<void(MemberTable)> answer) {
   std::vector<std::string> addresses;
   for (const auto& [id, member] : map_->members) {

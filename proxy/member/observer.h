@@ -34,6 +34,8 @@ class Observer final : public Membership {
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
   std::map<std::string, std::string> unreached_members() const override;
+  void check_login(const std::string& address, const NewServer& server,
+                   OnObjection answer) override;
   void list_members(std::function<void(MemberTable)> answer) override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   void flush_forwards() override { port_->flush(); }

@@ -286,6 +286,17 @@ void Seat::request(group::Request request, Answer answer) {
   });
 }
 
+void Seat::check_login(const std::string& address, const NewServer& server, OnObjection answer) {
+  Part& part = front();
+  const uint64_t number = ++last_request_;
+  part.open[number] = [answer] { answer({}); };
+  part.membership->check_login(address, server,
+                               [&part, number, answer](const std::string& objection) {
+                                 part.open.erase(number);
+                                 answer(objection);
+                               });
+}
+
 void Seat::list_members(std::function<void(MemberTable)> answer) {
   Part& part = front();
   const uint64_t number = ++last_request_;

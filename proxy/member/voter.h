@@ -70,6 +70,8 @@ class Voter final : public Membership {
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
   Standing standing() const override;
   std::map<std::string, std::string> unreached_members() const override;
+  void check_login(const std::string& address, const NewServer& server,
+                   OnObjection answer) override;
   void list_members(std::function<void(MemberTable)> answer) override;
   void close() override;
 

@@ -229,6 +229,9 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   if (const auto* two = std::get_if<Admit>(&question.value())) {
     return answer_admit(*two, std::move(answer));
   }
+  if (const auto* server = std::get_if<NewServer>(&question.value())) {
+    return answer(encode_objection(upcalls_.objection_to_login(*server)));
+  }
   if (!group_->status().leads) return answer(encode_error("this member is not the leader"));
   answer(encode_table(table()));
 }

@@ -133,6 +133,12 @@ MemberTable Voter::with_programs(MemberTable table) const {
   return table;
 }
 
+void Voter::check_login(const std::string& address, const NewServer& server, OnObjection answer) {
+  port_->ask(
+      address, encode(Question(server)),
+      [answer](const std::string& text, const std::string&) { answer(decode_objection(text)); });
+}
+
 void Voter::list_members(std::function<void(MemberTable)> answer) {
   if (!group_ || !stopped_.empty() || !group_->leader()) return answer({});
   if (group_->status().leads) return answer(table());

@@ -149,8 +149,12 @@ class Planner {
       return problem;
     }
     remove_afterwards(command_, map_, old);
-    // The drain is not checked here: the group checks it after the new backend is added.
-    command_.steps.emplace_back(cluster::Change(cluster::DrainBackend{old.serial, force}));
+    command_.moves_slots_of = pool.rules.name;
+    // The drain is not checked here: the group checks it after the new backend is added. An earlier
+    // replacement, whose server did not fit, may have begun it.
+    if (old.state != cluster::BackendState::kDraining) {
+      command_.steps.emplace_back(cluster::Change(cluster::DrainBackend{old.serial, force}));
+    }
     command_.text += ", drain " + pool.rules.name + "/" + old.rules.name + ", then remove it";
     return {};
   }

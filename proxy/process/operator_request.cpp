@@ -51,6 +51,7 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.force = flag("force");
   request.dry_run = flag("dry_run");
   request.whole_shard = flag("whole_shard");
+  request.skips_check = flag("skip_check");
   request.moves_keys_away = flag("moves_keys_away");
   if (!body["bounded_loss"].is_null()) request.bounded_loss = flag("bounded_loss");
   request.without = strings_of(body["without"]);

@@ -34,6 +34,7 @@ struct OperatorRequest {
   bool spare = false;
   bool whole_shard = false;
   bool moves_keys_away = false;
+  bool skips_check = false;  ///< new servers are not inspected first
   bool force = false;
   bool dry_run = false;
 

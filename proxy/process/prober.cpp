@@ -140,7 +140,7 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
     schedule_round(*probe, base::Duration::zero());
   }
   for (auto& [id, probe] : probes_) {
-    if (probe->stream != nullptr) std::exchange(probe->stream, nullptr)->close();
+    if (probe->stream != nullptr) probe->stream->close();
     probe->link().close(chunks_);
     uv_close(reinterpret_cast<uv_handle_t*>(&probe->timer),
              [](uv_handle_t* handle) { delete static_cast<Probe*>(handle->data); });

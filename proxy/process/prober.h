@@ -56,7 +56,7 @@ class Prober : public io::Stream::Listener {
          OnNews on_news);
   ~Prober() override;
 
-  /// Sets the backends to probe. Backends that stay keep their connections. OnResult may call it.
+  /// Sets the backends to probe. Backends that stay keep their connections.
   void set_targets(const std::vector<ProbeTarget>& targets);
   bool has_target(cluster::BackendId id) const { return probes_.contains(id); }
   /// Starts one round now; its result carries `order`, which must not be 0. A round in progress

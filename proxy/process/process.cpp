@@ -317,6 +317,10 @@ bool Process::start_membership() {
             drill_office_->on_note(note);
           },
       .on_drill_line = [this](const std::string& proxy) { drills_.on_line(proxy); },
+      .objection_to_login =
+          [this](const member::NewServer& server) {
+            return control::withheld_password(settings_, server.pool, server.name, server.address);
+          },
       .timekeeper = timekeeper_.get(),
       .max_memory = [this] { return facts_.memory.limit.load(); },
       .on_received =
@@ -625,14 +629,16 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
   }
   const auto planned = command_of(body);
   if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
-  const auto on_checked = [this, body, answer](const std::vector<ServerCheck::Failure>& failures) {
+  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (request.skips_check) return operator_steps_->carry_out(planned.value(), std::move(answer));
+  // `backend add` may come before its server starts: that server waits, and takes nobody's place.
+  const bool replaces = request.action == "backend replace";
+  const auto on_checked = [this, body, answer,
+                           replaces](const std::vector<ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
-    // `backend add` may come before its server starts: that server waits, and takes nobody's place.
-    const auto request = parse_operator_request(body);
-    const bool replaces = request && request->action == "backend replace";
     for (const ServerCheck::Failure& failure : failures) {
-      if (replaces || failure.is_mismatch) {
+      if (replaces || !failure.is_absent) {
         return answer(409,
                       outcome_json({}, "invalid", "nothing was changed, because " + failure.text));
       }
@@ -640,8 +646,8 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
     }
     operator_steps_->carry_out(std::move(command).value(), answer);
   };
-  server_check_.check(settings_, topology_.map(), map_after(planned.value(), topology_.map()),
-                      on_checked);
+  server_check_.check(settings_, *membership_, topology_.map(),
+                      map_after(planned.value(), topology_.map()), on_checked);
 }
 
 base::Result<OperatorCommand, std::string> Process::command_of(const std::string& body) {

@@ -225,7 +225,7 @@ class Process final : private admin::Commands {
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;
   std::optional<OperatorSteps> operator_steps_;
-  ServerCheck server_check_{&loop_, buffer_};
+  ServerCheck server_check_{&loop_};
   StrayJob stray_job_;
   std::optional<admin::HttpServer> admin_;
 

@@ -1,85 +1,140 @@
 #include "proxy/process/server_check.h"
 
 #include <algorithm>
-#include <chrono>
+#include <array>
 #include <utility>
 
+#include "consensus/cluster/succession/admission.h"
+#include "proxy/config/login.h"
 #include "proxy/control/account/backend_book.h"
-#include "proxy/control/server_plan.h"
+#include "proxy/io/blocking_socket.h"
+#include "proxy/process/inspection/shard_inspection.h"
 
 namespace quorate::process {
 
 namespace {
 
-constexpr base::Duration kCheckTimeout = std::chrono::seconds(2);
-constexpr base::Duration kCheckPause = std::chrono::milliseconds(10);
+/// Gathers the failures of one check, whose parts end in any order.
+struct CheckResults {
+  std::shared_ptr<const bool> is_closed;
+  ServerCheck::OnDone on_done;
+  size_t parts_left = 1;
+  std::vector<ServerCheck::Failure> failures{};
+
+  void end_part(ServerCheck::Failure failure = {}) {
+    if (!failure.text.empty()) failures.push_back(std::move(failure));
+    if (--parts_left == 0 && !*is_closed) on_done(failures);
+  }
+};
+
+config::BackendSettings settings_of_server(const config::PoolSettings& pool,
+                                           const cluster::BackendRules& rules) {
+  const auto address = config::parse_address(rules.address);
+  config::BackendSettings server =
+      discovered_backend(pool, address.ok() ? address.value() : config::Address{});
+  server.name = rules.name;
+  server.shard = rules.shard;
+  server.replicate_from.reset();
+  if (const auto from = config::parse_address(rules.replicate_from); from.ok()) {
+    server.replicate_from = from.value();
+  }
+  return server;
+}
+
+/// The inspection of one new server. run() blocks, and uses only this object.
+struct InspectionJob {
+  uv_work_t work{};
+  std::shared_ptr<CheckResults> results;
+  std::shared_ptr<const cluster::ClusterMap> map;
+  const cluster::Backend* backend = nullptr;  ///< in `map`
+  config::PoolSettings file;
+  ServerCheck::Failure failure{};
+
+  void run() {
+    const cluster::Pool& agreed = map->pools.at(backend->pool);
+    config::PoolSettings pool = file;
+    pool.consistency = agreed.rules.consistency;
+    pool.backends.clear();
+    for (const auto& [serial, one] : map->backends) {
+      if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.rules));
+    }
+    const config::BackendSettings server = settings_of_server(file, backend->rules);
+    Inspection found = inspect_server(pool, server);
+    if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
+    if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
+      std::string twin = objection_to_twin(*map, backend->serial, {.run_id = found.run_id});
+      if (!twin.empty()) found.problem = std::move(twin);
+    }
+    if (found.ok()) return;
+    const std::string why = control::failure_text(found.problem);
+    failure.is_absent =
+        !control::is_mismatch(why) &&
+        (found.problem.starts_with("cannot connect") || why.find("LOADING") != std::string::npos ||
+         why.ends_with(io::no_answer_within(pool.limits.connect_timeout)));
+    add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
+    failure.text =
+        backend->rules.address + " fails its check: " + control::failure_text(found.problem);
+  }
+
+  void compare_with_primary(const config::PoolSettings& pool, Inspection& found) const {
+    const cluster::Shard* shard = shard_of(*map, *backend);
+    if (shard == nullptr || shard->primary.backend == backend->serial) return;
+    Inspection primary = inspect_server(
+        pool, settings_of_server(file, map->backends.at(shard->primary.backend).rules));
+    if (!primary.ok()) return;
+    compare_servers_of_shard(std::array{&primary, &found}, &primary);
+  }
+};
+
+/// Asks the members that this proxy reaches. The others report `proxy_impaired` later.
+void ask_members_for_login(member::Membership& membership, const cluster::ClusterMap& map,
+                           const member::NewServer& server,
+                           const std::shared_ptr<CheckResults>& results) {
+  const auto table = membership.connectivity();
+  const auto unreached = membership.unreached_members();
+  const std::string self = membership.standing().member;
+  for (const auto& [id, member] : map.members) {
+    if (member.name == self || table->find(id) == nullptr || unreached.contains(member.name)) {
+      continue;
+    }
+    ++results->parts_left;
+    membership.check_login(member.address, server,
+                           [results, name = member.name](const std::string& objection) {
+                             if (objection.empty()) return results->end_part();
+                             results->end_part({"at proxy " + name + ", " + objection});
+                           });
+  }
+}
 
 }  // namespace
 
-ServerCheck::ServerCheck(uv_loop_t* loop, io::ReadBuffer& buffer)
-    : prober_(
-          loop, buffer, 0, [this](const ProbeResult& result) { on_result(result); },
-          [](cluster::BackendId, relay::BackendNews) {}) {}
-
-void ServerCheck::check(const config::Settings& settings, const cluster::ClusterMap& before,
-                        const cluster::ClusterMap& after, OnDone on_done) {
-  const auto check = std::make_shared<Check>(Check{.on_done = std::move(on_done)});
-  for (const auto& [serial, backend] : after.backends) {
+void ServerCheck::check(const config::Settings& settings, member::Membership& membership,
+                        const cluster::ClusterMap& before, cluster::ClusterMap after,
+                        OnDone on_done) {
+  const auto results = std::make_shared<CheckResults>(CheckResults{is_closed_, std::move(on_done)});
+  const auto map = std::make_shared<const cluster::ClusterMap>(std::move(after));
+  for (const auto& [serial, backend] : map->backends) {
+    const cluster::BackendRules& rules = backend.rules;
     const auto known = before.backends.find(serial);
-    if (known != before.backends.end() && known->second.rules.address == backend.rules.address)
-      continue;
-    const auto pool = std::ranges::find(settings.pools, after.pools.at(backend.pool).rules.name,
+    if (known != before.backends.end() && known->second.rules.address == rules.address) continue;
+    const auto pool = std::ranges::find(settings.pools, map->pools.at(backend.pool).rules.name,
                                         &config::PoolSettings::name);
     if (pool == settings.pools.end()) continue;
-    auto plan = std::make_shared<relay::BackendPlan>(
-        control::server_plan(&*pool, backend.rules.address, backend.rules.name));
-    plan->id = next_id_++;
-    servers_[plan->id] = {.target = {.backend = plan,
-                                     .protocol = pool->protocol,
-                                     .interval = kCheckPause,
-                                     .timeout = kCheckTimeout,
-                                     .busy_timeout = pool->limits.busy_timeout},
-                          .address = backend.rules.address,
-                          .check = check};
-    ++check->servers_left;
-  }
-  if (check->servers_left == 0) return check->on_done({});
-  update_targets();
-}
-
-void ServerCheck::close() {
-  servers_.clear();
-  prober_.close();
-}
-
-void ServerCheck::on_result(const ProbeResult& result) {
-  const auto found = servers_.find(result.backend);
-  if (found == servers_.end()) return;
-  Server& server = found->second;
-  std::string why = control::failure_text(result.failure);
-  if (!result.answered && server.first_failure.empty()) {
-    server.first_failure = why;
-    return;  // the second probe tries memcached's other way to log in
-  }
-  const std::shared_ptr<Check> check = server.check;
-  if (!result.answered) {
-    if (control::is_about_login(server.first_failure)) why = server.first_failure;
-    if (why.starts_with("closed") || why.starts_with("connection reset")) {
-      why += " (a server with TLS does that to a client without it)";
+    if (!settings_of_server(*pool, rules).password.empty()) {
+      ask_members_for_login(membership, *map, {pool->name, rules.name, rules.address}, results);
     }
-    check->failures.push_back({.text = server.address + " fails its health check: " + why,
-                               .is_mismatch = control::is_mismatch(why)});
+    ++results->parts_left;
+    auto* job =
+        new InspectionJob{.results = results, .map = map, .backend = &backend, .file = *pool};
+    job->work.data = job;
+    uv_queue_work(
+        loop_, &job->work, [](uv_work_t* work) { static_cast<InspectionJob*>(work->data)->run(); },
+        [](uv_work_t* work, int) {
+          const std::unique_ptr<InspectionJob> done(static_cast<InspectionJob*>(work->data));
+          done->results->end_part(std::move(done->failure));
+        });
   }
-  servers_.erase(found);
-  update_targets();
-  if (--check->servers_left == 0) check->on_done(check->failures);
-}
-
-void ServerCheck::update_targets() {
-  std::vector<ProbeTarget> targets;
-  targets.reserve(servers_.size());
-  for (const auto& [id, server] : servers_) targets.push_back(server.target);
-  prober_.set_targets(targets);
+  results->end_part();
 }
 
 }  // namespace quorate::process

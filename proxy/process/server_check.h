@@ -1,57 +1,42 @@
-// ServerCheck: probes the servers that an operator's command would add, before the command runs.
+// ServerCheck: checks the servers that an operator's command would add, before the command runs.
 //
-// It uses the health check, with this proxy's login and TLS, and changes nothing at a server.
-// Runs on the control loop. Called by Process.
+// A thread inspects each server as `quorate check --online` does, with this proxy's login and TLS.
+// It changes nothing at a server. The other members tell whether their files give the server its
+// password. Runs on the control loop. Called by Process.
 #pragma once
 
 #include <uv.h>
 
 #include <functional>
-#include <map>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
-#include "proxy/process/prober.h"
+#include "proxy/member/membership.h"
 
 namespace quorate::process {
 
 class ServerCheck {
  public:
   struct Failure {
-    std::string text;          ///< names the server and the reason
-    bool is_mismatch = false;  ///< the server runs, and its login, protocol or TLS does not fit
+    std::string text;        ///< names the server and the reason
+    bool is_absent = false;  ///< the server does not answer, and may fit the pool once it runs
   };
   using OnDone = std::function<void(const std::vector<Failure>&)>;
 
-  ServerCheck(uv_loop_t* loop, io::ReadBuffer& buffer);
+  explicit ServerCheck(uv_loop_t* loop) : loop_(loop) {}
 
-  /// Probes the addresses that only `after` has. Calls `on_done` once, unless close() comes first.
-  void check(const config::Settings& settings, const cluster::ClusterMap& before,
-             const cluster::ClusterMap& after, OnDone on_done);
-  void close();
+  /// Checks the addresses that only `after` has. Calls `on_done` once, unless close() comes first.
+  void check(const config::Settings& settings, member::Membership& membership,
+             const cluster::ClusterMap& before, cluster::ClusterMap after, OnDone on_done);
+  /// The loop must keep running until the inspections have ended.
+  void close() { *is_closed_ = true; }
 
  private:
-  struct Check {
-    size_t servers_left = 0;
-    std::vector<Failure> failures;
-    OnDone on_done;
-  };
-  struct Server {
-    ProbeTarget target;
-    std::string address;
-    std::shared_ptr<Check> check;
-    std::string first_failure;
-  };
-
-  void on_result(const ProbeResult& result);
-  void update_targets();
-
-  Prober prober_;
-  std::map<cluster::BackendId, Server> servers_;
-  cluster::BackendId next_id_ = 0;
+  uv_loop_t* loop_;
+  const std::shared_ptr<bool> is_closed_ = std::make_shared<bool>(false);
 };
 
 }  // namespace quorate::process

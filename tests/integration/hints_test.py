@@ -236,19 +236,56 @@ class Copies(HintsTest):
                       NEW_ADDRESS=self.shard_server().address)
             self.wait_until_well(member.proxy)
 
-    def test_a_replacement_that_cannot_work_is_refused_with_its_reason(self):
+    def assert_refused(self, member, old, new, reason, *how_to_add):
+        for command in ("replace", old.address, new), ("add", new, *how_to_add):
+            refused = member.cli("backend", *command, "--yes")
+            self.assertEqual(refused.returncode, 1, (command, reason))
+            self.assertRegex(refused.stderr, f"nothing was changed, because .*{reason}")
+            self.assertIsNone(member.state(new))
+
+    def unfit_servers(self):
+        """Returns pairs of the address of a server that no pool can use, and the reason."""
+        return [(self.redis("--requirepass", "hush").address, "wrong password"),
+                (self.memcached().address, "Protocol error"),
+                (self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port())).address, "cluster mode")]
+
+    def test_a_server_that_cannot_work_is_refused_with_its_reason(self):
         servers = [self.redis()]
         member = self.one_member(servers)
-        locked, other = self.redis("--requirepass", "hush").address, self.memcached().address
+        for new, reason in *self.unfit_servers(), (self.redis("--replicaof", HOST, "1").address, "is a replica"):
+            self.assert_refused(member, servers[0], new, reason)
         absent = f"{HOST}:{free_port()}"
-        for new, reason in (locked, "wrong password"), (other, "does not speak"), (absent, "connection refused"):
-            for command in [("replace", servers[0].address)] + [("add",)] * (new != absent):
-                refused = member.cli("backend", *command, new, "--yes")
-                self.assertEqual(refused.returncode, 1, (command, reason))
-                self.assertRegex(refused.stderr, f"nothing was changed, because {new} .*{reason}")
-                self.assertIsNone(member.state(new))
-        self.assertIn("connection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
+        self.assertIn("onnection refused", member.cli("backend", "replace", servers[0].address, absent, "--yes").stderr)
+        self.assertIn("onnection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
         self.assert_mended(member.proxy)
+
+    def test_a_server_that_cannot_hold_copies_is_refused_with_its_reason(self):
+        full = self.redis()
+        ask(full, "SET", "foreign", 1)
+        unfit = [*self.unfit_servers(), (full.address, "has (other )?keys"),
+                 (self.redis("--maxmemory", "50mb", "--maxmemory-policy", "allkeys-lru").address, "maxmemory"),
+                 (self.redis("--user", "default", "on", "nopass", "~*", "&*", "+@all", "-@admin", "-@scripting").address,
+                  "NOPERM")]
+        for name, mode in ("a", "quorum"), ("b", "all"):
+            servers, = self.shard_servers(copies=3)
+            backends = [one.address for one in servers]
+            member, = self.found(name, {"consistency": mode, "backends": [backends] if mode == "all" else backends})
+            self.fill(member.proxy)
+            twin = f"[::ffff:{HOST}]:{servers[0].port}", "is the same server as"
+            for new, reason in *unfit, twin:
+                self.assert_refused(member, servers[1], new, reason, *["--shard", backends[0]] * (mode == "all"))
+            self.assert_mended(member.proxy)
+
+    def test_a_server_is_refused_while_another_member_would_send_it_no_password(self):
+        servers = [self.redis("--requirepass", "hush") for _ in range(2)]
+        a, b = self.found("ab", {"backends": [{"address": servers[0].address, "password": "hush"}]})
+        self.fill(a.proxy)
+        for member in a, b:
+            member.pools["p"] = {**member.pools["p"], "password_hosts": [f"{HOST}/32"]}
+            self.reload(member)
+            if member is a:
+                self.assert_refused(a, servers[0], servers[1].address, "at proxy b, .* password_hosts")
+        self.ok(a.cli("backend", "add", servers[1].address, "--yes"))
 
     def test_a_pool_without_its_quorum_is_recovered(self):
         servers = [self.redis() for _ in range(3)]

@@ -1,15 +1,15 @@
-// What `quorate check --online` says about the TLS of a server.
+// What an inspection says about the TLS of a server.
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <ctime>
 #include <string>
 
-#include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
 #include "proxy/io/endpoints.h"
+#include "proxy/process/inspection/inspect_backend.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 bool shakes_hands(config::Address address, base::Duration timeout) {
@@ -27,8 +27,6 @@ bool answers_in_plain_text(config::Address address, base::Duration timeout) {
          socket.value().receive(1, first).empty() && first[0] > ' ';
 }
 
-}  // namespace
-
 std::string advice_on_tls(const config::Address& address, base::Duration timeout) {
   if (address.tls) {
     return answers_in_plain_text(address, timeout)
@@ -40,6 +38,16 @@ std::string advice_on_tls(const config::Address& address, base::Duration timeout
              : "";
 }
 
+}  // namespace
+
+/// A server that has not answered in time would not answer further questions either.
+void add_advice_on_tls(const config::Address& address, base::Duration timeout, Inspection& found) {
+  const bool is_silent = !address.tls && found.problem.ends_with(io::no_answer_within(timeout));
+  if (found.ok() || !found.version.empty() || is_silent) return;
+  const std::string advice = advice_on_tls(address, timeout);
+  if (!advice.empty()) found.problem += "; " + advice;
+}
+
 std::string tls_text(const tls::Peer& peer) {
   if (peer.version.empty()) return "-";
   const std::string agreed = peer.version + " " + peer.cipher;
@@ -48,4 +56,4 @@ std::string tls_text(const tls::Peer& peer) {
   return fmt::format("{}, expires {:%F}", agreed, fmt::gmtime(expiry));
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::process

@@ -8,10 +8,10 @@
 
 #include "backends/redis/requirements.h"
 #include "backends/wire/resp_write.h"
-#include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
+#include "proxy/process/inspection/inspect_backend.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 struct FreeReader {
@@ -117,6 +117,7 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   const std::string_view info = text_in(*reply);
   inspection.version = field(info, "valkey_version");
   if (inspection.version.empty()) inspection.version = field(info, "redis_version");
+  inspection.run_id = field(info, "run_id");
   inspection.role = field(info, "role");
   inspection.eviction_policy = field(info, "maxmemory_policy");
   if (inspection.role == "slave" && needed == RedisRole::kPrimary) {
@@ -141,4 +142,4 @@ Inspection inspect_redis(const config::BackendSettings& backend, RedisRole neede
   return inspection;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::process

@@ -1,9 +1,9 @@
 #include "backends/wire/memcached_binary.h"
-#include "proxy/cli/inspect_backend.h"
 #include "proxy/io/blocking_socket.h"
 #include "proxy/io/server_connection.h"
+#include "proxy/process/inspection/inspect_backend.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 constexpr size_t kLongestAnswer = 1024;
@@ -119,4 +119,4 @@ Inspection inspect_memcached(const config::BackendSettings& backend, base::Durat
   return inspection;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::process

@@ -1,4 +1,4 @@
-#include "proxy/cli/shard_inspection.h"
+#include "proxy/process/inspection/shard_inspection.h"
 
 #include <algorithm>
 #include <optional>
@@ -6,7 +6,7 @@
 
 #include "consensus/cluster/succession/admission.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 /// Each server of a shard may have to follow each other one.
@@ -54,11 +54,11 @@ void compare_backwards(Inspection& primary, Inspection& replica) {
 
 }  // namespace
 
-void compare_servers_of_shard(std::span<Inspection* const> servers) {
+void compare_servers_of_shard(std::span<Inspection* const> servers, Inspection* known_primary) {
   for (Inspection* server : servers) {
     if (server->ok()) server->problem = why_tls_differs(*server, servers);
   }
-  Inspection& primary = primary_among(servers);
+  Inspection& primary = known_primary != nullptr ? *known_primary : primary_among(servers);
   if (!primary.shard.seen) return;
   cluster::Sighting source = *primary.shard.seen;
   if (primary.ok() && source.is_replica && source.view == 0) {
@@ -80,4 +80,4 @@ void compare_servers_of_shard(std::span<Inspection* const> servers) {
   }
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::process

@@ -1,4 +1,4 @@
-// The part of `check --online` for the servers of pools with copies. It asks and judges by the same
+// The part of an inspection for the servers of pools with copies. It asks and judges by the same
 // code as the cluster's leader.
 #include <utility>
 #include <vector>
@@ -9,10 +9,10 @@
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_look.h"
 #include "consensus/cluster/succession/admission.h"
-#include "proxy/cli/inspect_backend.h"
 #include "proxy/io/server_connection.h"
+#include "proxy/process/inspection/inspect_backend.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 std::vector<std::string> ask_all(io::ServerConnection& connection,
@@ -41,7 +41,7 @@ std::string objection_to_origin(const config::PoolSettings& pool,
     return other.shard_name() == found.part && found.part != backend.shard_name();
   });
   if (!found || (found.pool == pool.name && !is_of_other)) return {};
-  return "has the data of " + to_string(found, found.cluster) + ", but the file lists it for " +
+  return "has the data of " + to_string(found, found.cluster) + ", but it is listed for " +
          std::string(backend.shard_name()) + " of pool " + pool.name;
 }
 
@@ -116,8 +116,6 @@ std::string inspect_cache_server(io::ServerConnection& connection, const config:
   return mark ? objection_to_origin(pool, backend, mark->origin) : "";
 }
 
-}  // namespace
-
 void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
                      Inspection& inspection) {
   io::ServerConnection connection(backend.address, pool.protocol,
@@ -134,4 +132,17 @@ void inspect_replica(const config::PoolSettings& pool, const config::BackendSett
   if (!connection.ok()) inspection.problem = connection.problem();
 }
 
-}  // namespace quorate::cli
+}  // namespace
+
+Inspection inspect_server(const config::PoolSettings& pool,
+                          const config::BackendSettings& backend) {
+  const base::Duration timeout = pool.limits.connect_timeout;
+  const RedisRole role = pool.has_shards() ? RedisRole::kShardServer : RedisRole::kPrimary;
+  Inspection found = pool.protocol == config::Protocol::kRedis
+                         ? inspect_redis(backend, role, timeout)
+                         : inspect_memcached(backend, timeout);
+  if (found.ok() && (pool.has_shards() || pool.versioned())) inspect_replica(pool, backend, found);
+  return found;
+}
+
+}  // namespace quorate::process

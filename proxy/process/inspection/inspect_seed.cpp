@@ -1,12 +1,12 @@
 // `quorate check --online` for pools with discovery: asks a seed what the running proxy would ask.
 #include <utility>
 
-#include "proxy/cli/inspect_backend.h"
 #include "proxy/config/login.h"
 #include "proxy/control/discovery.h"
 #include "proxy/io/server_connection.h"
+#include "proxy/process/inspection/inspect_backend.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 namespace {
 
 control::DiscoveryAnswer ask_node(io::ServerConnection& node, const config::Address& address) {
@@ -57,4 +57,4 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
   return inspection;
 }
 
-}  // namespace quorate::cli
+}  // namespace quorate::process

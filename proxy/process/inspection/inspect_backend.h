@@ -1,7 +1,7 @@
-// Inspects one backend for `quorate check --online`: logs in, reads the version and the role, and
-// checks that the server suits the pool. The calls change nothing on the server. They block, and
-// must not run on an event loop. All bytes pass a BlockingSocket, because Debian's hiredis has no
-// TLS, and libmemcached skips SASL on unix sockets.
+// Inspects one backend, for `quorate check --online` and before a change: logs in, reads the
+// version and the role, and checks that the server suits the pool. The calls change nothing on the
+// server. They block, and must not run on an event loop. All bytes pass a BlockingSocket, because
+// Debian's hiredis has no TLS, and libmemcached skips SASL on unix sockets.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +14,7 @@
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery.h"
 
-namespace quorate::cli {
+namespace quorate::process {
 
 /// What decides whether a Redis server can follow another one.
 struct ShardFacts {
@@ -28,6 +28,7 @@ struct Inspection {
   std::string problem;            ///< empty if the server can serve this pool
   std::string note;               ///< what the operator should know all the same
   std::string version;            ///< empty if the server was not reached
+  std::string run_id;             ///< redis: names the server's process
   std::string role;               ///< redis: "master", "slave", "sentinel"
   std::string eviction_policy;    ///< redis: "noeviction", "allkeys-lru", …
   control::FoundServers servers;  ///< the servers that a seed has named
@@ -40,7 +41,7 @@ struct Inspection {
 /// The role in which a pool uses a Redis server.
 enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel, kShardServer };
 
-/// Returns the TLS, login and database that a pool with discovery uses for the server at `address`.
+/// Returns the TLS, login and database that the pool uses for the server at `address`.
 config::BackendSettings discovered_backend(const config::PoolSettings& pool,
                                            const config::Address& address);
 /// Looks at a sentinel or cluster node in the `backends` of a pool with discovery.
@@ -48,16 +49,15 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
 /// `timeout` bounds the connect and each answer.
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout);
-/// Goes on with a server of a shard or of a quorum pool, in which the first inspection found no
-/// problem.
-void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
-                     Inspection& inspection);
 Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout);
+/// Like the two functions above, but also checks what the copies of the pool need.
+/// REQUIRES: the pool has no discovery.
+Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend);
 
-/// Returns advice if the server has TLS and `address` has none, or the reverse. Otherwise returns
-/// "". No password is sent.
-std::string advice_on_tls(const config::Address& address, base::Duration timeout);
+/// Adds advice to the problem if the server has TLS and `address` has none, or the reverse. No
+/// password is sent.
+void add_advice_on_tls(const config::Address& address, base::Duration timeout, Inspection& found);
 /// Returns the version, the cipher and the expiry of the certificate, or "-" without TLS.
 std::string tls_text(const tls::Peer& peer);
 
-}  // namespace quorate::cli
+}  // namespace quorate::process
