@@ -98,6 +98,30 @@ void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
   }
 }
 
+/// Returns an objection if the command removes a voter, and too few of the others run. The cluster
+/// could then not even undo the removal. The leader ends the session of a member that is down.
+std::string objection_to_voters(const OperatorCommand& command, const cluster::ClusterMap& map,
+                                const group::Connectivity& table) {
+  const auto* step =
+      command.steps.empty() ? nullptr : std::get_if<raft::Change>(&command.steps.front());
+  const auto* removal = step != nullptr ? std::get_if<raft::Remove>(&step->front()) : nullptr;
+  if (removal == nullptr || map.members.at(removal->id).role != cluster::MemberRole::kVoter)
+    return {};
+  size_t voters = 0;
+  std::vector<std::string> down;
+  for (const auto& [id, member] : map.members) {
+    if (member.role != cluster::MemberRole::kVoter || id == removal->id) continue;
+    ++voters;
+    const bool has_session = std::ranges::any_of(
+        map.sessions, [id = id](const auto& one) { return one.second.member == id; });
+    const bool runs = has_session && (table.members.empty() || table.find(id) != nullptr);
+    if (!runs) down.push_back(member.name);
+  }
+  if (down.empty() || 2 * down.size() < voters) return {};
+  return "the other voters would have no majority, because member " + down.front() +
+         " is down: start or remove that member first";
+}
+
 /// Returns an objection if the command adds a server that would get none of its pool's passwords.
 std::string objection_to_logins(const OperatorCommand& command, const config::Settings& settings,
                                 const cluster::ClusterMap& map) {
@@ -630,7 +654,9 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
   const auto planned = command_of(body);
   if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
   const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
-  if (request.skips_check) return operator_steps_->carry_out(planned.value(), std::move(answer));
+  // An adoption exchanges the addresses of servers that the pool has already.
+  if (request.skips_check || request.action == "pool adopt")
+    return operator_steps_->carry_out(planned.value(), std::move(answer));
   // `backend add` may come before its server starts: that server waits, and takes nobody's place.
   const bool replaces = request.action == "backend replace";
   const auto on_checked = [this, body, answer,
@@ -639,8 +665,9 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
     for (const ServerCheck::Failure& failure : failures) {
       if (replaces || !failure.is_absent) {
-        return answer(409,
-                      outcome_json({}, "invalid", "nothing was changed, because " + failure.text));
+        return answer(409, outcome_json({}, "invalid",
+                                        "nothing was changed, because " + failure.text +
+                                            " (--skip-check changes it anyway)"));
       }
       command.value().consequences.push_back(failure.text + "; it is not used until it passes");
     }
@@ -656,8 +683,10 @@ base::Result<OperatorCommand, std::string> Process::command_of(const std::string
       parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return parsed;
   const OperatorCommand& command = parsed.value();
-  for (const std::string& why : {resolver_.objection_to(command), objection_to_removal(command),
-                                 objection_to_logins(command, settings_, topology_.map())}) {
+  for (const std::string& why :
+       {resolver_.objection_to(command), objection_to_removal(command),
+        objection_to_voters(command, topology_.map(), *membership_->connectivity()),
+        objection_to_logins(command, settings_, topology_.map())}) {
     if (!why.empty()) return base::Failure{why};
   }
   return parsed;

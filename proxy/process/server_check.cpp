@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "backends/redis/requirements.h"
 #include "consensus/cluster/succession/admission.h"
 #include "proxy/config/login.h"
 #include "proxy/control/account/backend_book.h"
@@ -65,7 +66,7 @@ struct InspectionJob {
       std::string twin = objection_to_twin(*map, backend->serial, {.run_id = found.run_id});
       if (!twin.empty()) found.problem = std::move(twin);
     }
-    if (found.ok()) return;
+    if (found.ok() || (found.problem == redis::kNeedsReplicas && is_being_released(agreed))) return;
     const std::string why = control::failure_text(found.problem);
     failure.is_absent =
         !control::is_mismatch(why) &&
@@ -74,6 +75,14 @@ struct InspectionJob {
     add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
     failure.text =
         backend->rules.address + " fails its check: " + control::failure_text(found.problem);
+  }
+
+  /// A server that has just left its shard refuses writes until the leader has released it.
+  bool is_being_released(const cluster::Pool& pool) const {
+    return std::ranges::any_of(pool.shards, [this](const cluster::Shard& shard) {
+      return std::ranges::count(shard.enlisted, backend->rules.address,
+                                &cluster::Enlisted::address) > 0;
+    });
   }
 
   void compare_with_primary(const config::PoolSettings& pool, Inspection& found) const {

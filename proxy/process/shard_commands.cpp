@@ -201,13 +201,14 @@ class ShardPlanner {
   /// or removed. No new server can be filled meanwhile.
   bool waits_for(const Shard& shard, const Backend& replica) const {
     const Backend& primary = map_.backends.at(shard.primary.backend);
-    if (replica.serial == primary.serial) return false;
+    const bool is_ejected = primary.state == BackendState::kEjected;
+    const bool has_restarted = !primary.run_id.starts_with(shard.primary.run_id);
+    if (replica.serial == primary.serial || !(is_ejected || has_restarted)) return false;
     if (primary.obstacle.text.find(" " + replica.rules.address + " ") != std::string::npos)
       return true;
     const cluster::Follower* role = shard.find_follower(replica.serial);
     return role != nullptr && role->stage == cluster::FollowerStage::kCounts &&
-           (!replica.obstacle.text.empty() ||
-            (primary.state == BackendState::kEjected && !primary.obstacle.text.empty()));
+           (!replica.obstacle.text.empty() || (is_ejected && !primary.obstacle.text.empty()));
   }
 
   /// A dead replica may still be in service in the map, because min_up forbids its ejection.
@@ -329,9 +330,9 @@ class ShardPlanner {
     if (follows()) command_.awaits.counting.push_back(rules.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
-        return name_of(old) + " is down, and may have the only copy of shard " +
+        return name_of(old) + " may have the only copy of shard " +
                cluster::shown_shard_name(shard.name) +
-               ": start it again, or give up its data with --force";
+               ": repair it, or give up its data with --force";
       }
       tell("the keys that only " + old.rules.name + " has are lost");
       std::string problem = remove(shard, old);

@@ -234,7 +234,7 @@ class Replicated(AccountTest):
                                    "backends": [self.redis().address for _ in range(3)]})
         full = self.redis()
         ask(full, "SET", "precious", 1)
-        self.ok(member.cli("backend", "add", "--yes", full.address, "--no-wait"))
+        self.ok(member.cli("backend", "add", "--yes", full.address, "--no-wait", "--skip-check"))
         self.incident(member.proxy, "backends_out:p", "its database is not empty")
         self.assertRegex(self.ok(member.cli("backend", "list")), rf"{full.address}.*is not empty")
 

@@ -138,7 +138,7 @@ class Shards(IdentityTest):
         self.ok(member.cli("backend", "remove", its_replica.address, "-p", "q", "--yes"))
         wait_until(lambda: info(its_replica)["role"] == "master", "the release")
         member.cli("backend", "add", its_replica.address, "--shard", primary.address, "-p", "p", "--yes",
-                   "--no-wait")
+                   "--no-wait", "--skip-check")
         self.wait_for_status(member, f"has the data of {other.address} of pool q", "FLUSHALL deletes 1 key")
         self.assertEqual(keys_at(its_replica), {"k-of-q"})
 

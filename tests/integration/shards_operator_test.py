@@ -130,9 +130,10 @@ class Operating(ShardsTest):
         with Resp(stranger.address) as client:
             client.ask_all([("SELECT", "5"), ("SET", "precious", "1")])
             a, = self.found_with_shards([[primary, follower]])
-            refused = a.cli("backend", "replace", follower.address, stranger.address, "--yes")
-            self.assertEqual(refused.returncode, 1)
-            self.assertIn("keys", refused.stderr)
+            for unchecked in [], ["--skip-check"]:
+                refused = a.cli("backend", "replace", follower.address, stranger.address, "--yes", *unchecked)
+                self.assertEqual(refused.returncode, 1)
+                self.assertIn("keys", refused.stderr)
             self.ok(a.cli("backend", "remove", stranger.address, "--yes"))
             refused = a.cli("backend", "add", stranger.address, "--shard", primary.address, "--drop-strays", "--yes")
             self.assertEqual(refused.returncode, 1)

@@ -76,7 +76,8 @@ void compare_servers_of_shard(std::span<Inspection* const> servers, Inspection* 
                           ? "has the data of " + to_string(found, source.mark.origin.cluster) +
                                 ", unlike its primary"
                           : objection_to_join(shard, source, {}, *server->shard.seen);
-    if (server->ok() && primary.ok()) compare_backwards(primary, *server);
+    if (server->ok() && primary.ok() && known_primary == nullptr)
+      compare_backwards(primary, *server);
   }
 }
 

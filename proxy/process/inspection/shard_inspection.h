@@ -10,7 +10,8 @@ namespace quorate::process {
 
 /// Sets the problem of each server that could not follow the primary. `servers` are the inspections
 /// of one shard, in the order of the file. A server that already has a problem keeps it.
-/// Without `known_primary`, the servers' data tell which one is the primary.
+/// Without `known_primary`, the servers' data tell which one is the primary, and each server must
+/// also be able to follow the others. With it, a larger server may replace a smaller one.
 void compare_servers_of_shard(std::span<Inspection* const> servers,
                               Inspection* known_primary = nullptr);
 
