@@ -129,7 +129,7 @@ class Dialect {
   /// Handles a client that has ended its input. As on a server, its blocking command is answered if
   /// the command need not wait, and the session is closed otherwise.
   virtual void stop_waiting(Session&) {}
-  /// Ends the blocking command with an error, because the proxy is shutting down.
+  /// Ends the blocking command and closes its client, because the proxy is shutting down.
   virtual void unblock_for_shutdown(Session&) {}
 
   // --- pools whose replies wait for followers ---

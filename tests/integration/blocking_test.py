@@ -298,8 +298,6 @@ class ManyBackends(harness.Test):
         wait_until(lambda: self.listed().count(b"flags=b") == 6, "all to be blocked")
         self.assertEqual(self.proxy.end(), 0)
         for client in clients:
-            # The reply is "unavailable" (not executed) if the connection was still being opened.
-            self.assertRegex(client.read(), b"UNBLOCKED|unavailable")
             self.assertTrue(client.at_end())
 
 

@@ -15,8 +15,6 @@ from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from shards import ShardsTest
 
-SHUTTING_DOWN = b"UNBLOCKED the proxy is shutting down; connect again"
-
 
 def free_address():
     return f"{HOST}:{free_port()}"
@@ -174,7 +172,6 @@ class Alone(harness.Test):
             self.assertEqual(self.proxy.events("pool removed"), [])
             server.thaw()
             self.assertEqual([busy.read() for _ in range(10)], list(range(1, 11)))
-            self.assertEqual(blocked.read(), SHUTTING_DOWN)
             self.assertTrue(busy.at_end() and blocked.at_end())
             self.wait_for_removals(1)
 

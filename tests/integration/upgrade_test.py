@@ -208,7 +208,6 @@ class Clients(WithClients):
         monitoring = self.client(proxy.address(), ("MONITOR",))
         self.upgrade_all(proxy)
         self.assertRaises(EOFError, lambda: [monitoring.read() for _ in range(1000)])
-        self.assertIsInstance(blocked.read(), Error)
         self.assertTrue(blocked.at_end() and subscribed.at_end())
         self.assertEqual(pid_behind(plain), proxy.pid)
 

@@ -50,7 +50,7 @@ void BlockingSteps::next(Session& session) {
   const BlockedCommand& blocked = *session.blocked;
   if (session.pin != nullptr) return;  // a step is not answered yet
   if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return rounds_.end(session, Rounds::unblocked_error(session));
+    return rounds_.end_unblocked(session);
   }
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
   if (!blocked.is_wait) return next_of_pop(session);

@@ -31,8 +31,6 @@ std::string_view timeout_error(wire::RedisCommand command,
 /// Returns the reply of a blocking command that has timed out.
 std::string_view nothing_of(wire::RedisCommand command, bool resp3);
 
-inline constexpr std::string_view kShuttingDown =
-    "-UNBLOCKED the proxy is shutting down; connect again\r\n";
 inline constexpr std::string_view kUnblocked = "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
 
 }  // namespace quorate::redis

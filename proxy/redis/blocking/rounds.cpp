@@ -37,6 +37,11 @@ void Rounds::end(Session& session, std::string_view reply) {
   relay_.output.answer(session, blocked->slot, reply, blocked->is_silent);
 }
 
+void Rounds::end_unblocked(Session& session) {
+  if (is_shut_down(session)) session.closing = session.blocked->is_silent = true;
+  end(session, kUnblocked);
+}
+
 bool Rounds::end_unsent(Session& session, std::string_view reply) {
   link::Link& link = *session.pin;
   const link::Pending waiting = link.pendings().back();
@@ -87,9 +92,9 @@ void Rounds::on_reply(link::Link& link, link::Pending& pending, const link::Repl
   link::ReplyPiece shown = piece;
   shown.bytes += part.without;
   shown.size -= part.without;
-  if (piece.view() == kUnblocked) {
-    shown.bytes = unblocked_error(*session).data();
-    shown.size = unblocked_error(*session).size();
+  if (piece.view() == kUnblocked && is_shut_down(*session)) {
+    session->closing = true;
+    pending.shape = relay::kSilent;
   }
   relay_.delivery.to_client(link, pending, shown);
 }

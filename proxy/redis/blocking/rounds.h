@@ -45,10 +45,12 @@ class Rounds final : public Receiver {
   /// command of the session is in flight.
   void end_early(Session& session, std::string_view reply);
 
-  /// Returns the reply of a command that is unblocked with an error. It names the shutdown if the
-  /// proxy has ended the session's input.
-  static std::string_view unblocked_error(const Session& session) {
-    return session.input_ended && !session.has_left ? kShuttingDown : kUnblocked;
+  /// Ends session.blocked, which was unblocked with an error. In a shutdown, the client is closed
+  /// in place of the error, because client libraries reconnect only then.
+  void end_unblocked(Session& session);
+  /// Returns true if the proxy has ended the session's input.
+  static bool is_shut_down(const Session& session) {
+    return session.input_ended && !session.has_left;
   }
 
   bool serves_clients() const override { return true; }

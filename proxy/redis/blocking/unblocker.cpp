@@ -33,9 +33,12 @@ void Unblocker::unblock(Session& session, bool with_error) {
   if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;
   // If the blocking command has not been sent yet, the server has nothing to unblock.
   const auto command = static_cast<RedisCommand>(session.last_command);
-  const std::string_view reply =
-      with_error ? Rounds::unblocked_error(session) : nothing_of(command, is_resp3(session));
-  if (rounds_.end_unsent(session, reply)) return;
+  const bool closes = with_error && Rounds::is_shut_down(session);
+  const std::string_view reply = with_error ? kUnblocked : nothing_of(command, is_resp3(session));
+  if (rounds_.end_unsent(session, closes ? "" : reply)) {
+    session.closing = session.closing || closes;
+    return;
+  }
   // A polling step is answered soon, and the command ends then.
   if (!pin->pendings().back().is_blocking) return;
   link::Link* link = relay_.links.for_question(relay_.backends[pin->backend()]);
@@ -79,8 +82,8 @@ void Unblocker::stop_waiting(Session& session) {
 bool Unblocker::replace_reply(Session& session, const link::Pending& pending,
                               std::string_view reply) {
   if (reply != kUnblocked) return false;
-  if (session.has_left) session.closing = true;
-  relay_.output.answer_slot(session.id, pending.slot, session.has_left ? "" : kShuttingDown);
+  session.closing = true;
+  relay_.output.answer_slot(session.id, pending.slot, session.has_left ? "" : reply, true);
   return true;
 }
 

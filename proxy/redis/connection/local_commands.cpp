@@ -83,7 +83,7 @@ Progress LocalCommands::ping(const Command& command) {
 std::optional<Use> LocalCommands::use_for_ping(const Session& session) {
   const PoolPlan& plan = *relay_.pools[session.pool].plan;
   const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.versioned();
-  if (!is_plain || session.in_subscriber_mode() || session.slots.in_flight() != 0) {
+  if (!is_plain || session.is_subscribed() || session.slots.in_flight() != 0) {
     return std::nullopt;
   }
   link::Backend& backend = relay_.backends[plan.members.front()];

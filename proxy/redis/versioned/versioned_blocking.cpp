@@ -85,7 +85,7 @@ void VersionedBlocking::try_to_pop(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   if (blocked.is_asked) return;
   if (blocked.unblock == BlockedCommand::Unblock::kError) {
-    return rounds_.end(session, Rounds::unblocked_error(session));
+    return rounds_.end_unblocked(session);
   }
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout ||
       (blocked.rounds > 0 && relay_.turn.now() >= blocked.deadline)) {

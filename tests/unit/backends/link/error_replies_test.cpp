@@ -35,7 +35,7 @@ TEST_CASE("a Redis error tells whose fault it is, and whether the command may ha
       {"-EXECABORT Transaction discarded because of: CLUSTERDOWN no quorum", "clusterdown"},
       {"-EXECABORT Transaction discarded because of: ERR backend A unavailable", "unavailable"},
       {"-EXECABORT Transaction discarded because of: wrong number", "client_execabort"},
-      {"-UNBLOCKED the proxy is shutting down; connect again", "unavailable"},
+      {"-UNBLOCKED force unblock from blocking operation", "unavailable"},
       {"-UNBLOCKED client unblocked via CLIENT UNBLOCK", "client_error"}};
   for (const auto& [reply, kind] : cases) CHECK(kind_of(Flavor::kResp3, reply) == kind);
 }
