@@ -1,3 +1,7 @@
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <cstdlib>
 #include <string>
 
 #include "proxy/cli/command_line.h"
@@ -10,5 +14,11 @@ template std::basic_string<char>::~basic_string();
 #endif
 
 int main(int argc, char** argv) {
+  // A socket must not get the number of a standard stream that the parent has closed.
+  for (int stream = STDIN_FILENO; stream <= STDERR_FILENO; ++stream) {
+    if (::fcntl(stream, F_GETFD) < 0) ::open("/dev/null", O_RDWR);
+  }
+  // libuv lets half of these threads wait for DNS, so that a few silent names delay no others.
+  ::setenv("UV_THREADPOOL_SIZE", "32", 0);
   return quorate::cli::run_command_line(argc, argv, quorate::kCommit);
 }

@@ -1,8 +1,8 @@
 #include "backends/io/dialer.h"
 
 #include <algorithm>
-#include <array>
 #include <cstring>
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -25,44 +25,32 @@ class KnownAddresses {
     return known;
   }
 
-  std::vector<sockaddr_storage> of(const Endpoint& endpoint) {
-    const std::lock_guard lock(mutex_);
-    const auto found = entries_.find({endpoint.host, endpoint.port});
-    return found != entries_.end() ? found->second.addresses : std::vector<sockaddr_storage>{};
-  }
+  struct Entry {
+    std::vector<sockaddr_storage> addresses;
+    std::string connected;    ///< see last_good_address()
+    bool is_failing = false;  ///< a lookup has been overdue, and none has answered since
+    uint32_t lookups = 0;     ///< under way
+    uint64_t last_use = 0;
+  };
 
-  /// Returns true if a lookup of the name has been overdue, and none has answered since.
-  bool is_failing(const Endpoint& endpoint) {
+  /// Returns use(entry), which runs under the lock.
+  auto with(const Endpoint& endpoint, auto use) {
     const std::lock_guard lock(mutex_);
-    const auto found = entries_.find({endpoint.host, endpoint.port});
-    return found != entries_.end() && found->second.is_failing;
-  }
-
-  void note_failure(const Endpoint& endpoint) {
-    const std::lock_guard lock(mutex_);
-    const auto found = entries_.find({endpoint.host, endpoint.port});
-    if (found != entries_.end()) found->second.is_failing = true;
-  }
-
-  void set(const Endpoint& endpoint, std::vector<sockaddr_storage> addresses) {
-    const std::lock_guard lock(mutex_);
-    entries_[{endpoint.host, endpoint.port}] = {std::move(addresses), ++updates_};
-    if (entries_.size() <= kMaxNames) return;
-    entries_.erase(
-        std::ranges::min_element(entries_, {}, [](const auto& one) { return one.second.update; }));
+    if (entries_.size() > kMaxNames) {
+      entries_.erase(std::ranges::min_element(entries_, {},
+                                              [](const auto& one) { return one.second.last_use; }));
+    }
+    Entry& entry = entries_[{endpoint.host, endpoint.port}];
+    entry.last_use = ++uses_;
+    return use(entry);
   }
 
  private:
   static constexpr size_t kMaxNames = 8192;
-  struct Entry {
-    std::vector<sockaddr_storage> addresses;
-    uint64_t update = 0;
-    bool is_failing = false;
-  };
 
   std::mutex mutex_;
   std::map<std::pair<std::string, uint16_t>, Entry> entries_;
-  uint64_t updates_ = 0;
+  uint64_t uses_ = 0;
 };
 
 /// A lookup gets half of the timeout before the last good addresses are used. While the lookups of
@@ -72,12 +60,7 @@ constexpr uint64_t kWaitForFailingDnsMs = 50;
 }  // namespace
 
 std::string last_good_address(const Endpoint& endpoint) {
-  const std::vector<sockaddr_storage> addresses = KnownAddresses::instance().of(endpoint);
-  std::array<char, INET6_ADDRSTRLEN> text{};
-  if (addresses.size() == 1) {
-    uv_ip_name(reinterpret_cast<const sockaddr*>(addresses.data()), text.data(), text.size());
-  }
-  return text.data();
+  return KnownAddresses::instance().with(endpoint, [](const auto& name) { return name.connected; });
 }
 
 // An attempt frees itself once neither its timer nor its DNS request can call back.
@@ -124,6 +107,7 @@ class Dialer::Attempt final : public Stream::Listener {
   void on_connected(Stream& stream, int status) override {
     if (status == 0) {
       stream_ = nullptr;
+      if (has_addresses_) with_name([&](Name& name) { name.connected = stream.peer_ip(); });
       stream.set_listener(dialer_.listener_);
       if (imitator_ != nullptr) imitator_->add(stream, fault_address());
       if (!endpoint_.tls) return finish(&stream);
@@ -141,6 +125,12 @@ class Dialer::Attempt final : public Stream::Listener {
   void on_written(Stream&, size_t) override {}
 
  private:
+  using Name = KnownAddresses::Entry;
+
+  void with_name(auto use) const { KnownAddresses::instance().with(endpoint_, use); }
+  void note_overdue_lookup() const {
+    with_name([](Name& name) { name.is_failing = true; });
+  }
   static Attempt& of(uv_timer_t* timer) { return *static_cast<Attempt*>(timer->data); }
 
   std::string fault_address() const {
@@ -161,8 +151,9 @@ class Dialer::Attempt final : public Stream::Listener {
   }
 
   void time_out() {
-    why_ = resolving_ && !has_addresses_ ? "the DNS lookup timed out"
-                                         : "cannot connect: no answer in time";
+    const bool lacks_answer = resolving_ && !has_addresses_;
+    why_ = lacks_answer ? kDnsTimedOut : "cannot connect: no answer in time";
+    if (lacks_answer) note_overdue_lookup();
     if (shaker_) {
       shaker_->give_up({tls::Reason::kTimeout,
                         shaker_->has_heard()
@@ -190,6 +181,12 @@ class Dialer::Attempt final : public Stream::Listener {
   }
 
   void resolve() {
+    const Name known = KnownAddresses::instance().with(endpoint_, std::identity());
+    // Each lookup that hangs takes a thread, so a failing name gets only one at a time.
+    if (known.is_failing && known.lookups > 0) {
+      why_ = kDnsTimedOut;
+      return try_known_addresses();
+    }
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     resolving_ = true;
@@ -204,15 +201,15 @@ class Dialer::Attempt final : public Stream::Listener {
       does_not_resolve(status);
       return finish_soon();
     }
-    if (KnownAddresses::instance().of(endpoint_).empty()) return;
-    const bool is_failing = KnownAddresses::instance().is_failing(endpoint_);
+    with_name([](Name& name) { ++name.lookups; });
+    if (known.addresses.empty()) return;
     uv_timer_start(
         &timer_,
         [](uv_timer_t* timer) {
-          KnownAddresses::instance().note_failure(of(timer).endpoint_);
+          of(timer).note_overdue_lookup();
           of(timer).try_known_addresses();
         },
-        std::min(is_failing ? kWaitForFailingDnsMs : UINT64_MAX, time_left_ms() / 2), 0);
+        std::min(known.is_failing ? kWaitForFailingDnsMs : UINT64_MAX, time_left_ms() / 2), 0);
   }
 
   /// An answer that comes too late for this attempt serves the next one.
@@ -223,9 +220,12 @@ class Dialer::Attempt final : public Stream::Listener {
       std::memcpy(&addresses.emplace_back(), one->ai_addr, one->ai_addrlen);
     }
     uv_freeaddrinfo(found);
-    if (status == 0 || status == UV_EAI_NONAME || status == UV_EAI_NODATA) {
-      KnownAddresses::instance().set(endpoint_, std::move(addresses));
-    }
+    with_name([&](Name& name) {
+      name.lookups -= std::min(name.lookups, 1U);
+      if (status != 0 && status != UV_EAI_NONAME && status != UV_EAI_NODATA) return;
+      name.is_failing = false;
+      name.addresses = std::move(addresses);
+    });
     if (finished_) return free_if_done();
     if (has_addresses_) return;
     if (status != 0) does_not_resolve(status);
@@ -235,7 +235,7 @@ class Dialer::Attempt final : public Stream::Listener {
   void try_known_addresses() {
     has_addresses_ = true;
     time_out_in(time_left_ms());
-    untried_ = KnownAddresses::instance().of(endpoint_);
+    with_name([this](const Name& name) { untried_ = name.addresses; });
     if (untried_.empty() && why_.empty()) does_not_resolve(UV_EAI_NONAME);
     std::ranges::reverse(untried_);
     try_next();

@@ -28,8 +28,10 @@ struct Endpoint {
   tls::Choice tls{};
 };
 
-/// Returns the last good address of the endpoint's name, as numeric text. Returns an empty text if
-/// no address is known, or if the name has several.
+inline constexpr std::string_view kDnsTimedOut = "the DNS lookup timed out";
+
+/// Returns the address of the endpoint's name at which the last connection was made, as numeric
+/// text, or "".
 std::string last_good_address(const Endpoint& endpoint);
 
 class Dialer {

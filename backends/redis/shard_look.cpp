@@ -28,7 +28,7 @@ constexpr auto kSettingNames = std::to_array<std::string_view>(
     {"maxmemory", "maxmemory-policy", "masteruser", "masterauth", "min-replicas-to-write",
      "min-replicas-max-lag", "replica-serve-stale-data", "repl-diskless-sync-delay",
      "repl-backlog-size", "client-output-buffer-limit", "replica-read-only",
-     "replica-ignore-maxmemory", "replica-priority", "databases", "save"});
+     "replica-ignore-maxmemory", "replica-priority", "databases", "save", "replica-announce-ip"});
 
 using base::cut_at;
 
@@ -127,6 +127,7 @@ cluster::Settings settings_in(Fields values) {
       base::parse_integer<uint32_t>(values["replica-priority"]).value_or(settings.priority);
   settings.databases =
       base::parse_integer<uint32_t>(values["databases"]).value_or(settings.databases);
+  settings.announced_host = values["replica-announce-ip"].substr(0, 256);
   settings.saves = !values["save"].empty();
   return settings;
 }

@@ -48,7 +48,8 @@ struct Settings {
   bool is_locked = false;   ///< is_ours, and masterauth is kNoPassword
   uint32_t priority = 100;  ///< replica-priority: the lowest is promoted first, and 0 never
   uint32_t databases = 16;
-  bool saves = false;  ///< `save` is not empty
+  bool saves = false;            ///< `save` is not empty
+  std::string announced_host{};  ///< replica-announce-ip
 
   bool operator==(const Settings&) const = default;
 };

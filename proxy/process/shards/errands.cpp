@@ -57,9 +57,9 @@ redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
   return {address.value().host, address.value().port};
 }
 
-/// Returns the host that the server at `follower` gets for its primary. Redis resolves a name on
-/// its main thread whenever the link is down. Without DNS, it would hang just when it must take
-/// over.
+/// Returns the host under which the server at `follower` knows a present or future primary. Redis
+/// resolves a name on its main thread whenever the link is down. Without DNS, it would hang just
+/// when it must take over.
 std::string host_to_follow(const cluster::Backend& primary,
                            const redis::ReplicationAddress& address,
                            const redis::ReplicationAddress& follower) {
@@ -180,6 +180,7 @@ void Errands::look(Server& server, const cluster::Look& look) {
                  server.is_watched = seen.value().is_watched;
                  cluster::Sighting sighting = std::move(seen).value().sighting;
                  sighting.capabilities = server.capabilities;
+                 server.announced_host = sighting.settings.announced_host;
                  succession_->saw(end_errand(server), std::move(sighting), io::monotonic_now());
                  on_answer_();
                });
@@ -197,16 +198,22 @@ void Errands::order(Server& server, const cluster::Order& order, const cluster::
     return end_order(server, {OrderEnd::kOvertaken});
   }
   const cluster::BackendSerial named = redis::other_server_of(order);
-  const redis::ReplicationAddress own = replication_address(map, server.errand.backend);
+  redis::ReplicationAddress own = replication_address(map, server.errand.backend);
   redis::ReplicationAddress other = replication_address(map, named);
   if (named != cluster::BackendSerial{} && other.port == 0) {
     return end_order(server, {OrderEnd::kRefused,
                               "the other server has no host and port: set its replicate_from"});
   }
   if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
-  // FAILOVER TO needs the host that the other server has announced.
-  if (std::holds_alternative<cluster::Follow>(order.deed) && other.port != 0) {
-    other.host = host_to_follow(map.backends.at(named), other, own);
+  if (other.port != 0) {
+    const std::string host = host_to_follow(map.backends.at(named), other, own);
+    if (own.port != 0)
+      own.host = host_to_follow(map.backends.at(server.errand.backend), own, other);
+    // FAILOVER TO needs the host that the other server has announced, and then follows that host.
+    const auto heir = servers_.find(named);
+    const bool hands_over = std::holds_alternative<cluster::HandOver>(order.deed) &&
+                            heir != servers_.end() && !heir->second.announced_host.empty();
+    other.host = hands_over ? heir->second.announced_host : host;
   }
   const redis::Pipeline commands = redis::commands_of(order, own, other, server.names);
   visitor_.set_timeout(server.visit, kPatience);

@@ -48,6 +48,7 @@ class Errands {
     redis::CommandNames names;
     VisitId visit{};
     cluster::Capabilities capabilities;
+    std::string announced_host;  ///< at the last look
     base::Instant next_trial{};
     bool is_watched = false;    ///< the WATCH of the last look still stands
     bool is_asked = false;      ///< `errand` has no answer yet

@@ -59,7 +59,8 @@ std::vector<std::string> replies_of_a_follower() {
       as_setting("yes"),
       as_setting("0"),
       as_setting("4"),
-      as_setting("3600 1")};
+      as_setting("3600 1"),
+      as_setting("10.0.0.2")};
 }
 
 base::Result<Seen, std::string> look_with(size_t at, std::string reply) {
@@ -90,7 +91,8 @@ TEST_CASE("a look shows the process, its view, its link and its settings") {
                                                 true,
                                                 0,
                                                 4,
-                                                true}};
+                                                true,
+                                                "10.0.0.2"}};
   CHECK(seen.value().sighting == expected);
 }
 
