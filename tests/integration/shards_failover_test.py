@@ -202,13 +202,14 @@ class Restarting(FaultsTest):
                 self.assert_filled(follower)
                 member.end()
 
-    def test_an_empty_primary_waits_for_a_stopped_replica_with_persistence(self):
-        for options in (("--save", "3600 1"), ("--appendonly", "yes", "--appendfsync", "always")):
+    def test_an_empty_primary_waits_for_a_stopped_replica_that_may_have_data(self):
+        for mode, *options in ("async", "--save", "3600 1"), ("async", "--appendonly", "yes", "--appendfsync", "always"), ("all",):
             with self.subTest(options):
                 primary, replica = self.shard_server(), self.shard_server(*options)
-                member, = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
+                member, = self.found_with_shards([[primary, replica]], mode, [f"a{len(options)}"])
                 wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
                 self.fill(member)
+                wait_until(lambda: ask(replica, "GET", "k99"), "the keys to be copied")
                 self.assertEqual(ask(replica, "SAVE"), b"OK")
                 replica.kill()
                 self.wait_for_stage(member, replica, None)
@@ -232,7 +233,7 @@ class Restarting(FaultsTest):
 
     def test_a_follower_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
         (primary, follower), = shards = self.shard_servers()
-        member, = self.found_with_shards(shards)
+        member, = self.found_with_shards(shards, "async")
         self.assertEqual(ask(follower, "SAVE"), b"OK")
         self.restart_one_by_one(member, primary, follower)
         self.wait_until_follows(member, follower, primary)

@@ -89,9 +89,12 @@ std::string doubt_about(const Desk& desk, const Sighting& best, Moment began) {
     const std::optional<Miss>& miss = desk.watch(other).miss;
     const Enlisted* known = shard.find_enlisted(other);
     if (desk.seen(other, began) != nullptr || missed.by_operator || known == nullptr) continue;
-    // A process that has refused the connection is gone, unless it answers another voter.
+    // A refused connection may also be a firewall's, and a resync leaves a file. Only `async`,
+    // which may lose writes, takes such a server for empty.
     const bool runs = desk.answers_others(other);
-    const bool has_files = known->is_persistent && !mutated(ShardMutation::kIgnorePersistence);
+    const bool has_files =
+        (known->is_persistent || desk.pool().rules.consistency == Consistency::kAll) &&
+        !mutated(ShardMutation::kIgnorePersistence);
     const bool may_have_data = runs || miss != Miss::kRefused || has_files;
     if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
       return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +

@@ -68,6 +68,8 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
           &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
         site_.oracle.forget_original();
       }
+      // A shard that has never been open has only worked as `none`, which promises nothing.
+      if (!shard_in(site_.map).is_open()) site_.oracle.excuse_all();
       server.kill();
       agenda_.at(until, [this, &server] {
         const bool with_file = agenda_.one_in(2);
