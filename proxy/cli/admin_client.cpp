@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ostream>
+#include <set>
 #include <sstream>
 
 #include "proxy/admin/http_server.h"
@@ -146,14 +147,18 @@ AdminAnswer ask(const std::string& list, const std::string& head, const std::str
 
 std::string answering_admin(const std::string& list, bool needs_token) {
   constexpr std::chrono::seconds kProbeTimeout{2};
+  // A command that polls waits for a frozen proxy only once.
+  thread_local std::set<std::string> frozen;
   size_t begin = 0;
   for (size_t end = list.find(','); end != std::string::npos; end = list.find(',', begin)) {
     std::string admin = list.substr(begin, end - begin);
+    begin = end + 1;
+    if (frozen.contains(admin)) continue;
     std::ostringstream ignored;
     const AdminAnswer probe = ask_one(admin, "GET /livez", {}, needs_token, kProbeTimeout, ignored);
     const bool answers = probe.exit_code == kExitOk && probe.status == 200;
     if (answers || probe.exit_code == kExitUsage) return admin;
-    begin = end + 1;
+    if (probe.exit_code == kExitUnreachable && probe.was_sent) frozen.insert(admin);
   }
   return list.substr(begin);
 }

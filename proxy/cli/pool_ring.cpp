@@ -86,9 +86,9 @@ PoolRing ring_of(const nlohmann::ordered_json& pool) {
       holders.members.push_back(static_cast<uint32_t>(member - ring.servers.begin()));
     }
     const size_t first = run.at("first");
-    for (size_t slot = first; slot < first + run.at("count").get<size_t>(); ++slot) {
-      ring.slots.at(slot) = holders;
-    }
+    const size_t count = run.at("count");
+    for (size_t slot = first; slot < cluster::kSlots && slot - first < count; ++slot)
+      ring.slots[slot] = holders;
   }
   return ring;
 }
