@@ -173,4 +173,11 @@ void append_select(std::string& out, uint16_t database) {
   wire::append_command(out, {"SELECT", std::to_string(database)});
 }
 
+std::string large_probe() {
+  constexpr size_t kBytes = 1600;
+  std::string request;
+  wire::append_command(request, {"Ping", std::string(kBytes, '.')});
+  return request;
+}
+
 }  // namespace quorate::redis

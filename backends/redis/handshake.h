@@ -30,6 +30,9 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
 
 /// The PING of health checks. Its unusual spelling identifies it in the output of MONITOR.
 inline constexpr std::string_view kProbe = "*1\r\n$4\r\nPing\r\n";
+/// A health check whose request and reply each exceed an Ethernet frame. So a link that drops only
+/// large packets (a path MTU black hole) fails the check.
+std::string large_probe();
 
 /// Appends SELECT.
 void append_select(std::string& out, uint16_t database);

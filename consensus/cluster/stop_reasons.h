@@ -14,6 +14,8 @@ inline constexpr std::string_view kDiskIsStalled = "the disk failed: it is stall
 inline constexpr std::string_view kDataDirIsEmpty = "the disk failed: data_dir is empty";
 /// The member has forgotten entries, and perhaps votes. It never votes under its id again.
 inline constexpr std::string_view kSetBack = "data_dir was set back to an earlier state";
+/// Any other reason. Only the member's own status tells it.
+inline constexpr std::string_view kStopped = "the member has stopped";
 
 /// A member counts its starts in data_dir. The high half of its nonce is this tag plus the count,
 /// so the log tells of each start that a data_dir has forgotten. Older releases draw all bits.

@@ -4,16 +4,18 @@
 
 namespace quorate::group {
 
+bool checks_servers(const cluster::ClusterMap& map, raft::MemberId id, const cluster::Pool& pool) {
+  const auto member = map.members.find(id);
+  return member != map.members.end() && member->second.role == cluster::MemberRole::kVoter &&
+         cluster::may_connect(map, id, pool);
+}
+
 size_t Connectivity::voters_answered_by(const cluster::ClusterMap& map,
                                         const cluster::Backend& backend,
                                         raft::MemberId except) const {
   size_t count = 0;
   for (const auto& [id, state] : members) {
-    const auto member = map.members.find(id);
-    const bool checks = member != map.members.end() &&
-                        member->second.role == cluster::MemberRole::kVoter &&
-                        cluster::may_connect(map, id, map.pools.at(backend.pool));
-    if (checks && id != except &&
+    if (id != except && checks_servers(map, id, map.pools.at(backend.pool)) &&
         !std::ranges::binary_search(state.silent_backends, backend.serial)) {
       ++count;
     }

@@ -67,6 +67,9 @@ struct LinkState {
   bool operator==(const LinkState&) const = default;
 };
 
+/// Returns false if the member's link state says nothing about the pool's servers.
+bool checks_servers(const cluster::ClusterMap& map, raft::MemberId id, const cluster::Pool& pool);
+
 struct Connectivity {
   /// The members whose link state is fresh, including this proxy if it is a member.
   std::map<raft::MemberId, LinkState> members;

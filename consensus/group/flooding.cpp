@@ -5,10 +5,19 @@
 
 namespace quorate::group {
 
+namespace {
+
+constexpr size_t kPaddingBytes = 1500;
+
+}  // namespace
+
 void Group::State::set_health(HealthSummary health) { health_ = std::move(health); }
 
+/// A member that has just started learns the cluster's rules from the leader. If it is cut off from
+/// the leader, the link states of the others show that the rules have them.
 bool Group::State::floods() const {
-  return map_.rules >= 3 && !outdated_ && raft_.configuration().contains(self_);
+  return (map_.rules >= 3 || has_heard_link_states_) && !outdated_ &&
+         raft_.configuration().contains(self_);
 }
 
 void Group::State::flood() {
@@ -17,6 +26,7 @@ void Group::State::flood() {
   detector_.describe(own);
   Advertisements message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
   message.stored = stored_.all();
+  message.padding.resize(kPaddingBytes);
   const auto bytes = std::make_shared<const std::string>(encode(MemberMessage(std::move(message))));
   for (const MemberId id : raft_.configuration().members()) {
     if (id == self_) continue;
@@ -43,13 +53,26 @@ void Group::State::flood() {
 
 void Group::State::tell_stored_indexes(MemberId to) {
   const cluster::Program* program = census_.program_of(to);
-  if (floods() && program != nullptr && program->rules >= 3) {
-    send(to, Advertisements{{}, stored_.all()});
-  }
+  Advertisements message{{}, stored_.all()};
+  if (!message.stored.empty() && program != nullptr && program->rules >= 3)
+    send(to, std::move(message));
+}
+
+std::string Group::State::stored_indexes() const {
+  Advertisements message{{}, stored_.all()};
+  std::erase_if(message.stored, [this](const Stored& one) { return one.member == self_; });
+  return message.stored.empty() ? "" : encode(MemberMessage(std::move(message)));
+}
+
+void Group::State::restore_stored_indexes(std::string_view bytes) {
+  const auto decoded = decode_member_message(bytes);
+  const auto* message = decoded ? std::get_if<Advertisements>(&*decoded) : nullptr;
+  if (message == nullptr) return;
+  for (const Stored& one : message->stored) stored_.add(one);
+  stored_.keep_only(raft_.configuration());
 }
 
 void Group::State::handle(MemberId from, const Advertisements& message) {
-  // A member that has just started does not know the cluster's rules yet, and does not flood.
   const raft::Configuration& configuration = raft_.configuration();
   for (const Stored& one : message.stored) {
     if (!configuration.contains(from) || !configuration.contains(one.member)) continue;
@@ -59,6 +82,7 @@ void Group::State::handle(MemberId from, const Advertisements& message) {
       was_set_back_ = true;
     }
   }
+  if (configuration.contains(from) && !message.all.empty()) has_heard_link_states_ = true;
   if (!floods()) return;
   const std::shared_ptr<const Connectivity> before = link_states_.table();
   link_states_.on_advertisements(from, message, configuration, now_);

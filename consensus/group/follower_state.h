@@ -57,6 +57,7 @@ class Follower::State {
   void become_outdated(const std::string& why);
   void watch_map();
   void confirm();
+  bool is_ahead_of_only_voter() const;
   void check_whether_behind();
   std::vector<std::string> known_voters() const;
 

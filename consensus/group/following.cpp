@@ -250,12 +250,22 @@ void Follower::State::confirm() {
   next_confirm_ = now_ + interval();
 }
 
+/// A voter without peers never lags, so its data_dir was set back.
+bool Follower::State::is_ahead_of_only_voter() const {
+  const auto is_voter = [](const auto& one) {
+    return one.second.role == cluster::MemberRole::kVoter;
+  };
+  return leader_ && voters_index_ < map_.index &&
+         std::ranges::count_if(map_.members, is_voter) == 1;
+}
+
 void Follower::State::check_whether_behind() {
   const bool hears = link_ == Link::kOpen && heard_anything_ &&
                      now_ <= led_ + interval() * options_.follow_patience;
   // A new connection proves nothing while no voter knows a leader.
   const bool stays_behind = is_leaderless_ && behind_since_ != base::kNever;
-  if (hears && !stays_behind && has_map_ && outdated_.empty() && map_.index >= voters_index_) {
+  if (hears && !stays_behind && !is_ahead_of_only_voter() && has_map_ && outdated_.empty() &&
+      map_.index >= voters_index_) {
     tries_ = 0;
     behind_since_ = base::kNever;
   } else if (behind_since_ == base::kNever) {

@@ -86,6 +86,10 @@ class Group {
   /// Returns true if a message has proved that the log lacks entries which this member has
   /// acknowledged. The caller must then stop the member, and take no more output.
   bool was_set_back() const;
+  /// Returns how much of the log the other members have stored (stored_indexes.h), or "". The
+  /// caller saves these bytes soon after they change, and restores them at the next start.
+  std::string stored_indexes() const;
+  void restore_stored_indexes(std::string_view bytes);
   /// Messages to `member` were lost, or cannot be delivered.
   void on_connection_lost(MemberId member, Instant now);
   void on_observer_connected(ConnectionId connection, const cluster::Program& program, Instant now);

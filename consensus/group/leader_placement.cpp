@@ -16,7 +16,8 @@ constexpr std::chrono::milliseconds kMemberDetectionSkew{150};
 constexpr std::chrono::milliseconds kServerDetectionSkew{450};
 
 struct Fitness {
-  size_t pools = 0;  ///< must be equal, because cluster::better_leader() decides by it
+  size_t pools = 0;      ///< must be equal, because cluster::better_leader() decides by it
+  size_t survivors = 0;  ///< the servers in use of shards that wait for a failover or a drop
   size_t primaries = 0;
   size_t replicas = 0;
   size_t members = 0;
@@ -24,10 +25,25 @@ struct Fitness {
 
   bool is_better_than(const Fitness& other) const {
     return std::ranges::lexicographical_compare(
-        std::array{other.primaries, other.replicas, other.members, other.servers},
-        std::array{primaries, replicas, members, servers});
+        std::array{other.survivors, other.primaries, other.replicas, other.members, other.servers},
+        std::array{survivors, primaries, replicas, members, servers});
   }
 };
+
+/// Returns true if `backend` is in use in its shard, beside a server that no voter reaches.
+bool is_survivor(const cluster::ClusterMap& map, const cluster::Shard& shard,
+                 cluster::BackendSerial backend, const Connectivity& table) {
+  const cluster::Pool& pool = map.pools.at(map.backends.at(backend).pool);
+  const auto is_lost = [&](const cluster::ShardServer& server) {
+    return std::ranges::none_of(table.members, [&](const auto& one) {
+      return checks_servers(map, one.first, pool) && one.second.reaches(server.backend);
+    });
+  };
+  const bool is_in_use =
+      shard.primary.backend == backend || shard.find_follower(backend) != nullptr;
+  return is_in_use && (is_lost(shard.primary) ||
+                       std::ranges::any_of(shard.followers, is_lost, &cluster::Follower::server));
+}
 
 /// Returns nullopt if the member cannot lead.
 std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
@@ -56,6 +72,7 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
     ++fitness.servers;
     const cluster::Shard* shard = shard_of(map, backend);
     if (shard == nullptr || backend.state == cluster::BackendState::kEjected) continue;
+    fitness.survivors += is_survivor(map, *shard, serial, table) ? 1 : 0;
     ++(shard->primary.backend == serial ? fitness.primaries : fitness.replicas);
   }
   return fitness;

@@ -2,7 +2,8 @@
 // better.
 //
 // The leader fails shards over, and feeds the other members. So it should reach, in this order:
-// the primaries, their replicas, the other members, and all other servers that keep copies.
+// the other servers of a shard that has just lost one, the primaries, their replicas, the other
+// members, and all other servers that keep copies.
 //
 // Invariant: the leadership moves only to a voter that is strictly better, so it does not flap
 // while the links stay as they are. A server or member that nobody reaches makes nobody better.

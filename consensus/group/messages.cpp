@@ -129,7 +129,7 @@ struct Format {
     io.unbounded(m.life);
     io(m.index);
   }
-  static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all, m.stored); }
+  static void fields(auto& io, Is<Advertisements> auto& m) { io(m.all, m.stored, m.padding); }
 
   // ---- From an observer to its voter.
 

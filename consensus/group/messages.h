@@ -105,6 +105,8 @@ struct Stored {
 struct Advertisements {
   std::vector<Advertisement> all;
   std::vector<Stored> stored{};  ///< empty for an observer
+  /// Makes a flood exceed an Ethernet frame, so that a link that drops large packets is broken.
+  std::string padding{};
 };
 
 using MemberMessage =

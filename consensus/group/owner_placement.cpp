@@ -21,7 +21,18 @@ struct OwnerCandidate {
   const LinkState* state = nullptr;
   std::vector<raft::MemberId> linked{};  ///< including itself
   bool is_owner = false;
+  size_t unreached = 0;  ///< of the pool's servers
+  size_t silent = 0;     ///< likewise; a voter that is slow to give a server up has it here
 };
+
+size_t servers_among(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                     const std::vector<cluster::BackendSerial>& serials) {
+  return std::ranges::count_if(serials, [&](cluster::BackendSerial serial) {
+    const auto backend = map.backends.find(serial);
+    return backend != map.backends.end() && backend->second.pool == pool.serial &&
+           backend->second.state != cluster::BackendState::kEjected;
+  });
+}
 
 uint32_t slots_with_quorum(const cluster::Pool& pool,
                            const std::vector<cluster::BackendSerial>& missing) {
@@ -54,10 +65,14 @@ std::vector<OwnerCandidate> owner_candidates(const cluster::ClusterMap& map,
         !cluster::may_connect(map, session.member, pool)) {
       continue;
     }
-    OwnerCandidate candidate{.session = id,
-                             .slots = slots_with_quorum(pool, state->unreached_backends),
-                             .state = state,
-                             .is_owner = !cluster::is_excluded(pool, id)};
+    OwnerCandidate candidate{
+        .session = id,
+        .slots = slots_with_quorum(pool, state->unreached_backends),
+        .state = state,
+        .is_owner = !cluster::is_excluded(pool, id),
+        .unreached = servers_among(map, pool, state->unreached_backends),
+        .silent = std::max(servers_among(map, pool, state->silent_backends),
+                           servers_among(map, pool, state->unreached_backends))};
     for (const auto& [other, ignored] : table.members) {
       if (table.are_linked(session.member, other)) candidate.linked.push_back(other);
     }
@@ -84,13 +99,21 @@ std::optional<Exclusion> exclusion_for(const cluster::ClusterMap& map, const clu
   const bool is_sound =
       best.slots > 0 && slots_with_quorum(pool, best.state->silent_backends) >= best.slots;
   if (!is_sound && has_owner) return std::nullopt;
+  const auto is_like_best = [&](const OwnerCandidate& one) {
+    return one.slots == best.slots && one.linked == best.linked;
+  };
+  // An owner neither writes nor refills the copies on a server that it does not reach.
+  size_t fewest_silent = SIZE_MAX;
+  for (const OwnerCandidate& one : candidates) {
+    if (is_like_best(one)) fewest_silent = std::min(fewest_silent, one.silent);
+  }
   Exclusion exclusion{.sessions = {}, .is_urgent = !has_owner};
   bool differs = false;
   for (const auto& [id, session] : map.sessions) {
     const auto one = std::ranges::find(candidates, id, &OwnerCandidate::session);
     const bool is_out = cluster::is_excluded(pool, id);
     const bool goes_out =
-        one == candidates.end() ? is_out : one->slots != best.slots || one->linked != best.linked;
+        one == candidates.end() ? is_out : !is_like_best(*one) || one->unreached > fewest_silent;
     if (goes_out) exclusion.sessions.push_back(id);
     differs = differs || goes_out != is_out;
     exclusion.is_urgent = exclusion.is_urgent || (goes_out && !is_out);

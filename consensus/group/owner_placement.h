@@ -2,8 +2,8 @@
 // the home slot coordinates the transactions, so that role moves with the slots.
 //
 // The best voter reaches a quorum for the most slots, and then the most members. It shares the
-// slots with the voters that do as well and reach the same members. So a member that reaches one
-// owner reaches all of them. The other voters forward their commands.
+// slots with the voters that do as well, reach the same members, and miss the fewest servers. So a
+// member that reaches one owner reaches all of them. The other voters forward their commands.
 //
 // Invariant: the owners do not change while the links stay as they are, or while no voter reaches a
 // quorum. Consistency does not depend on these decisions: the fences on the servers keep it.

@@ -399,6 +399,10 @@ bool Group::on_message(MemberId from, const cluster::Program& program, std::stri
   return state_->on_message(from, program, bytes, now);
 }
 bool Group::was_set_back() const { return state_->was_set_back(); }
+std::string Group::stored_indexes() const { return state_->stored_indexes(); }
+void Group::restore_stored_indexes(std::string_view bytes) {
+  state_->restore_stored_indexes(bytes);
+}
 void Group::on_connection_lost(MemberId member, Instant now) {
   state_->on_connection_lost(member, now);
 }

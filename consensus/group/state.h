@@ -53,6 +53,8 @@ class Group::State {
 
   // flooding.cpp
   void set_health(HealthSummary health);
+  std::string stored_indexes() const;
+  void restore_stored_indexes(std::string_view bytes);
 
   // upgrading.cpp
   std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
@@ -251,6 +253,7 @@ class Group::State {
   OwnerPlacement owner_placement_;
   HealthSummary health_;
   Instant next_flood_{};
+  bool has_heard_link_states_ = false;
 
   // The contents of the next output.
   std::vector<MemberEnvelope> to_members_;

@@ -1,8 +1,8 @@
 // StoredIndexes: how much of the committed log each member has had on its disk.
 //
 // A committed entry never leaves a disk. So a member that starts with a shorter log than it has had
-// was set back, and may have forgotten votes. Only the other members can tell it that. They keep
-// this table in memory, and flood it with the link states. The class is pure.
+// was set back, and may have forgotten votes. Only the other members can tell it that. They flood
+// this table with the link states, and save it for their next start. The class is pure.
 #pragma once
 
 #include <map>

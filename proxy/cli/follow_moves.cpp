@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -39,6 +40,16 @@ bool keeps_a_backend_that_is_down(const Json& pool) {
   return std::ranges::any_of(pool.at("backends"), [](const Json& backend) {
     return backend.value("state", "") != "draining" && !backend.value("connected", true);
   });
+}
+
+/// Returns the hint of `quorate status` if the pool has lost its majority, or "".
+std::string hint_to_recover(const Json& status, const std::string& pool) {
+  for (const Json& incident :
+       status.value("account", Json::object()).value("incidents", Json::array())) {
+    if (at(incident, "pool") == pool && at(incident, "command").starts_with("quorate pool recover"))
+      return at(incident, "next");
+  }
+  return {};
 }
 
 /// Prints why a backend cannot receive keys. Each reason is printed once.
@@ -114,6 +125,13 @@ int follow_moves(const FollowOptions& options, std::ostream& err) {
       err << progress.text(kBarWidth) << "\n";
     }
     print_objections(*pool, printed, err);
+    if (const std::string hint = hint_to_recover(answer.body, options.pool);
+        options.ends_if_one_is_down && !hint.empty()) {
+      err << "\nquorate: the new server is in the pool, but no slot moves without a "
+             "majority\nnext: "
+          << config::printable(hint) << "\n";
+      return kExitFailed;
+    }
     const bool waits_for_all =
         options.all && !(options.ends_if_one_is_down && keeps_a_backend_that_is_down(*pool));
     if (!progress.is_done() && (waits_for_all || !progress.rests())) continue;

@@ -14,7 +14,8 @@ struct FollowOptions {
   uint64_t index = 0;  ///< the change's log index; a status from before the change is ignored
   /// Also wait for slots that need a missing backend.
   bool all = true;
-  /// Limits `all` to the time in which every backend that stays in the pool answers.
+  /// Limits `all` to the time in which every backend that stays in the pool answers. Also
+  /// gives up while the pool has no majority.
   bool ends_if_one_is_down = false;
   bool terminal = false;  ///< the line may be redrawn
 };

@@ -3,7 +3,7 @@
 // A backend is *dead* if connections are refused, reset or time out, or if it replies with an
 // error. A dead backend fails after `grace`, which tolerates one closed connection or a quick
 // restart. A backend is *silent* if it accepts connections but does not reply, as during a long
-// command. A silent backend fails after `busy_timeout`.
+// command. A silent backend fails after `busy_timeout`, unless it answers other proxies.
 //
 // Invariant: after one failure, every probe fails until a reply arrives. Pure. Called by Prober.
 #pragma once
@@ -30,6 +30,8 @@ class Outage {
  public:
   /// Ends the outage.
   void on_answer();
+  /// Ends the wait for busy_timeout, because the backend is known not to be busy.
+  void on_broken_link() { ++failures_; }
   /// Restarts the silence timer after a handshake reply, unless busy_timeout has already passed.
   void on_progress(base::Instant now);
   /// Returns true if the probe that ran from `began` to `now` counts as a failure.

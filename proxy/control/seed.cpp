@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
@@ -175,7 +176,9 @@ std::vector<std::string> differences(const config::Settings& settings,
         found.push_back(
             where + "the configuration file lists backend " + rules.name +
             ", which the cluster does not have; delete that line, or run quorate backend add" +
-            (rules.shard.empty() ? "" : " " + rules.address + " --shard " + rules.shard));
+            (rules.shard.empty()
+                 ? ""
+                 : " " + rules.address + " --shard " + cluster::shown_shard_name(rules.shard)));
       } else if (!(backend->rules == rules)) {
         found.push_back(where + "backend " + rules.name +
                         " has other settings in the cluster than in the configuration file");

@@ -68,7 +68,10 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
                                 copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial) continue;
+    // A removed Redis server still has the cluster's settings until the leader reaches it.
+    const bool is_forgotten = backend.state == cluster::BackendState::kRemoved &&
+                              pool.rules.protocol == cluster::Protocol::kMemcached;
+    if (backend.pool != pool.serial || is_forgotten) continue;
     for (const std::string& text :
          {obstacle_text(backend.obstacle, unix_seconds), backend.obstacle.warning}) {
       if (text.empty()) continue;

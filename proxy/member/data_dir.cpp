@@ -73,6 +73,18 @@ std::optional<std::string> bootstrap(const config::ClusterSettings& settings, Da
   return std::nullopt;
 }
 
+constexpr const char* kStoredIndexesFile = "stored-indexes";
+
+storage::Status replace_file(storage::Directory& directory, const std::string& name,
+                             const std::string& bytes) {
+  auto file = directory.create(name + ".new");
+  if (!file) return base::Failure{file.error()};
+  storage::Status done = file.value()->append(bytes);
+  if (done) done = file.value()->sync();
+  if (done) done = directory.rename(name + ".new", name);
+  return done ? directory.sync() : done;
+}
+
 /// Returns the new count, once it is on the disk.
 storage::Result<uint64_t> count_start(storage::Directory& directory) {
   const std::string name = "starts";
@@ -84,12 +96,7 @@ storage::Result<uint64_t> count_start(storage::Directory& directory) {
     if (!text) return base::Failure{text.error()};
     starts += std::strtoull(text.value().c_str(), nullptr, 10);
   }
-  auto file = directory.create(name + ".new");
-  if (!file) return base::Failure{file.error()};
-  storage::Status done = file.value()->append(std::to_string(starts) + "\n");
-  if (done) done = file.value()->sync();
-  if (done) done = directory.rename(name + ".new", name);
-  if (done) done = directory.sync();
+  const storage::Status done = replace_file(directory, name, std::to_string(starts) + "\n");
   if (!done) return base::Failure{done.error()};
   return starts;
 }
@@ -117,7 +124,13 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
   const auto starts = count_start(*found.directory);
   if (!starts) return base::Failure{storage::to_string(starts.error())};
   found.starts = starts.value();
+  if (const auto bytes = found.directory->read(kStoredIndexesFile))
+    found.stored_indexes = bytes.value();
   return found;
+}
+
+storage::Status save_stored_indexes(storage::Directory& directory, const std::string& bytes) {
+  return replace_file(directory, kStoredIndexesFile, bytes);
 }
 
 storage::Status mark_as_set_back(storage::Directory& directory) {

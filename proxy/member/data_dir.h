@@ -22,6 +22,7 @@ struct DataDir {
   raft::Durable durable;
   std::optional<Identity> identity;  ///< a newcomer has none
   uint64_t starts = 0;               ///< how often the log has been opened, including this time
+  std::string stored_indexes{};      ///< see Group::stored_indexes()
 };
 
 /// Returns the contents, or an error message for the operator. Writes those of a new founder.
@@ -32,6 +33,8 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
 inline constexpr std::string_view kSetBackFile = "set-back";
 storage::Status mark_as_set_back(storage::Directory& directory);
 bool is_marked_as_set_back(storage::Directory& directory);
+
+storage::Status save_stored_indexes(storage::Directory& directory, const std::string& bytes);
 
 /// Returns why the disk takes no writes, or nullopt. Writes, syncs and removes a file.
 std::optional<storage::Error> try_disk(storage::Directory& directory);

@@ -28,6 +28,14 @@ void DiskThread::write(raft::Persist order) {
   wake_.notify_one();
 }
 
+void DiskThread::write_stored_indexes(std::string bytes) {
+  {
+    const std::lock_guard lock(mutex_);
+    stored_indexes_ = std::move(bytes);
+  }
+  wake_.notify_one();
+}
+
 void DiskThread::stop() {
   {
     const std::lock_guard lock(mutex_);
@@ -41,13 +49,17 @@ void DiskThread::run() {
   bool works = true;
   while (true) {
     std::vector<raft::Persist> orders;
+    std::optional<std::string> stored_indexes;
     {
       std::unique_lock lock(mutex_);
-      wake_.wait(lock, [this] { return stopping_ || !orders_.empty(); });
-      if (orders_.empty()) break;
+      wake_.wait(lock, [this] { return stopping_ || !orders_.empty() || stored_indexes_; });
+      if (orders_.empty() && !stored_indexes_) break;
       orders.swap(orders_);
+      stored_indexes.swap(stored_indexes_);
     }
-    if (works) works = write_all(orders);
+    if (works && !orders.empty()) works = write_all(orders);
+    if (works && stored_indexes)
+      static_cast<void>(save_stored_indexes(*directory_, *stored_indexes));
   }
   storage_.reset();
   has_ended_ = true;

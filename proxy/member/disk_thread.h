@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <vector>
@@ -36,6 +37,9 @@ class DiskThread {
   ~DiskThread();
 
   void write(raft::Persist order);
+  /// Saves the newest bytes after the queued orders. After a failure, the old file stays: it is
+  /// true, but proves less.
+  void write_stored_indexes(std::string bytes);
   /// Returns at once, and no upcall comes afterwards. The thread writes the queued orders, unlocks
   /// the directory, and ends.
   void stop();
@@ -52,6 +56,7 @@ class DiskThread {
   std::mutex mutex_;
   std::condition_variable wake_;
   std::vector<raft::Persist> orders_;
+  std::optional<std::string> stored_indexes_;
   bool stopping_ = false;
   std::atomic<bool> has_ended_ = false;
   std::thread thread_;

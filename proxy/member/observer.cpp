@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "proxy/io/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/joining.h"
@@ -202,7 +203,8 @@ Standing Observer::standing() const {
   standing.term = status.term;
   if (status.leader) standing.leader = name_of(*map_, *status.leader);
   standing.voter = status.voter;
-  standing.problem = problem_;
+  standing.problem =
+      status.is_voter_set_back ? status.voter + ": " + std::string(cluster::kSetBack) : problem_;
   standing.known_rules = own_program(settings_).rules;
   if (!standing.in_touch) standing.outdated = status.outdated.empty() ? refused_ : status.outdated;
   return standing;

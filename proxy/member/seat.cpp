@@ -75,7 +75,8 @@ std::string Seat::start(bool succeeds) {
     }
     if (stopped_.empty()) return opened.error();
     io::log_error("member stopped; the pools are still served", {{"why", stopped_}});
-    follow_and_refuse_peers();
+    follow();
+    refuse_peers();
     return {};
   }
   // With another directory, two processes would vote as this member.
@@ -145,17 +146,18 @@ void Seat::close_log() {
 }
 
 void Seat::demote() {
-  follow_and_refuse_peers();
+  follow();
+  refuse_peers();
   close_log();
   // No reply to the Voter's forwards can arrive any more.
   const auto map = map_;
   for (const auto& [id, member] : map->members) upcalls_.on_member_lost(id);
 }
 
-void Seat::follow_and_refuse_peers() {
-  follow();
+void Seat::refuse_peers() {
   // The refusal comes before the proof of the secret, so it names no file.
-  std::string_view reason = cluster::kDiskFailed;
+  std::string_view reason =
+      stopped_.starts_with(cluster::kDiskFailed) ? cluster::kDiskFailed : cluster::kStopped;
   if (stopped_.starts_with(cluster::kDiskIsFull)) reason = cluster::kDiskIsFull;
   if (stopped_ == cluster::kDiskIsStalled) reason = cluster::kDiskIsStalled;
   if (is_set_back()) reason = cluster::kSetBack;
@@ -229,6 +231,7 @@ Upcalls Seat::upcalls_for(Part& part) {
   upcalls.on_stopped = [this](const std::string& why) {
     must_demote_ = why.starts_with(cluster::kDiskFailed) || why == cluster::kSetBack;
     if (must_demote_ || !stopped_.empty()) stopped_ = why;
+    if (!must_demote_) refuse_peers();
     upcalls_.on_stopped(why);
   };
   upcalls.on_events = [this, &part](const std::vector<group::Event>& events) {

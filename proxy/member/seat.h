@@ -137,7 +137,7 @@ class Seat final : public Membership {
   /// Returns the Voter's id of the connection, or 0 if an earlier Voter had the connection.
   uint64_t link_of(uint64_t way_back) const;
   static void end(Part& part);
-  void follow_and_refuse_peers();
+  void refuse_peers();
 
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;

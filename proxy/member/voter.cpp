@@ -113,6 +113,7 @@ void Voter::start_group(const raft::Durable& durable) {
                           .on_failed = [this](const std::string& why) { stop_member(why); }});
   cluster::Nonce nonce = random_nonce();
   if (waiting_->starts <= cluster::kMaxStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
+  stored_indexes_ = std::move(waiting_->stored_indexes);
   waiting_.reset();
   named_ = named_in(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {
@@ -133,6 +134,7 @@ void Voter::start_group(const raft::Durable& durable) {
                          .zone = settings_.zone};
   group_.emplace(identity_.id, self, options_of(settings_), durable, random_number(),
                  io::monotonic_now());
+  group_->restore_stored_indexes(stored_indexes_);
   io::log_info("member started", {{"member", settings_.member},
                                   {"id", raft::number(identity_.id)},
                                   {"cluster", settings_.name},
@@ -347,6 +349,12 @@ void Voter::measure_delay() {
 
 void Voter::watch_disk() {
   if (!group_) return;
+  if (std::string bytes = group_->stored_indexes();
+      bytes != stored_indexes_ && io::monotonic_now() >= next_save_) {
+    stored_indexes_ = bytes;
+    disk_->write_stored_indexes(std::move(bytes));
+    next_save_ = io::monotonic_now() + std::chrono::milliseconds(500);
+  }
   disk_stall_.on_tick(group_->status().raft);
   if (disk_stall_.has_failed()) stop_member(std::string(cluster::kDiskIsStalled));
 }

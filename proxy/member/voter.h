@@ -133,6 +133,8 @@ class Voter final : public Membership {
   storage::Directory* directory_ = nullptr;
   std::optional<DiskThread> disk_;
   group::DiskStallDetector disk_stall_;
+  std::string stored_indexes_;  ///< as last given to the disk
+  base::Instant next_save_{};
   std::optional<group::Group> group_;
   Identity identity_;
   std::map<raft::MemberId, std::string> named_;  ///< names that were on disk at the start

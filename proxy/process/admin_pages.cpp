@@ -57,6 +57,7 @@ admin::Readiness AdminPages::readiness() {
   for (const auto& pool : from_.topology.plan().pools) {
     if (pool != nullptr && !check_pool(*pool, all_motions, result.lines)) result.ready = false;
   }
+  has_been_ready_ = has_been_ready_ || result.ready;
   return result;
 }
 
@@ -91,10 +92,18 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   for (const std::string& warning : from_.copy_alarms.warnings(from_.topology.map(), *agreed)) {
     lines.push_back("[!]" + warning);
   }
-  lines.push_back(slots_line(pool.name, motion->second));
-  // No slot is served before the first backends are admitted. A later loss of some slots leaves the
-  // proxy ready, because no other proxy could serve these slots either.
-  return ready && motion->second.unserved < cluster::kSlots;
+  // A new proxy waits until the first backends are admitted. A loss of slots leaves it ready,
+  // because no other proxy could serve these slots either.
+  const bool has_lost_servers =
+      motion->second.slots.frozen > 0 ||
+      std::ranges::any_of(from_.topology.map().backends, [&](const auto& one) {
+        return one.second.pool == agreed->serial &&
+               one.second.state == cluster::BackendState::kEjected;
+      });
+  const bool waits =
+      !has_been_ready_ && !has_lost_servers && motion->second.unserved == cluster::kSlots;
+  lines.push_back(slots_line(pool.name, motion->second, waits));
+  return ready && !waits;
 }
 
 /// Returns the state of the slots of each replicated pool.

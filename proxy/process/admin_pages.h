@@ -83,6 +83,7 @@ class AdminPages final : public admin::Pages {
   WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
   const member::Timekeeper* timekeeper_ = nullptr;
+  bool has_been_ready_ = false;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;

@@ -79,7 +79,8 @@ void Evidence::update_targets() {
                                            ? base::Duration::zero()
                                            : pool.probe_interval,
                            .timeout = pool.probe_timeout,
-                           .busy_timeout = pool.limits.busy_timeout});
+                           .busy_timeout = pool.limits.busy_timeout,
+                           .is_large = plan->versioned() || plan->has_followers()});
       }
       health_.set_pool(plan->id, health_rules(pool, is_alone_), backends);
     }
@@ -143,6 +144,32 @@ void Evidence::note_identity(const ProbeResult& result) {
 
 bool Evidence::is_silenced() const { return io::Imitator::of(loop_)->table().silences_proxy(); }
 
+/// A busy server is silent for every proxy. Returns true if the link state of another voter still
+/// shows answers, although it would show a busy server by now, or would have expired.
+bool Evidence::is_silent_only_here(const ProbeResult& result) {
+  constexpr uint32_t kSilentProbes = 3;  // one probe may have spanned a pause of this process
+  const cluster::ClusterMap& map = topology_.map();
+  const auto backend = map.backends.find(serial_of(result.backend));
+  const cluster::Member* self = map.find_member(settings_.cluster.member);
+  if (!result.undecided || !result.failure.starts_with("no answer") ||
+      backend == map.backends.end() ||
+      membership_->connectivity()->voters_answered_by(
+          map, backend->second, self != nullptr ? self->id : raft::MemberId{}) == 0) {
+    silent_probes_.erase(result.backend);
+    return false;
+  }
+  const cluster::DetectionRules& rules = map.pools.at(backend->second.pool).rules.detection;
+  const base::Duration flood = settings_.cluster.election_timeout / 2;
+  const base::Duration check =
+      std::chrono::milliseconds(uint64_t{rules.interval_ms} + rules.deadline_ms);
+  // An observer gets the link states one flood later.
+  const base::Duration news =
+      std::max(check + flood, 6 * flood) + (result.order == 0 ? flood : base::Duration{});
+  const uint32_t multiplier = accountant_.local_health().multiplier(io::monotonic_now());
+  return ++silent_probes_[result.backend] >= kSilentProbes * multiplier &&
+         result.outage >= news * multiplier;
+}
+
 void Evidence::on_probe(const ProbeResult& result) {
   if (is_silenced()) return;
   accountant_.on_probe(result);  // first, because the result may change the map at once
@@ -156,6 +183,7 @@ void Evidence::on_probe(const ProbeResult& result) {
                            .run_id = run_id_for_map(result),
                            .failure = result.failure});
   }
+  if (is_silent_only_here(result)) prober_.give_up(result.backend);
   if (result.undecided) {
     health_.on_undecided(result.backend, result.outage);
     return probe_soon(result.backend);

@@ -11,6 +11,7 @@
 
 #include <uv.h>
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -51,6 +52,7 @@ class Evidence {
   bool is_silenced() const;
   void add_foreign_targets(std::vector<ProbeTarget>& targets) const;
   cluster::BackendSerial serial_of(cluster::BackendId id) const;
+  bool is_silent_only_here(const ProbeResult& result);
   void on_probe(const ProbeResult& result);
   std::string run_id_for_map(const ProbeResult& result) const;
   void note_identity(const ProbeResult& result);
@@ -71,6 +73,7 @@ class Evidence {
   bool is_alone_ = false;  ///< true if the membership has no cluster
   control::Health health_;
   Prober prober_;
+  std::map<cluster::BackendId, uint32_t> silent_probes_;  ///< for is_silent_only_here()
 };
 
 }  // namespace quorate::process

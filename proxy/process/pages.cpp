@@ -446,7 +446,8 @@ std::string cluster_line(const member::Standing& standing, bool known) {
   return "[+]" + who + standing.role + " " + standing.member + ", " + leader + ", " + at;
 }
 
-std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion) {
+std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion,
+                       bool is_unready) {
   const cluster::SlotCounts& slots = motion.slots;
   std::string line =
       fmt::format("pool {}: {} of {} slots in place", pool, slots.in_place, cluster::kSlots);
@@ -458,8 +459,7 @@ std::string slots_line(const std::string& pool, const cluster::PoolMotion& motio
   add(slots.held, "wait for a backend");
   add(slots.frozen, "have lost their majority");
   add(motion.unserved, "cannot be written now");
-  const bool all = motion.unserved == cluster::kSlots;
-  return (all ? "[-]" : motion.unserved > 0 || slots.left() > 0 ? "[!]" : "[+]") + line;
+  return (is_unready ? "[-]" : motion.unserved > 0 || slots.left() > 0 ? "[!]" : "[+]") + line;
 }
 
 }  // namespace quorate::process

@@ -60,6 +60,6 @@ std::pair<int, std::string> page_of(const OperatorCommand& command, const group:
 /// Returns the cluster's line of /readyz?verbose. `known` is true if this proxy has an agreed map.
 std::string cluster_line(const member::Standing& standing, bool known);
 /// Returns a replicated pool's line of /readyz?verbose.
-std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion);
+std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion, bool is_unready);
 
 }  // namespace quorate::process

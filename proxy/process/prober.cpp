@@ -65,6 +65,7 @@ struct Prober::Probe {
   enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
   bool is_accepting = false;  // a knock has succeeded while a TLS connection was being made
 
+  bool lacks_dns = false;   // the last dial has ended in its lookup, perhaps after its round
   bool reconnects = false;  // true if the next round opens a new connection
   bool seeks_replacement = false;
   std::string former_run_id;  // the run_id before reconnecting, to detect a replacement
@@ -167,6 +168,14 @@ void Prober::hurry(cluster::BackendId id) {
   schedule_round(probe, due - io::monotonic_now());
 }
 
+void Prober::give_up(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end()) return;
+  disconnect(*found->second);
+  found->second->outage.on_broken_link();
+  on_news_(id, relay::BackendNews::kUnreachable);
+}
+
 void Prober::look_for_replacement(cluster::BackendId id) {
   const auto found = probes_.find(id);
   if (found != probes_.end()) found->second->reconnects = found->second->seeks_replacement = true;
@@ -195,17 +204,20 @@ void Prober::begin_round(Probe& probe) {
 
 void Prober::on_round_expired(Probe& probe) {
   if (probe.stream == nullptr ? !probe.is_accepting : probe.knock == Probe::Knock::kTried) {
-    return miss(probe, control::Symptom::kUnreachable, "no answer to a new connection in time");
+    return miss(
+        probe, control::Symptom::kUnreachable,
+        probe.lacks_dns ? std::string(io::kDnsTimedOut) : "no answer to a new connection in time");
   }
   miss(probe, control::Symptom::kSilent, "no answer in time");
 }
 
 void Prober::ping(Probe& probe) {
   probe.asked = io::monotonic_now();
-  queue_requests(probe.link(), chunks_,
-                 probe.target.protocol == cluster::Protocol::kRedis
-                     ? std::string(redis::kProbe)
-                     : memcached::greeting(probe.link().flavor(), {}).bytes);
+  std::string request = probe.target.is_large ? redis::large_probe() : std::string(redis::kProbe);
+  if (probe.target.protocol != cluster::Protocol::kRedis) {
+    request = memcached::greeting(probe.link().flavor(), {}).bytes;
+  }
+  queue_requests(probe.link(), chunks_, request);
   send(probe);
 }
 
@@ -268,6 +280,7 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
     return;
   }
   Probe& probe = *found->second;
+  probe.lacks_dns = why == io::kDnsTimedOut;
   if (!io::is_tls_failure(why)) probe.is_accepting = false;
   if (stream == nullptr) {
     if (probe.round != round) return;
@@ -352,7 +365,8 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     return miss(probe, control::Symptom::kSilent, std::move(why));
   }
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
-  if (redis && !reply.starts_with("+PONG") && !reply.starts_with("-NOPERM ")) {
+  if (redis && !reply.starts_with("+PONG") && !reply.starts_with('$') &&
+      !reply.starts_with("-NOPERM ")) {
     std::string error(reply.substr(0, reply.find("\r\n")));
     if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
     return ask_if_killable(probe, std::move(error));

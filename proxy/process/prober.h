@@ -45,6 +45,8 @@ struct ProbeTarget {
   base::Duration interval{};  ///< zero means that only ask() starts a round
   base::Duration timeout{};   ///< time limit of one round
   base::Duration busy_timeout{};
+  bool is_large =
+      false;  ///< sends redis::large_probe(), which other proxies as backends may refuse
 };
 
 class Prober : public io::Stream::Listener {
@@ -65,6 +67,9 @@ class Prober : public io::Stream::Listener {
   /// Begins the next round at once, but at most 20 times a second. Does nothing during a round, or
   /// for a backend without an interval.
   void hurry(cluster::BackendId id);
+  /// Treats the silence of a server that answers others as a broken link: closes the connection,
+  /// reports kUnreachable, and fails each round until a reply comes.
+  void give_up(cluster::BackendId id);
   /// Resolves and reconnects in the next round. Reports kReplaced if another process answers.
   void look_for_replacement(cluster::BackendId id);
   /// The loop must keep running until the handles are closed.

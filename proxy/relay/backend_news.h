@@ -8,7 +8,7 @@ namespace quorate::relay {
 
 enum class BackendNews : uint8_t {
   kAnswers,      ///< a health check succeeds again after an outage
-  kUnreachable,  ///< open connections get no reply, and new connections fail
+  kUnreachable,  ///< open connections get no reply, and the server is not just busy
   kReadonly,     ///< a worker has reported LinkEvent::Kind::kReadonly
   kReplaced,     ///< after kReadonly, the backend's address leads to another process
 };

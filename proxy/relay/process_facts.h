@@ -69,6 +69,8 @@ struct ProcessFacts {
   std::array<std::atomic<uint32_t>, limits::kPools> pool_blocked{};   ///< in a blocking command
   std::array<std::atomic<uint32_t>, limits::kPools> pool_tracking{};  ///< CLIENT TRACKING is on
   std::array<std::atomic<uint32_t>, limits::kPools> pool_monitors{};  ///< running MONITOR
+  /// The shards, summed over the workers, whose last replies have waited in vain for replica acks.
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_unacked{};
   mutable SubscriberCounts subscriber_counts;  ///< for all workers; has its own lock
 
   MemoryBudget memory;

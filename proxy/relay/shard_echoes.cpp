@@ -28,6 +28,10 @@ constexpr uint16_t kRoundView = 1;
 /// A feed that brings nothing for this long, although rounds are repeated, is opened again.
 constexpr base::Duration kLongestFeedSilence = std::chrono::seconds(1);
 
+/// The cluster drops a replica that lags by 500 ms, so a longer wait does not end by itself.
+constexpr base::Duration kLongestAckWait = std::chrono::milliseconds(700);
+constexpr base::Duration kIdleRoundInterval = std::chrono::milliseconds(500);
+
 /// Above so many bytes of waiting replies, a round must not stand behind more replies.
 constexpr size_t kBytesForBypass = 512 * limits::kKiB;
 
@@ -52,6 +56,7 @@ bool ShardEchoes::adopt(const ShardPlan& plan, size_t most_bytes) {
   release();
   const bool is_new_reign = ledger_.adopt(
       {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
+  if (is_new_reign || awaited_ != plan.awaited) set_unacked(false);
   if (is_new_reign) {
     lose();
     core_.losses.give_up(bypass());  // a former primary needs this link as its feed
@@ -79,6 +84,14 @@ void ShardEchoes::lose() {
   lane_ = other_with_commands_ = nullptr;
   lane_has_commands_ = false;
   waiting_.lose();
+}
+
+void ShardEchoes::set_unacked(bool is_unacked) {
+  if (unacked_ != nullptr) --*std::exchange(unacked_, nullptr);
+  if (!is_unacked) return;
+  unacked_ = &core_.facts.pool_unacked[primary_->pool()];
+  ++*unacked_;
+  released_before_ = ledger_.released();
 }
 
 // --- feeds ---
@@ -158,7 +171,7 @@ void ShardEchoes::on_link_closing(const Link& link, LinkLoss loss) {
 bool ShardEchoes::on_time() {
   release();
   waiting_.expire();
-  return !waiting_.empty();
+  return !waiting_.empty() || unacked_ != nullptr;
 }
 
 // --- rounds ---
@@ -195,6 +208,14 @@ bool ShardEchoes::takes_bypass() {
   return true;
 }
 
+bool ShardEchoes::needs_idle_round() {
+  if (!waiting_.empty()) return false;
+  const bool is_due = core_.turn.now() >= next_idle_round_;
+  if (is_due) next_idle_round_ = core_.turn.now() + kIdleRoundInterval;
+  core_.turn.wake_at(next_idle_round_);
+  return is_due && !ledger_.is_unanswered();
+}
+
 void ShardEchoes::end_turn() {
   Link* other = std::exchange(other_with_commands_, nullptr);
   bool has_commands = std::exchange(lane_has_commands_, false);
@@ -204,12 +225,16 @@ void ShardEchoes::end_turn() {
     move_lane(*other);
     has_commands = true;
   }
-  if (has_commands) ledger_.await(ledger_.next());
-  if ((has_commands || !waiting_.empty()) && ledger_.due_at() <= core_.turn.now()) {
+  const bool needs_round = (unacked_ != nullptr && needs_idle_round()) || has_commands;
+  if (needs_round) ledger_.await(ledger_.next());
+  if ((needs_round || !waiting_.empty()) && ledger_.due_at() <= core_.turn.now()) {
     if (!find_lane()) return lose();
     if (ledger_.would_repeat()) {
       ++primary_->counters.repeated_rounds;
       close_silent_feeds();
+      if (unacked_ == nullptr && !waiting_.empty() &&
+          core_.turn.now() - waiting_.since() >= kLongestAckWait)
+        set_unacked(true);
     }
     send_round();
     open_feeds();

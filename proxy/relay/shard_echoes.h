@@ -12,6 +12,7 @@
 // are treated as those of any other link.
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -31,6 +32,10 @@ class ShardEchoes {
   /// The answers to rounds go to `receiver`, with `serial` as their Pending::detail. No other
   /// ShardEchoes of any process may use `channel`.
   ShardEchoes(Core& core, const Receiver& receiver, uint32_t serial, std::string channel);
+
+  ~ShardEchoes() { set_unacked(false); }
+  ShardEchoes(const ShardEchoes&) = delete;
+  ShardEchoes& operator=(const ShardEchoes&) = delete;
 
   uint32_t serial() const { return serial_; }
   /// REQUIRES: adopt() was called.
@@ -55,10 +60,14 @@ class ShardEchoes {
   void on_link_closing(const link::Link& link, LinkLoss loss);
 
   /// Delivers the replies that may leave.
-  void release() { waiting_.release(ledger_.released()); }
+  void release() {
+    if (unacked_ != nullptr && ledger_.released() > released_before_) [[unlikely]]
+      set_unacked(false);
+    waiting_.release(ledger_.released());
+  }
   /// Sends a round if one is needed, and requests the next timer event.
   void end_turn();
-  /// Returns true if replies still wait. Ends those that have waited too long.
+  /// Returns true if end_turn() has work. Ends the replies that have waited too long.
   bool on_time();
 
   bool listed = false;  ///< on the list of shards that Echoes visits at the end of the turn
@@ -67,6 +76,11 @@ class ShardEchoes {
   using Round = EchoLedger::Round;
 
   void lose();
+  /// Counts this shard in ProcessFacts::pool_unacked, or no longer.
+  void set_unacked(bool is_unacked);
+  /// A load balancer sends no commands to a proxy that lacks acks, so rounds must go on without
+  /// them.
+  bool needs_idle_round();
   void move_lane(link::Link& link);
   /// A primary has no feed, so its link for echoes is free.
   link::Link& bypass() const { return primary_->echo_feed(); }
@@ -86,6 +100,10 @@ class ShardEchoes {
   WaitingReplies waiting_;
   link::Backend* primary_ = nullptr;
   std::vector<cluster::BackendId> awaited_;
+
+  std::atomic<uint32_t>* unacked_ = nullptr;  // the counter, while it counts this shard
+  Round released_before_ = 0;                 // the last released round when the count began
+  base::Instant next_idle_round_{};
 
   link::Link* lane_ = nullptr;
   Round lane_round_ = 0;  // the round that the next reply on the lane belongs to

@@ -218,6 +218,49 @@ class Mishaps(ShardsTest):
         self.leader([leader.start(), other.start()])
         self.wait_for_stop(victim.start(), "set back")
 
+    def test_the_members_remember_across_a_restart_what_another_has_stored(self):
+        members = self.found("abc", self.pool)
+        leader = self.leader(members)
+        victim = next(one for one in members if one is not leader)
+        victim.proxy.freeze()
+        shutil.copytree(victim.data_dir, self.path("snapshot"))
+        victim.proxy.thaw()
+        for _ in range(3):  # a change of the file shows the last commit only if the one before has been saved
+            saved = self.stored_indexes(leader)
+            self.commit(victim)
+            wait_until(lambda: self.stored_indexes(leader) != saved, "the indexes to be saved")
+        for one in members:
+            one.kill()
+        victim.lose_disk()
+        shutil.copytree(self.path("snapshot"), victim.data_dir)
+        leader.start()
+        self.wait_for_stop(victim.start(), "set back")
+
+    @staticmethod
+    def stored_indexes(member):
+        with contextlib.suppress(FileNotFoundError), open(f"{member.data_dir}/stored-indexes", "rb") as file:
+            return file.read()
+
+    def test_an_observer_tells_that_its_only_voter_was_set_back_and_the_hint_works(self):
+        voter, = self.found("a", self.pool)
+        observer = self.join("o", [voter], self.pool, role="observer")
+        observer.proxy.wait_until_ready()
+        voter.proxy.freeze()
+        shutil.copytree(voter.data_dir, self.path("snapshot"))
+        voter.proxy.thaw()
+        for number in range(20):
+            self.assertEqual(voter.change(do="pool set", pool="p", readmit_after=2 + number % 2)[0], 200)
+        self.wait_until_applied(observer, voter)
+        voter.kill()
+        voter.lose_disk()
+        shutil.copytree(self.path("snapshot"), voter.data_dir)
+        for one in (observer, voter.start()):
+            self.wait_for_status(one, "set back")
+        voter.end()
+        self.ok(run(harness.QUORATE, "member", "recover", "--config", voter.config, "--force", env=self.env))
+        voter.start()
+        wait_until(lambda: observer.standing()["in_touch"], "the observer to follow")
+
     def test_a_leader_that_was_set_back_within_one_run_elects_nobody(self):
         members = self.found("abc", self.pool)
         victim = self.leader(members)

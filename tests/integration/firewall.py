@@ -16,6 +16,7 @@ import unittest
 
 NEW_NETWORK = 0x40000000
 FIRST_GROUP = 61000
+LARGE_PACKETS = "meta length > 1400"  # a path MTU black hole
 
 # Packets are dropped on arrival. A drop on departure would report an error to the sender.
 TABLE = """
@@ -34,7 +35,7 @@ class Firewall:
             raise unittest.SkipTest("a network namespace needs the rights of root")
         self.folder = folder
         self.groups, self.ports = {}, {}
-        self.dropped = set()  # of (sender, receiver)
+        self.dropped = {}  # by (sender, receiver): an nftables match for the packets
         subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
         self._nft(TABLE)
 
@@ -57,9 +58,16 @@ class Firewall:
         """Records the "address:port" pairs at which others dial `host`."""
         self.ports[host] = ", ".join(address.rsplit(":", 1)[1] for address in addresses)
 
-    def cut(self, *pairs, both_ways=True):
-        """Drops the packets from the first host of each pair to the second. All cuts begin at once."""
-        self.dropped.update(pairs, [pair[::-1] for pair in pairs if both_ways])
+    def open_connections(self):
+        """Returns the match for the connections that are open now, as after a lost NAT table."""
+        lines = subprocess.check_output(["ss", "-Htn"], text=True).splitlines()
+        ports = {line.split()[3].rsplit(":", 1)[1] for line in lines}
+        return f"meta l4proto tcp ct original proto-src {{ {', '.join(ports)} }}"
+
+    def cut(self, *pairs, both_ways=True, only=""):
+        """Drops the packets from the first host of each pair to the second, or `only` those that match.
+        All cuts begin at once."""
+        self.dropped.update(dict.fromkeys([*pairs, *(pair[::-1] for pair in pairs if both_ways)], only))
         self._apply()
 
     def heal(self):
@@ -68,10 +76,10 @@ class Firewall:
 
     def _apply(self):
         rules = ["flush chain inet test cuts"]
-        for sender, receiver in sorted(self.dropped):
+        for (sender, receiver), match in sorted(self.dropped.items()):
             for dialer, dialed, way in ((sender, receiver, "original tcp dport"),
                                         (receiver, sender, "reply tcp sport")):
                 if dialed in self.ports:
                     rules.append(f"add rule inet test cuts ct mark {self.groups[dialer]} "
-                                 f"ct direction {way} {{ {self.ports[dialed]} }} drop")
+                                 f"ct direction {way} {{ {self.ports[dialed]} }} {match} drop")
         self._nft("\n".join(rules))

@@ -2,6 +2,7 @@
 The incident must then end, and no key may be missing."""
 
 import re
+import resource
 import time
 
 import harness
@@ -211,8 +212,8 @@ class Copies(HintsTest):
         wait_until(lambda: member.state(replica.address) == "ejected", "the ejection")
         restart_empty(primary)
         self.incident(member.proxy, "unavailable:p", "may have the shard's data")
-        refused = member.cli("backend", "replace", replica.address, self.shard_server().address, "--yes")
-        self.assertIn("may have the only copy", refused.stderr)
+        replace = "backend", "replace", replica.address, self.shard_server().address, "--dry-run"
+        wait_until(lambda: "may have the only copy" in member.cli(*replace).stderr, "the refusal without --force")
         self.give_up_shard(member)
         self.wait_until_well(member.proxy)
 
@@ -301,6 +302,21 @@ class Copies(HintsTest):
                       NEW_ADDRESS=self.redis().address)
         self.assert_mended(member.proxy)
 
+    def test_a_pool_whose_servers_are_all_lost_begins_again(self):
+        servers = [self.redis() for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3)
+        for server in servers:
+            server.kill()
+        self.incident(member.proxy, "unavailable:p", "3 of 3 servers are gone")
+        incident = self.hint(member.proxy, "unavailable:p", "backend replace")
+        self.assertIn("pool recover", self.follow(incident, "--yes", NEW_ADDRESS=self.redis().address).stderr)
+        incident = self.hint(member.proxy, "unavailable:p", "pool recover")
+        self.obey({"command": incident["command"].replace("--dry-run", "--yes")})
+        for _ in range(2):
+            self.obey(self.hint(member.proxy, "(fewer_copies|unavailable):p", "backend replace"), "--yes",
+                      NEW_ADDRESS=self.redis().address)
+        self.fill(member.proxy)
+
     @covers("server_setup")
     def test_a_replica_is_allowed_to_be_promoted(self):
         (_, replica), = shards = self.shard_servers()
@@ -375,6 +391,38 @@ class Members(HintsTest):
         self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
         self.assert_mended(a.proxy)
 
+    def test_no_voter_is_removed_if_the_rest_would_have_no_majority(self):
+        members = self.three()
+        leader = self.leader(members)
+        dead, healthy = (one for one in members if one is not leader)
+        dead.kill()
+        self.hint(leader.proxy, f"member_down:{dead.name}", "start it again")
+        self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
+        self.assertTrue(leader.standing()["in_touch"])
+
+    def test_a_member_gets_the_right_secret(self):
+        a, _, c = self.three()
+        c.end()
+        secret = c.cluster["secret"]
+        c.cluster["secret"] = "another secret, which is wrong"
+        c.write_config()
+        self.hint(c.start().proxy, "no_quorum", "the same [cluster] secret")
+        self.hint(a.proxy, "member_down:c", "the same [cluster] secret")
+        c.end()
+        c.cluster["secret"] = secret
+        c.write_config()
+        c.start()
+        self.assert_mended(a.proxy)
+
+    @covers("no_descriptors")
+    def test_a_proxy_gets_more_file_descriptors(self):
+        a, b, _ = self.three()
+        limit = resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, (3, limit[1]))
+        self.hint(a.proxy, "proxy_impaired:b", "raise that limit")
+        resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, limit)
+        self.assert_mended(a.proxy)
+
     @covers("overloaded")
     def test_a_starved_proxy_gets_its_cpu_back(self):
         proxy = self.one_member([self.redis()]).proxy
@@ -429,6 +477,7 @@ class Members(HintsTest):
         incident = self.hint(c.start().proxy, "stopped", "remove the reason, and restart this proxy")
         self.assertIn("empty data_dir, and put `join` in place of `bootstrap`", incident["why"])
         self.assertIn("quorate member remove", incident["why"])
+        self.hint(a.proxy, "member_down:c", "run `quorate status` at c")
         c.end()
         wait_until(lambda: a.cli("member", "remove", "c", "--yes").returncode == 0, "the removal")
         c.lose_disk()

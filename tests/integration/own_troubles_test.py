@@ -89,7 +89,7 @@ class OwnTroubles(ShardsTest):
         with Resp(f"{HOST}:{port}") as client:
             self.assertEqual(client.ask("SET", "k", "v"), b"OK")
 
-    def test_a_failover_uses_the_last_good_addresses_while_dns_does_not_answer(self):
+    def test_a_switchover_and_a_failover_use_the_last_good_addresses_while_dns_does_not_answer(self):
         self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
         servers = [self.shard_server(program=self.with_fake_dns()) for _ in range(2)]
         for number, server in enumerate(servers):
@@ -108,9 +108,18 @@ class OwnTroubles(ShardsTest):
             # With a name, the replica would hang in its own lookup.
             self.assertEqual(replica.ask("ROLE")[1], HOST.encode())
         os.replace(self.write("hosts.new", "silent"), self.path("hosts"))
-        primary.kill()
+        self.ok(member.cli("backend", "drain", primary.address, "--yes"))
+        self.ok(member.cli("backend", "ready", primary.address))
+        self.wait_for_copies(member, [servers])
+        self.assertNotIn('"ejected"', member.get("/api/v1/timeline")[1])
+        self.primary_of(member, servers).kill()
         wait_until(lambda: ask("SET", "after", "v") == b"OK", "a write at the new primary")
         self.assertEqual(ask("GET", "before"), b"v")
+
+    def test_a_proxy_that_starts_without_dns_names_that_cause(self):
+        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", "silent"))
+        proxy = self.quorate({"p": {"backends": ["s.invalid:6379"]}}, ready=False)
+        wait_until(lambda: "repair DNS" in proxy.get("/api/v1/status")[1], "the hint")
 
     def test_a_starved_voter_says_so_and_ejects_no_server_that_starves_with_it(self):
         server = self.redis()

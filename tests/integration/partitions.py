@@ -52,19 +52,19 @@ class PartitionsTest(ShardsTest):
         self.firewall.listens(name, server.address)
         return server
 
-    def start_all(self):
+    def start_all(self, **pool):
         """Returns (primary, replica) of a new `all` pool. Sets `members`: a, which leads, b and c."""
         self.servers = [self.server("s1"), self.server("s2")]
-        self.members = self.found_with_shards([self.servers], names="abc")
+        self.members = self.found_with_shards([self.servers], names="abc", **pool)
         self.settle()
         primary = self.primary_of(self.members[0], self.servers)
         return primary, next(one for one in self.servers if one is not primary)
 
-    def start_quorum(self):
+    def start_quorum(self, **pool):
         """Sets `servers` of a new `quorum` pool, and `members`: a, which leads, b and c."""
         self.servers = [self.server(f"s{number}") for number in (1, 2, 3)]
         self.members = self.found("abc", {"consistency": "quorum", "replicas": 3,
-                                          "backends": [one.address for one in self.servers]})
+                                          "backends": [one.address for one in self.servers], **pool})
         self.settle()
 
     def start_observer(self):
@@ -92,9 +92,9 @@ class PartitionsTest(ShardsTest):
             os.remove(os.path.join(server.folder, file))
         server.start()
 
-    def cut(self, *pairs, both_ways=True):
+    def cut(self, *pairs, **how):
         """Cuts pairs of members and servers."""
-        self.firewall.cut(*[(one.name, other.name) for one, other in pairs], both_ways=both_ways)
+        self.firewall.cut(*[(one.name, other.name) for one, other in pairs], **how)
 
     def wait_for(self, condition, what, seconds=LIMIT):
         """Returns the seconds until condition() was true. A failure shows what each proxy says."""

@@ -2,6 +2,7 @@
 unready, and none says "All is well". Each case prints its pauses."""
 
 import harness
+from firewall import LARGE_PACKETS
 from partitions import WELL, PartitionsTest, headline, is_ready, serves
 from resp import Resp
 
@@ -47,6 +48,62 @@ class All(CutTest):
                 self.assertEqual(client.ask("MGET", *keys), [key.encode() for key in keys])
         self.heal()
 
+    def test_a_link_that_drops_only_large_packets_is_broken(self):
+        primary, replica = self.start_all()
+        a, b, c = self.members
+        self.cut((a, primary), only=LARGE_PACKETS)
+        self.check_signals([b, c], [a])
+        replica.kill()
+        self.wait_until_served([b, c], "the death of the replica")
+
+    def test_the_leader_is_a_voter_that_reaches_the_shard_that_needs_it(self):
+        self.servers = [self.server(f"s{number}") for number in range(6)]
+        shards = [self.servers[first:first + 2] for first in (0, 2, 4)]
+        self.members = self.found_with_shards(shards, names="abc")
+        self.settle()
+        self.cut(*zip(self.members, (self.primary_of(self.members[0], servers) for servers in shards)))
+        leader = self.leader(self.members)
+        servers = shards[self.members.index(leader)]
+        replica = next(one for one in servers if one is not self.primary_of(leader, servers))
+        replica.kill()
+        self.wait_for(lambda: replica.address not in self.counting(leader), "the replica to be dropped")
+
+    def test_a_proxy_without_peers_is_unready_once_its_map_is_old(self):
+        primary, replica = self.start_all()
+        a, b, c = self.members
+        self.cut((c, a), (c, b))
+        self.keeps(lambda: serves(c, 5) and is_ready(c), "c serves and is ready", 1)
+        self.cut((primary, replica))
+        self.wait_for(lambda: replica.address not in self.counting(a), "the replica to be dropped")
+        self.wait_for(lambda: not serves(c) and "cannot confirm writes" in c.get("/readyz?verbose")[1], "c to notice")
+        self.check_signals([a, b], [c])
+        self.assertIn("has no quorum", headline(c))
+        self.heal()
+
+    def test_a_proxy_without_peers_gets_ready_again_without_traffic(self):
+        primary, replica = self.start_all(busy_timeout="1s")
+        a, b, c = self.members
+        for member in (a, b):
+            member.proxy.freeze()
+            self.addCleanup(member.proxy.thaw)
+        self.members = [c]
+        self.wait_for(lambda: "has no quorum" in headline(c), "the loss of the quorum")
+        self.cut((primary, replica))
+        self.wait_for(lambda: not serves(c, 5) and not is_ready(c), "c to be unready")
+        self.firewall.heal()
+        self.wait_for(lambda: is_ready(c), "c to be ready", 60)
+
+    def test_no_hint_gives_up_a_primary_that_one_voter_reaches(self):
+        primary, replica = self.start_all()
+        a, b, c = self.members
+        replica.kill()
+        self.wait_for(lambda: replica.address not in self.counting(a), "the replica to be dropped")
+        self.cut((a, primary), (b, primary))
+        self.check_signals([c], [a, b])
+        for member in self.members:
+            self.wait_for(lambda: "check the network" in member.cli("status").stdout, "the hint")
+            self.assertNotIn("--force", member.cli("status").stdout)
+
     def test_the_proxies_stay_ready_if_none_reaches_the_servers(self):
         self.start_all()
         self.cut(*[(member, server) for member in self.members for server in self.servers])
@@ -74,6 +131,36 @@ class Quorum(CutTest):
         self.check_signals([a, b, c], [observer])
         self.assertTrue(all(serves(one, 5) for one in (a, b, c)))
         self.heal()
+
+    def test_connections_that_hang_are_replaced_without_waiting_for_their_timeout(self):
+        self.start_quorum(busy_timeout="1h")
+        self.cut(*[(self.members[1], server) for server in self.servers], only=self.firewall.open_connections())
+        self.wait_until_served(self.members, "the cut")
+
+    def test_a_voter_that_starts_without_a_link_to_the_leader_serves(self):
+        self.start_quorum()
+        a, b, _ = self.members
+        b.kill()
+        self.cut((a, b))
+        b.start()
+        self.wait_until_served(self.members, "the start")
+
+    def test_the_proxies_stay_ready_if_the_pool_has_lost_its_majority(self):
+        self.start_quorum()
+        for server in self.servers[:2]:
+            server.kill()
+        self.wait_for(lambda: all("cannot be written" in one.get("/readyz?verbose")[1] for one in self.members),
+                      "the loss")
+        self.check_signals(self.members)
+
+    def test_two_voters_without_a_link_stay_ready_if_the_third_dies(self):
+        self.start_quorum()
+        a, b, c = self.members
+        self.cut((a, b))
+        self.wait_until_served(self.members, "the cut")
+        c.kill()
+        self.wait_for(lambda: all("has no quorum" in headline(one) for one in (a, b)), "the loss of the quorum")
+        self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
 
     def cut_two_proxies(self, both_ways):
         self.start_quorum()

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -70,7 +71,8 @@ void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
         .pool = pool.name,
         .what = "keeps a key locked, because a committed transaction cannot write it",
         .why = locked->second,
-        .advice = "remove the reason at the servers; the transaction is then finished"}});
+        .advice = "remove the reason at the servers; the transaction is then finished",
+        .hits_all_proxies = true}});
 }
 
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
@@ -95,6 +97,58 @@ void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
   incident.what = "refuses " + counted(names.size(), "script");
   incident.advice = "correct the script; then, or if it may run that long";
   findings.push_back({std::move(incident), Certainty::kAgreed});
+}
+
+/// Returns false unless `text` tells why the member runs and does not vote. Else explains that.
+bool explain_stop(std::string_view text, const std::string& name, const Situation& situation,
+                  Incident& incident) {
+  // The member is stopped before its removal, so another proxy must take that command.
+  const std::string admin_option =
+      name == situation.cluster.self ? " --admin ANOTHER-PROXY" : situation.admin_option;
+  if (text.find(cluster::kSetBack) != std::string_view::npos) {
+    incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
+    incident.advice = fmt::format(
+        "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + admin_option;
+  } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
+    incident.why = cluster::kDataDirIsEmpty;
+    incident.advice = fmt::format(
+        "mount the disk of {0} again; if it is lost, stop {0}, remove it, and start it with `join` "
+        "in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + admin_option;
+  } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
+    incident.why = text.substr(at);
+    incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
+                          ? "repair the disk of " + name
+                          : "make room in the data_dir of " + name + ", or repair its disk";
+    incident.advice += "; it then votes again by itself";
+    incident.command.clear();
+  } else if (text.find("secrets differ") != std::string_view::npos) {
+    incident.why = "its secret differs";
+    incident.advice =
+        "give " + name + " and the other members the same [cluster] secret, and restart it";
+    incident.command.clear();
+  } else if (text.find(cluster::kStopped) != std::string_view::npos) {
+    incident.why = cluster::kStopped;
+    incident.advice = "run `quorate status` at " + name + ", which tells the reason";
+    incident.command.clear();
+  } else {
+    return false;
+  }
+  incident.what = "does not vote";
+  return true;
+}
+
+/// Returns the explanation of the first member that runs, unless that begins with its removal.
+std::optional<Incident> first_stop(const Situation& situation) {
+  for (const auto& [name, reason] : situation.cluster.unreached) {
+    Incident incident;
+    if (explain_stop(reason, name, situation, incident) && incident.command.empty())
+      return incident;
+  }
+  return std::nullopt;
 }
 
 Finding lost_quorum(const Situation& situation) {
@@ -132,6 +186,12 @@ Finding lost_quorum(const Situation& situation) {
   if (std::ranges::any_of(incident.details, is_about_certificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
     incident.command = "quorate reload" + situation.admin_option;
+  } else if (sight.problem.ends_with(cluster::kSetBack)) {
+    incident.why = fmt::format("the only voter's {}", cluster::kSetBack);
+    incident.advice =
+        "stop that voter, run `quorate member recover` on its host, and start it again";
+  } else if (const auto stop = first_stop(situation)) {
+    incident.advice = stop->advice;
   } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;
@@ -142,36 +202,6 @@ Finding lost_quorum(const Situation& situation) {
       (!imitated.empty() && std::ranges::all_of(sight.unreached, is_imitated)))
     incident.drill = situation.imitated.drill;
   return {std::move(incident), Certainty::kPassing};
-}
-
-/// Returns false unless `text` tells why the member has given up its vote. Else explains that.
-bool explain_stop(std::string_view text, const std::string& name, const Situation& situation,
-                  Incident& incident) {
-  if (text.find(cluster::kSetBack) != std::string_view::npos) {
-    incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
-    incident.advice = fmt::format(
-        "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
-        name);
-    incident.command = "quorate member remove " + name + situation.admin_option;
-  } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
-    incident.why = cluster::kDataDirIsEmpty;
-    incident.advice = fmt::format(
-        "mount the disk of {0} again; if it is lost, stop {0}, remove it, and start it with `join` "
-        "in place of `bootstrap`",
-        name);
-    incident.command = "quorate member remove " + name + situation.admin_option;
-  } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
-    incident.why = text.substr(at);
-    incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
-                          ? "repair the disk of " + name
-                          : "make room in the data_dir of " + name + ", or repair its disk";
-    incident.advice += "; it then votes again by itself";
-    incident.command.clear();
-  } else {
-    return false;
-  }
-  incident.what = "does not vote";
-  return true;
 }
 
 Finding out_of_touch(const Situation& situation) {
@@ -307,6 +337,32 @@ Finding overload() {
            .details = {"a slow proxy waits longer before it accuses a server or a member"}}};
 }
 
+Finding descriptor_shortage() {
+  return {{.kind = IncidentKind::kNoDescriptors,
+           .severity = Severity::kDown,
+           .what = "closes new clients, and opens no connection",
+           .why = "it is at its limit of open files",
+           .advice = "raise that limit (LimitNOFILE, ulimit -n), or lower max_clients"}};
+}
+
+/// A proxy without a leader can make no change, and may be the only one that misses the servers.
+void withhold_changes(std::vector<Finding>& findings) {
+  for (Finding& finding : findings) {
+    Incident& incident = finding.incident;
+    const bool needs_leader = incident.command.starts_with("quorate backend replace") ||
+                              incident.command.starts_with("quorate pool recover");
+    if (needs_leader) {
+      incident.advice =
+          std::string("start the servers that are down; for any change, ") + kRestoreLeader;
+    } else if (incident.advice.starts_with("wait, because")) {
+      incident.advice = kRestoreLeader;
+    } else {
+      continue;
+    }
+    incident.command.clear();
+  }
+}
+
 Finding expired_certificate(const Situation& situation) {
   const std::vector<std::string>& expired = situation.expired_certificates;
   return {{.kind = IncidentKind::kCertificate,
@@ -332,9 +388,11 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   for (const auto& pool : situation.plan.pools) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
   }
+  if (!situation.cluster.in_touch) withhold_changes(findings);
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
   if (situation.is_overloaded) findings.push_back(overload());
+  if (situation.lacks_descriptors) findings.push_back(descriptor_shortage());
   assess_fleet(situation, findings);
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;

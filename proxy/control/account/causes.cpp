@@ -107,6 +107,18 @@ bool lacks_password(const Situation& situation, const BackendSight& backend) {
          });
 }
 
+/// Returns true if a voter gets answers from the backend, long after it has failed here. Within one
+/// interval and deadline, each voter would have missed a dead server at least once.
+bool answers_a_voter(const Situation& situation, const BackendSight& backend) {
+  const auto agreed = situation.map.backends.find(backend.serial);
+  if (agreed == situation.map.backends.end()) return false;
+  const cluster::DetectionRules& rules =
+      situation.map.pools.at(agreed->second.pool).rules.detection;
+  return situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {}) > 0 &&
+         elapsed_ms(backend.unable_since_ms, situation.now_ms) >
+             uint64_t{rules.interval_ms} + rules.deadline_ms;
+}
+
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                        const BackendSight& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
@@ -131,9 +143,14 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "wait until the server has loaded its data";
   } else if (failure.starts_with("MISCONF")) {
     incident.advice = "mend the server's disk, so that it can save again";
-  } else if (fails_only_here(situation, backend)) {
+  } else if (failure.find("DNS") != std::string::npos) {
+    incident.advice = "repair DNS, or the server's record; to test it";
+    incident.command = "quorate check --online " + situation.config_file;
+  } else if (fails_only_here(situation, backend) || answers_a_voter(situation, backend)) {
     incident.advice = "check the network between this proxy and the server; to test it";
     incident.command = "quorate check --online " + situation.config_file;
+  } else if (situation.dns_pools.contains(pool.name)) {
+    incident.advice = "start the server again, or delete its DNS record";
   } else if (pool.follows_servers) {
     incident.advice = "start the server again, or let Sentinel or the Redis Cluster fail over";
   } else {
@@ -242,13 +259,16 @@ bool fails_only_here(const Situation& situation, const BackendSight& backend) {
   const auto voters = std::ranges::count_if(situation.map.members, [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   });
-  const size_t answered =
-      situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {});
-  // Within one interval and deadline, each voter would have missed a dead server at least once.
+  const group::Connectivity& table = situation.cluster.connectivity;
+  const size_t answered = table.voters_answered_by(situation.map, agreed->second, {});
+  const auto accusers = std::ranges::count_if(table.members, [&](const auto& one) {
+    return group::checks_servers(situation.map, one.first,
+                                 situation.map.pools.at(agreed->second.pool)) &&
+           std::ranges::binary_search(one.second.silent_backends, backend.serial);
+  });
+  if (2 * accusers <= voters && answers_a_voter(situation, backend)) return true;
+  if (answered == 0 && !table.members.empty()) return false;
   const uint64_t check_ms = uint64_t{rules.interval_ms} + rules.deadline_ms;
-  if (std::cmp_greater_equal(2 * answered, voters) && answered > 0 && failing_ms > check_ms)
-    return true;
-  if (answered == 0 && !situation.cluster.connectivity.members.empty()) return false;
   // Otherwise, the voters have had the time to eject the backend, and nothing has kept them.
   return objection_to_ejection(situation, backend) == "" &&
          failing_ms > kEjectionMs + (uint64_t{rules.count} + 1) * check_ms;

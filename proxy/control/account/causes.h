@@ -9,6 +9,10 @@
 
 namespace quorate::control {
 
+/// The advice for an incident that only a leader can end.
+inline constexpr const char* kRestoreLeader =
+    "first give this proxy a leader again; see the incident of the cluster";
+
 struct Cause {
   const BackendSight* backend = nullptr;
   std::string reason;

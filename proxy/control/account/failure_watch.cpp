@@ -1,6 +1,7 @@
 #include "proxy/control/account/failure_watch.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 #include "proxy/control/figures/figures.h"
@@ -8,6 +9,8 @@
 namespace quorate::control {
 
 namespace {
+
+constexpr uint64_t kLongestTimeoutMs = 10'000;
 
 constexpr uint64_t growth(uint64_t before, uint64_t now) { return now - std::min(before, now); }
 
@@ -46,7 +49,9 @@ void FailureWatch::on_reports(const std::vector<WorkerReport>& reports,
   for (const auto& pool : plan.pools) {
     if (pool == nullptr || explains_failures(account, pool->name)) continue;
     Streak& streak = streaks[pool->id] = std::move(streaks_[pool->id]);
-    if (extend(streak, pools_[pool->id], pools[pool->id], now_ms)) {
+    const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(pool->limits.wait_limit());
+    if (extend(streak, pools_[pool->id], pools[pool->id], static_cast<uint64_t>(timeout.count()),
+               now_ms)) {
       blame(streak, plan, pool->id, backends, imitated);
     }
   }
@@ -56,14 +61,18 @@ void FailureWatch::on_reports(const std::vector<WorkerReport>& reports,
 }
 
 bool FailureWatch::extend(Streak& streak, const PoolSums& before, const PoolSums& now,
-                          uint64_t now_ms) {
+                          uint64_t timeout_ms, uint64_t now_ms) {
   link::Failures kinds{};
   for (size_t i = 0; !link::is_clients_own(static_cast<link::Failure>(i)); ++i) {
     kinds[i] = growth(before.failures[i], now.failures[i]);
   }
   const uint64_t failures = link::fleet_failures(kinds);
   const uint64_t commands = growth(before.commands, now.commands);
-  if (now_ms < streak.last_ms || now_ms - streak.last_ms > kQuietMs) streak = {};
+  // The clients of a stuck connection all fail at once, and then wait for the next timeout.
+  const bool are_timeouts =
+      streak.commonest == link::Failure::kTimeout || streak.commonest == link::Failure::kUnknown;
+  const uint64_t quiet_ms = kQuietMs + (are_timeouts ? std::min(timeout_ms, kLongestTimeoutMs) : 0);
+  if (now_ms < streak.last_ms || now_ms - streak.last_ms > quiet_ms) streak = {};
   if (failures == 0 || failures * 100 < commands) return false;
   if (streak.bad_reports == 0) streak.since_ms = now_ms;
   streak.bad_reports = std::min(streak.bad_reports + 1, kBadReports);

@@ -19,7 +19,7 @@ class FailureWatch {
  public:
   /// A report is bad if the fleet has failed 1 % of the pool's commands. So many make an incident.
   static constexpr uint32_t kBadReports = 3;
-  /// A streak ends when no report has been bad for this long.
+  /// A streak ends when no report has been bad for this long. Timeouts add their own length.
   static constexpr uint64_t kQuietMs = 3500;
 
   struct Streak {
@@ -55,7 +55,8 @@ class FailureWatch {
   using Backends = std::map<cluster::BackendId, BackendSums>;
 
   /// Returns true if the report was bad.
-  static bool extend(Streak& streak, const PoolSums& before, const PoolSums& now, uint64_t now_ms);
+  static bool extend(Streak& streak, const PoolSums& before, const PoolSums& now,
+                     uint64_t timeout_ms, uint64_t now_ms);
   void blame(Streak& streak, const relay::ServingPlan& plan, cluster::PoolId pool,
              const Backends& backends, const Imitated& imitated);
 

@@ -89,12 +89,14 @@ void assess_links(const Situation& situation, const cluster::Member& member,
                       Certainty::kPassing});
 }
 
-/// Returns false for an incident that lies in the servers' data or settings. Only proxies with
-/// traffic see it, but it would hit any other proxy as well.
+bool concerns_clients(const Incident& incident) {
+  return !incident.pool.empty() || incident.kind == IncidentKind::kCertificate ||
+         incident.kind == IncidentKind::kNoDescriptors;
+}
+
 bool is_refusal_by_proxy(const Incident& incident) {
-  return incident.severity == Severity::kDown && incident.kind != IncidentKind::kWritesRefused &&
-         incident.kind != IncidentKind::kKeyLocked &&
-         (!incident.pool.empty() || incident.kind == IncidentKind::kCertificate);
+  return incident.severity == Severity::kDown && !incident.hits_all_proxies &&
+         concerns_clients(incident);
 }
 
 /// Compares this proxy's refusals with the service of the other proxies.
@@ -135,7 +137,7 @@ class FleetComparison {
         }
       }
     }
-    if (knows_all_voters()) return {};
+    if (knows_all_voters() || lacks_owner_everywhere()) return {};
     return Better{"the proxies that it cannot reach may serve everything"};
   }
   bool refuses() const { return !refusals_.empty(); }
@@ -180,7 +182,6 @@ class FleetComparison {
   /// connection does not run. A leader that sends no link state does not hear this proxy.
   bool knows_all_voters() const {
     const ClusterSight& sight = situation_.cluster;
-    const auto is_gone = [](const std::string& why) { return why.ends_with("connection refused"); };
     const cluster::Member* leader = situation_.map.find_member(sight.leader);
     const bool is_heard = leader == nullptr || sight.connectivity.find(leader->id) != nullptr;
     if ((sight.in_touch && is_heard) || is_gone(sight.problem)) return true;
@@ -191,6 +192,40 @@ class FleetComparison {
              sight.connectivity.find(member.id) != nullptr ||
              (unreached != sight.unreached.end() && is_gone(unreached->second));
     });
+  }
+
+  static bool is_gone(const std::string& why) { return why.ends_with("connection refused"); }
+
+  bool owns_slots(cluster::MemberId member) const {
+    const cluster::ClusterMap& map = situation_.map;
+    return std::ranges::any_of(map.pools, [&](const auto& pool) {
+      return std::ranges::any_of(pool.second.slots, [&](const cluster::SlotRun& run) {
+        const auto owner = map.sessions.find(run.owner);
+        return owner != map.sessions.end() && owner->second.member == member;
+      });
+    });
+  }
+
+  /// Returns true if an owner of slots does not run, and the voters that this proxy cannot see are
+  /// too few to give its slots to another one.
+  bool lacks_owner_everywhere() const {
+    const ClusterSight& sight = situation_.cluster;
+    size_t voters = 0;
+    size_t unknown = 0;
+    bool has_lost_owner = false;
+    for (const auto& [id, member] : situation_.map.members) {
+      if (member.role != cluster::MemberRole::kVoter) continue;
+      ++voters;
+      const auto why = sight.unreached.find(member.name);
+      if (why == sight.unreached.end()) continue;
+      unknown += is_gone(why->second) ? 0 : 1;
+      has_lost_owner = has_lost_owner || (is_gone(why->second) && owns_slots(id));
+    }
+    const auto is_about_owner = [](const Incident* one) {
+      return one->kind == IncidentKind::kOwnerUnreachable;
+    };
+    return has_lost_owner && 2 * unknown <= voters &&
+           std::ranges::all_of(refusals_, is_about_owner);
   }
 
   const Situation& situation_;
@@ -215,8 +250,7 @@ group::HealthSummary summary_for_peers(const Account& account, const relay::Serv
     if (!one.member.empty() || summary.incidents.size() == group::kMaxSummaryIncidents) continue;
     summary.incidents.push_back(
         {.pool = for_peer(one.pool),
-         .is_down = one.severity == Severity::kDown &&
-                    (!one.pool.empty() || one.kind == IncidentKind::kCertificate),
+         .is_down = one.severity == Severity::kDown && concerns_clients(one),
          .what = one.kind == IncidentKind::kNoQuorum ? kHasNoLeader : for_peer(one.what),
          .why = for_peer(one.why),
          .next = for_peer(one.next())});

@@ -31,6 +31,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"no_quorum", "quorum lost", "quorum regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},
+    {"no_descriptors", "no file descriptor is left", "file descriptors are free again"},
     {"outdated", "proxy is outdated", "proxy is no longer outdated"},
     {"stopped", "member stopped", "member runs again"},
     {"removed", "member was removed", "member is in the cluster again"},

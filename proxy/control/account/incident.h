@@ -35,8 +35,9 @@ enum class IncidentKind : uint8_t {
   kCommandsFail,      ///< commands keep failing, and no other incident says so
   // Of the cluster.
   kNoQuorum,
-  kDiskStalled,  ///< a write to this member's Raft log does not end
-  kOverloaded,   ///< the host does not run this proxy in time
+  kDiskStalled,    ///< a write to this member's Raft log does not end
+  kOverloaded,     ///< the host does not run this proxy in time
+  kNoDescriptors,  ///< the process is at its limit of open files
   kOutdated,
   kStopped,
   kRemoved,
@@ -75,6 +76,9 @@ struct Incident {
   std::vector<std::string> details{};  ///< a few lines, such as one for each backend
   uint64_t since_ms = 0;
   uint64_t drill = 0;  ///< the drill that imitates all causes, or 0
+  /// True if the cause lies in the servers' data or in the owners of slots. Only some proxies see
+  /// such an incident, but it would hit the commands of any other proxy as well.
+  bool hits_all_proxies = false;
 
   /// Returns a text such as "unavailable:sessions", which is the same at every proxy.
   std::string id() const;

@@ -85,10 +85,10 @@ void Ledger::on_findings(std::vector<Finding> findings, bool is_history, uint64_
   account_.incidents.clear();
   for (Finding& finding : findings) note(std::move(finding), is_history, now_ms, news);
   std::ranges::stable_sort(account_.incidents, {}, [](const Incident& one) {
-    // The cause comes first: an owner stays unreachable only while the cluster cannot move its
-    // slots.
-    return std::tuple(one.severity != Severity::kDown, one.kind == IncidentKind::kOwnerUnreachable,
-                      one.pool.empty(), one.kind);
+    // The cause comes first. Without a leader nothing fails over, and the map may be old. An owner
+    // stays unreachable only while the cluster cannot move its slots.
+    return std::tuple(one.severity != Severity::kDown, one.kind != IncidentKind::kNoQuorum,
+                      one.kind == IncidentKind::kOwnerUnreachable, one.pool.empty(), one.kind);
   });
 }
 

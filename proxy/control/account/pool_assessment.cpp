@@ -135,10 +135,13 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
   for (const cluster::BackendId follower : shard.followers) {
     if (is_unable(follower)) blockers.insert(follower);
   }
+  const bool has_restarted = backends_.contains(server) && backends_.at(server)->is_stranger;
   for (const auto& [id, backend] : backends_) {
     // The reason for which no server becomes the primary may lie at any server of the shard.
     const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
-    if (!backend->objection.empty() && shard_name_of(rules) == shard.name) blockers.insert(id);
+    const bool may_block =
+        !backend->objection.empty() || (has_restarted && backend->reach == Reach::kFails);
+    if (may_block && shard_name_of(rules) == shard.name) blockers.insert(id);
   }
   return blockers;
 }
@@ -190,6 +193,14 @@ void PoolAssessment::assess_members() {
                                     : "; replies wait for a follower that is not dropped";
       advise_of_shard(refusing, lacks_primary, incident);
     }
+  }
+  // Only a leader could tell this proxy that the shard has changed.
+  if (refusing.empty() && !situation_.cluster.in_touch &&
+      situation_.unacked_pools.contains(pool_.id)) {
+    Incident& incident =
+        add(IncidentKind::kUnavailable, Severity::kDown, "cannot confirm writes", Ids()).incident;
+    incident.why = "replies wait in vain for their replicas, and this proxy's map may be old";
+    incident.advice = kRestoreLeader;
   }
   if (pool_.has_followers()) assess_shard_copies(refusing);
 }
@@ -291,6 +302,7 @@ void PoolAssessment::assess_write_errors() {
   finding.last_sign_ms = last_ms;
   Incident& incident = finding.incident;
   incident.since_ms = first_ms;
+  incident.hits_all_proxies = true;
   incident.advice =
       advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
   incident.command.clear();

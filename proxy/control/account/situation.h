@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -48,7 +49,10 @@ struct Situation {
   std::vector<std::string> expired_certificates{};
   std::vector<cluster::BusyScripts> busy_scripts{};
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
+  std::set<std::string> dns_pools{};                 ///< those with `resolve = "all"`
+  std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
   bool is_overloaded = false;
+  bool lacks_descriptors = false;
   Imitated imitated{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"

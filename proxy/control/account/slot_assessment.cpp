@@ -82,6 +82,10 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
   Finding& finding = add(IncidentKind::kUnavailable, Severity::kDown,
                          refusal_text(slots_text(frozen + lacking)), ids);
   Incident& incident = finding.incident;
+  // A recovery needs a server that runs, if only an empty one.
+  const bool has_server = std::ranges::any_of(
+      backends_, [](const auto& one) { return one.second->reach != Reach::kFails; });
+  const std::string advice_on_servers = incident.advice;
   std::string without;
   for (const cluster::BackendId id : ids) {
     if (backends_.at(id)->reach != Reach::kFails || ids.size() > cluster::kMaxReplicas) continue;
@@ -108,6 +112,10 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
     if (!ids.empty() && !may_be_lost) return;
     incident.advice = "start the servers again; if they are lost for good";
   }
+  if (!has_server) {
+    incident.advice = advice_on_servers;
+    return;
+  }
   incident.command = fmt::format("quorate pool recover -p {}{} --dry-run{}", pool_.name, without,
                                  situation_.admin_option);
 }
@@ -117,13 +125,23 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
   for (const cluster::SlotRun& run : agreed.slots) {
     if (run.owner == cluster::SessionId{}) unowned += run.count;
   }
-  unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
+  // A voter without a leader takes the slots of its clients' keys. Their owner takes them back for
+  // its next command.
+  const auto is_cut_off = [this](const auto& one) {
+    return one.second.role == cluster::MemberRole::kVoter &&
+           situation_.cluster.connectivity.find(one.first) == nullptr;
+  };
+  if (situation_.cluster.connectivity.members.empty() ||
+      std::ranges::none_of(situation_.map.members, is_cut_off)) {
+    unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
+  }
   if (unowned == 0) return assess_owner_links(agreed);
   Incident& incident = add(IncidentKind::kUnavailable, Severity::kDown,
                            "refuses writes of " + slots_text(unowned), Ids())
                            .incident;
   incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
   incident.advice = "wait until a member has taken the slots over; to see the members";
+  incident.hits_all_proxies = situation_.cluster.in_touch;
   incident.command = "quorate member list" + situation_.admin_option;
 }
 
@@ -159,7 +177,9 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
                            .incident;
   incident.why =
       "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
-  incident.advice = "start that member again, or check the network between it and this proxy";
+  incident.advice = sight.in_touch
+                        ? "start that member again, or check the network between it and this proxy"
+                        : kRestoreLeader;
 }
 
 void PoolAssessment::assess_damage() {

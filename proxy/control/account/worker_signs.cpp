@@ -52,7 +52,7 @@ void WorkerSigns::on_reports(const std::vector<WorkerReport>& reports,
         sum.write_errors[i] +=
             backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i].code)];
       }
-      sum.unavailable += backend.counters.unavailable;
+      sum.failures += backend.counters.unavailable + backend.counters.connect_failures;
       sum.is_down = sum.is_down || backend.down;
       if (backend.down && !backend.last_refusal.empty()) sum.refusal = backend.last_refusal;
     }
@@ -96,7 +96,7 @@ void WorkerSigns::compare(Backend& backend, Counts counts, bool is_in_use, bool 
   }
   if (!now.is_down) {
     backend.connection_problem.clear();
-  } else if (before.is_down && now.unavailable > before.unavailable) {
+  } else if (before.is_down && now.failures > before.failures) {
     backend.connection_problem =
         "passes its health checks, but the connections for commands fail" +
         (now.refusal.empty() ? "" : ": " + replicate::printable(now.refusal, kRefusalBytes));

@@ -48,8 +48,8 @@ class WorkerSigns {
   /// The sums of all workers.
   struct Counts {
     std::array<uint64_t, kWriteErrors> write_errors{};
-    uint64_t unavailable = 0;
-    bool is_down = false;  ///< true if some worker cannot connect
+    uint64_t failures = 0;  ///< of commands that got no connection, and of connections
+    bool is_down = false;   ///< true if some worker cannot connect
     std::string refusal;
   };
   struct Backend {

@@ -1,9 +1,11 @@
 #include "proxy/process/account/accountant.h"
 
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
@@ -44,6 +46,14 @@ std::string admin_option_of(const config::Settings& settings, uint16_t port) {
   if (address.host == "0.0.0.0" || address.host == "::") address.host = "127.0.0.1";
   address.port = port;
   return address.host == "127.0.0.1" && port == kUsualAdminPort ? "" : " --admin " + address.text();
+}
+
+/// Each client that leaves frees a descriptor for a moment, so a shortage is told for this long.
+constexpr base::Duration kDescriptorShortageTime = std::chrono::seconds(3);
+
+bool has_free_descriptor() {
+  const int copy = ::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
+  return copy >= 0 ? ::close(copy) == 0 : errno != EMFILE;
 }
 
 /// Returns 0 if the kernel does not tell. Both numbers are the host's, also in a container.
@@ -191,6 +201,7 @@ void Accountant::on_tick() {
   const base::Duration delay = tick - tick_due_.value_or(tick);
   local_health_.on_delay(delay, tick);
   host_load_.on_tick(delay, runnable_threads_per_core);
+  if (!has_free_descriptor()) lacks_descriptors_until_ = tick + kDescriptorShortageTime;
   tick_due_ = tick + std::chrono::milliseconds(100);
   const member::Standing standing = membership_->standing();
   if (has_caught_up_) {
@@ -286,6 +297,7 @@ const control::Account& Accountant::fresh_account() {
       .locked_keys = from_.upkeep.copy_alarms().locked_keys(from_.topology.map()),
       .is_overloaded =
           local_health_.is_overloaded(io::monotonic_now()) || host_load_.is_overloaded(),
+      .lacks_descriptors = io::monotonic_now() < lacks_descriptors_until_,
       .imitated = imitated_,
       .config_file = config_file_,
       .admin_option = admin_option_,
@@ -293,6 +305,13 @@ const control::Account& Accountant::fresh_account() {
   for (const auto& pool : situation.plan.pools) {
     std::string problem = pool != nullptr ? problem_of(*pool, standing) : std::string();
     if (!problem.empty()) situation.pool_problems[pool->name] = std::move(problem);
+  }
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr && from_.facts.pool_unacked[pool->id] != 0)
+      situation.unacked_pools.insert(pool->id);
+  }
+  for (const config::PoolSettings& pool : from_.settings.pools) {
+    if (pool.resolve == config::Resolve::kAll) situation.dns_pools.insert(pool.name);
   }
   ledger_.on_findings(control::assess(situation, shares_), !has_caught_up_, situation.now_ms,
                       news_);

@@ -109,6 +109,7 @@ class Accountant {
   group::LocalHealth local_health_;
   control::HostLoad host_load_;
   std::optional<base::Instant> tick_due_;
+  base::Instant lacks_descriptors_until_{};
 
   bool has_caught_up_ = false;
   uint64_t old_changes_ = 0;

@@ -145,6 +145,16 @@ TEST_CASE("of five voters, the three that reach everybody share the slots") {
   CHECK(fleet.owners() == std::set<uint32_t>{3, 4, 5});
 }
 
+TEST_CASE("a voter that misses one server owns slots only if every other voter misses one, too") {
+  CutFleet fleet(3);
+  fleet.cuts = {{1, 4}};
+  CHECK(fleet.run(750) == 1);
+  CHECK(fleet.owners() == std::set<uint32_t>{2, 3});
+  fleet.cuts = {{1, 4}, {2, 5}, {3, 6}};
+  CHECK(fleet.run(6000) == 1);
+  CHECK(fleet.owners() == std::set<uint32_t>{1, 2, 3});
+}
+
 TEST_CASE("a voter gets its slots back only after its links have been steady") {
   CutFleet fleet(3);
   const auto before = cluster::store(fleet.map).slots;

@@ -269,10 +269,19 @@ void report_timeouts(AccountScene& scene, WorkerReport& report, uint64_t failure
   scene.failures.on_reports({report}, *scene.plan, account, imitated, scene.now_ms);
 }
 
+TEST_CASE("the account tells of commands that fail in bursts, one timeout apart") {
+  AccountScene scene(2);
+  WorkerReport report;
+  for (const uint64_t failures : {900, 0, 0, 0, 0, 900, 0, 0, 0, 0, 900}) {
+    report_timeouts(scene, report, failures);
+  }
+  CHECK(scene.incident().kind == IncidentKind::kCommandsFail);
+}
+
 TEST_CASE("the account tells of commands that keep failing while all health checks pass") {
   AccountScene scene(2);
   WorkerReport report;
-  for (const uint64_t failures : {900, 900, 9, 9, 9, 0, 100, 100}) {
+  for (const uint64_t failures : {900, 900, 9, 9, 9, 0, 0, 0, 0, 0, 0, 100, 100}) {
     report_timeouts(scene, report, failures);
     CHECK(scene.account().incidents.empty());
   }
