@@ -1,7 +1,7 @@
 #include "proxy/process/account/accountant.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -51,9 +51,10 @@ std::string admin_option_of(const config::Settings& settings, uint16_t port) {
 /// Each client that leaves frees a descriptor for a moment, so a shortage is told for this long.
 constexpr base::Duration kDescriptorShortageTime = std::chrono::seconds(3);
 
+/// ThreadSanitizer does not see F_DUPFD, and would take such a copy for a worker's closed socket.
 bool has_free_descriptor() {
-  const int copy = ::fcntl(STDERR_FILENO, F_DUPFD_CLOEXEC, 0);
-  return copy >= 0 ? ::close(copy) == 0 : errno != EMFILE;
+  const int probe = ::eventfd(0, EFD_CLOEXEC);
+  return probe >= 0 ? ::close(probe) == 0 : errno != EMFILE;
 }
 
 /// Returns 0 if the kernel does not tell. Both numbers are the host's, also in a container.
