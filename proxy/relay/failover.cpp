@@ -142,10 +142,17 @@ void Failover::reconnect_now(Backend& backend) {
 
 void Failover::abandon_links(Backend& backend) {
   const auto links = open_links_of(backend);
-  const bool answers_here = std::ranges::any_of(links, [this](const Link* link) {
-    return link->times.last_received + link::kLateReply > turn_.now();
-  });
-  if (answers_here || backend.down()) return;
+  base::Instant heard{};
+  for (const Link* link : links) heard = std::max(heard, link->times.last_received);
+  if (!links.empty() && heard + link::kLateReply > turn_.now()) {
+    for (Link* link : links) {
+      if (link->silent_since() < heard - link::kLateReply && !clients_.stalls(*link)) {
+        losses_.drop(*link, LinkLoss::kUnwanted);
+      }
+    }
+    return;
+  }
+  if (backend.down()) return;
   close_waiting_links(backend);
   backend.set_down(turn_.now());
   backends_.report(backend.number(), LinkEvent::Kind::kDown, LinkLoss::kTimedOut);

@@ -52,7 +52,7 @@ class Failover {
   void leave_former_primary(link::Backend& former, link::Link& link);
   void reconnect_now(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
-  /// may never be ejected.
+  /// may never be ejected. If one link still brings replies, only the overdue links are closed.
   void abandon_links(link::Backend& backend);
   /// Returns false if the last renewal was too recent. Commands in flight are answered on their old
   /// links; a lent link is closed when it is given back.

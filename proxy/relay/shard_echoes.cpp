@@ -126,9 +126,10 @@ void ShardEchoes::on_feed_reply(Link& feed, std::string_view reply) {
 }
 
 void ShardEchoes::close_silent_feeds() {
+  const base::Instant since = waiting_.empty() ? base::Instant{} : waiting_.since();
   for (const cluster::BackendId follower : awaited_) {
     Link& feed = core_.backends[follower].echo_feed();
-    const base::Instant heard = std::max(feed.times.last_received, waiting_.since());
+    const base::Instant heard = std::max(feed.times.last_received, since);
     if (feed.state() == LinkState::kReady && core_.turn.now() - heard >= kLongestFeedSilence) {
       core_.losses.give_up(feed);
     }
@@ -229,9 +230,9 @@ void ShardEchoes::end_turn() {
   if (needs_round) ledger_.await(ledger_.next());
   if ((needs_round || !waiting_.empty()) && ledger_.due_at() <= core_.turn.now()) {
     if (!find_lane()) return lose();
+    if (ledger_.would_repeat() || unacked_ != nullptr) close_silent_feeds();
     if (ledger_.would_repeat()) {
       ++primary_->counters.repeated_rounds;
-      close_silent_feeds();
       if (unacked_ == nullptr && !waiting_.empty() &&
           core_.turn.now() - waiting_.since() >= kLongestAckWait)
         set_unacked(true);

@@ -26,6 +26,11 @@ table inet test {
 }"""
 
 
+def from_ports(ports):
+    """Returns the match for the connections that were dialled from these ports."""
+    return f"meta l4proto tcp ct original proto-src {{ {', '.join(map(str, ports))} }}"
+
+
 class Firewall:
     """Moves the calling thread, and all threads and children that it starts later, into a new
     network namespace. Skips the test without the rights of root. Hosts are known by their names."""
@@ -61,8 +66,7 @@ class Firewall:
     def open_connections(self):
         """Returns the match for the connections that are open now, as after a lost NAT table."""
         lines = subprocess.check_output(["ss", "-Htn"], text=True).splitlines()
-        ports = {line.split()[3].rsplit(":", 1)[1] for line in lines}
-        return f"meta l4proto tcp ct original proto-src {{ {', '.join(ports)} }}"
+        return from_ports({line.split()[3].rsplit(":", 1)[1] for line in lines})
 
     def cut(self, *pairs, both_ways=True, only=""):
         """Drops the packets from the first host of each pair to the second, or `only` those that match.

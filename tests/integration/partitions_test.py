@@ -1,8 +1,11 @@
 """Packets are dropped between one pair of processes. The proxies that can serve do so, the others are
 unready, and none says "All is well". Each case prints its pauses."""
 
+import re
+
 import harness
-from firewall import LARGE_PACKETS
+from firewall import LARGE_PACKETS, from_ports
+from harness import wait_until
 from partitions import WELL, PartitionsTest, headline, is_ready, serves
 from resp import Resp
 
@@ -80,7 +83,7 @@ class All(CutTest):
         self.assertIn("has no quorum", headline(c))
         self.heal()
 
-    def test_a_proxy_without_peers_gets_ready_again_without_traffic(self):
+    def test_a_proxy_without_peers_gets_ready_again_without_traffic_although_a_connection_hangs(self):
         primary, replica = self.start_all(busy_timeout="1s")
         a, b, c = self.members
         for member in (a, b):
@@ -90,7 +93,11 @@ class All(CutTest):
         self.wait_for(lambda: "has no quorum" in headline(c), "the loss of the quorum")
         self.cut((primary, replica))
         self.wait_for(lambda: not serves(c, 5) and not is_ready(c), "c to be unready")
-        self.firewall.heal()
+        with Resp(replica.address) as client:
+            ports = wait_until(lambda: re.findall(rb" addr=\S+:(\d+)", client.ask("CLIENT", "LIST", "TYPE", "pubsub")),
+                               "the connections that bring the acks")
+        self.firewall.dropped.clear()
+        self.cut((c, replica), only=from_ports(map(int, ports)))
         self.wait_for(lambda: is_ready(c), "c to be ready", 60)
 
     def test_no_hint_gives_up_a_primary_that_one_voter_reaches(self):
