@@ -16,6 +16,7 @@ size_t Connectivity::voters_answered_by(const cluster::ClusterMap& map,
   size_t count = 0;
   for (const auto& [id, state] : members) {
     if (id != except && checks_servers(map, id, map.pools.at(backend.pool)) &&
+        number(backend.serial) < state.next_backend &&
         !std::ranges::binary_search(state.silent_backends, backend.serial)) {
       ++count;
     }

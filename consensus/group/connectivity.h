@@ -57,6 +57,9 @@ struct LinkState {
   HealthSummary health{};
   /// Some of its observers with incidents, and one without.
   std::vector<ObserverHealth> observers{};
+  /// ClusterMap::next_backend of its map, which may be old. It checks no backend from this serial
+  /// on.
+  uint32_t next_backend = 0;
 
   bool reaches(raft::MemberId member) const {
     return !std::ranges::binary_search(unreached_members, member);

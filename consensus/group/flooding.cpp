@@ -22,7 +22,7 @@ bool Group::State::floods() const {
 
 void Group::State::flood() {
   next_flood_ = now_ + link_states_.interval();
-  LinkState own{.health = health_, .observers = feed_.health()};
+  LinkState own{.health = health_, .observers = feed_.health(), .next_backend = map_.next_backend};
   detector_.describe(own);
   Advertisements message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
   message.stored = stored_.all();

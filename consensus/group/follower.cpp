@@ -166,7 +166,7 @@ FollowerStatus Follower::State::status(Instant now) const {
   status.behind_since = behind_since_;
   const bool silent = now > heard_ + interval() * options_.follow_patience;
   if (silent && behind_since_ == base::kNever) status.behind_since = heard_;
-  status.is_voter_set_back = is_ahead_of_only_voter();
+  status.is_voter_set_back = is_voter_set_back_;
   status.session = session_;
   status.outdated = outdated_;
   return status;

@@ -28,7 +28,7 @@ struct FollowerStatus {
   Index voters_index = 0;          ///< the voter's last reported applied index
   /// The time since which the map may be stale, or kNever. The proxy keeps serving a stale map.
   Instant behind_since = base::kNever;
-  bool is_voter_set_back = false;  ///< the only voter has fewer entries than this observer
+  bool is_voter_set_back = false;  ///< the only voter has lost entries that this observer has
   SessionId session{};
   /// The reason why this program is too old to follow the map any further, or empty.
   std::string outdated;

@@ -99,6 +99,8 @@ class Follower::State {
   std::string snapshot_;  ///< the pieces received so far
   Index voters_index_ = 0;
   Instant behind_since_;
+  /// The voter's later entries continue another history, so the map stays until a recovery.
+  bool is_voter_set_back_ = false;
   std::string outdated_;  ///< FollowerStatus::outdated
   SessionId session_{};
 

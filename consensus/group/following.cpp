@@ -160,7 +160,11 @@ void Follower::State::take_map(const std::string& bytes) {
     return leave("the voter's log index is implausibly high");
   }
   // A recovery may return to older rules.
-  if (map.generation > map_.generation) outdated_.clear();
+  if (map.generation > map_.generation) {
+    outdated_.clear();
+    is_voter_set_back_ = false;
+  }
+  if (is_voter_set_back_) return;
   map_ = std::move(map);
   has_map_ = true;
   watch_map();
@@ -168,6 +172,7 @@ void Follower::State::take_map(const std::string& bytes) {
 
 void Follower::State::handle(const Changes& message) {
   ++messages_;
+  if (is_voter_set_back_) return confirm();
   const bool gap = !has_map_ || message.previous != map_.index;
   if (gap && !mutated(Mutation::kFollowerSkipsGaps)) return leave("changes are missing");
   if (message.last > map_.index + raft::kMaxCatchUp) {
@@ -223,6 +228,7 @@ void Follower::State::handle(const Beat& message) {
   term_ = message.term;
   leader_ = message.leader;
   is_leaderless_ = !leader_;
+  if (is_ahead_of_only_voter()) is_voter_set_back_ = true;
   if (leader_) led_ = now_;
   if (!leader_ && now_ - led_ >= options_.leaderless_timeout) leave("the voter knows no leader");
 }
@@ -250,12 +256,15 @@ void Follower::State::confirm() {
   next_confirm_ = now_ + interval();
 }
 
-/// A voter without peers never lags, so its data_dir was set back.
+/// A voter without peers never lags, so its data_dir was set back. Older releases name themselves
+/// as the leader before they have applied their log, so they prove nothing.
 bool Follower::State::is_ahead_of_only_voter() const {
   const auto is_voter = [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   };
-  return leader_ && voters_index_ < map_.index &&
+  if (!leader_ || voters_index_ >= map_.index || voters_program_.rules < 3) return false;
+  const auto leader = map_.members.find(*leader_);
+  return leader != map_.members.end() && leader->second.address == voter_ &&
          std::ranges::count_if(map_.members, is_voter) == 1;
 }
 
@@ -264,7 +273,7 @@ void Follower::State::check_whether_behind() {
                      now_ <= led_ + interval() * options_.follow_patience;
   // A new connection proves nothing while no voter knows a leader.
   const bool stays_behind = is_leaderless_ && behind_since_ != base::kNever;
-  if (hears && !stays_behind && !is_ahead_of_only_voter() && has_map_ && outdated_.empty() &&
+  if (hears && !stays_behind && !is_voter_set_back_ && has_map_ && outdated_.empty() &&
       map_.index >= voters_index_) {
     tries_ = 0;
     behind_since_ = base::kNever;

@@ -113,7 +113,8 @@ struct Format {
     io.require(m.name.size() <= cluster::kMaxNameBytes);
   }
   static void fields(auto& io, Is<LinkState> auto& m) {
-    io(m.unreached_members, m.unreached_backends, m.silent_backends, m.health, m.observers);
+    io(m.unreached_members, m.unreached_backends, m.silent_backends, m.health, m.observers,
+       m.next_backend);
     io.require(std::ranges::is_sorted(m.unreached_members) &&
                std::ranges::is_sorted(m.unreached_backends) &&
                std::ranges::is_sorted(m.silent_backends) &&

@@ -239,7 +239,9 @@ void Group::State::finish_event() {
   if (leads_ && (deliberate_wanted_ || now_ >= jury_.next_deadline())) deliberate();
   if (leads_) watch_rules();
   start_own_requests();
-  feed_.pump(map_, {term_, leader_}, now_);
+  // Observers take a leader's index for the newest one.
+  const bool is_replaying = leads_ && map_.index < inherited_;
+  feed_.pump(map_, {term_, is_replaying ? std::nullopt : leader_}, now_);
   if (floods() && now_ >= next_flood_) {
     flood();
     feed_.share(link_states_.table());

@@ -248,13 +248,21 @@ class Mishaps(ShardsTest):
         voter.proxy.freeze()
         shutil.copytree(voter.data_dir, self.path("snapshot"))
         voter.proxy.thaw()
-        for number in range(20):
-            self.assertEqual(voter.change(do="pool set", pool="p", readmit_after=2 + number % 2)[0], 200)
+
+        def commit(count):
+            for number in range(count):
+                self.assertEqual(voter.change(do="pool set", pool="p", readmit_after=2 + number % 2)[0], 200)
+        commit(20)
         self.wait_until_applied(observer, voter)
         voter.kill()
         voter.lose_disk()
         shutil.copytree(self.path("snapshot"), voter.data_dir)
         for one in (observer, voter.start()):
+            self.wait_for_status(one, "set back")
+        applied = observer.standing()["applied"]
+        commit(60)
+        self.assertEqual(observer.standing()["applied"], applied)
+        for one in (observer, voter):
             self.wait_for_status(one, "set back")
         voter.end()
         self.ok(run(harness.QUORATE, "member", "recover", "--config", voter.config, "--force", env=self.env))
