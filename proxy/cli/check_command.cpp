@@ -135,8 +135,12 @@ Inspection inspect(const Visit& visit) {
   if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
     return process::inspect_seed(pool, visit.backend.address);
   }
-  if (!visit.named_as) return process::inspect_server(pool, visit.backend);
-  return process::inspect_redis(visit.backend, *visit.named_as, pool.limits.connect_timeout);
+  if (visit.named_as) {
+    return process::inspect_redis(visit.backend, *visit.named_as, pool.limits.connect_timeout);
+  }
+  Inspection found = process::inspect_server(pool, visit.backend);
+  if (found.ok()) found.problem = found.warning();
+  return found;
 }
 
 void compare_shards(std::vector<Visit>& visits) {

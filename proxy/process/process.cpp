@@ -664,12 +664,13 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
     auto command = command_of(body);  // the map may have changed during the check
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
     for (const ServerCheck::Failure& failure : failures) {
-      if (replaces || !failure.is_absent) {
+      if (failure.is_absent ? replaces : !failure.is_warning) {
         return answer(409, outcome_json({}, "invalid",
                                         "nothing was changed, because " + failure.text +
                                             " (--skip-check changes it anyway)"));
       }
-      command.value().consequences.push_back(failure.text + "; it is not used until it passes");
+      command.value().consequences.push_back(
+          failure.text + (failure.is_absent ? "; it is not used until it passes" : ""));
     }
     operator_steps_->carry_out(std::move(command).value(), answer);
   };

@@ -66,6 +66,9 @@ struct InspectionJob {
       std::string twin = objection_to_twin(*map, backend->serial, {.run_id = found.run_id});
       if (!twin.empty()) found.problem = std::move(twin);
     }
+    if (found.ok() && !found.warning().empty()) {
+      failure = {.text = backend->rules.address + " " + found.warning(), .is_warning = true};
+    }
     if (found.ok() || (found.problem == redis::kNeedsReplicas && is_being_released(agreed))) return;
     const std::string why = control::failure_text(found.problem);
     failure.is_absent =

@@ -21,8 +21,9 @@ namespace quorate::process {
 class ServerCheck {
  public:
   struct Failure {
-    std::string text;        ///< names the server and the reason
-    bool is_absent = false;  ///< the server does not answer, and may fit the pool once it runs
+    std::string text;         ///< names the server and the reason
+    bool is_absent = false;   ///< the server does not answer, and may fit the pool once it runs
+    bool is_warning = false;  ///< the server fits the pool, but one feature fails
   };
   using OnDone = std::function<void(const std::vector<Failure>&)>;
 

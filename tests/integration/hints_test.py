@@ -277,6 +277,17 @@ class Copies(HintsTest):
                 self.assert_refused(member, servers[1], new, reason, *["--shard", backends[0]] * (mode == "all"))
             self.assert_mended(member.proxy)
 
+    def test_a_server_that_lacks_only_one_feature_is_accepted_with_a_warning(self):
+        servers, = self.shard_servers()
+        member, = self.found_with_shards([servers])
+        self.fill(member.proxy)
+        new = self.shard_server()
+        ask(new, "ACL", "SETUSER", "default", "-failover")
+        replace = "backend", "replace", servers[1].address, new.address
+        self.assertIn("refuses FAILOVER", self.ok(member.cli(*replace, "--dry-run")))
+        self.ok(member.cli(*replace, "--yes"))
+        self.wait_for_copies(member, [[servers[0], new]])
+
     def test_a_server_is_refused_while_another_member_would_send_it_no_password(self):
         servers = [self.redis("--requirepass", "hush") for _ in range(2)]
         a, b = self.found("ab", {"backends": [{"address": servers[0].address, "password": "hush"}]})
@@ -400,14 +411,28 @@ class Members(HintsTest):
         self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
         self.assertTrue(leader.standing()["in_touch"])
 
+    def test_a_voter_without_a_map_does_not_make_a_dead_server_a_network_fault(self):
+        server = self.redis()
+        a, b, *others = self.found("abcde", {"backends": [server.address]})
+        self.fill(a.proxy)
+        for member in b, *others:
+            member.kill()
+        self.hint(a.proxy, "no_quorum", "start the voters")
+        b.start()
+        self.incident(a.proxy, "no_quorum", "reaches 2 of 5")
+        server.kill()
+        time.sleep(2)  # a voter's answers count only after a whole health check
+        self.hint(a.proxy, "unavailable:p", "start the server")
+
     def test_a_member_gets_the_right_secret(self):
         a, _, c = self.three()
         c.end()
         secret = c.cluster["secret"]
         c.cluster["secret"] = "another secret, which is wrong"
         c.write_config()
-        self.hint(c.start().proxy, "no_quorum", "the same [cluster] secret")
-        self.hint(a.proxy, "member_down:c", "the same [cluster] secret")
+        advice = "the same [cluster] secret, and restart only those whose secret changes"
+        self.hint(c.start().proxy, "no_quorum", advice)
+        self.hint(a.proxy, "member_down:c", advice)
         c.end()
         c.cluster["secret"] = secret
         c.write_config()

@@ -117,9 +117,10 @@ class OwnTroubles(ShardsTest):
         self.assertEqual(ask("GET", "before"), b"v")
 
     def test_a_proxy_that_starts_without_dns_names_that_cause(self):
-        self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", "silent"))
-        proxy = self.quorate({"p": {"backends": ["s.invalid:6379"]}}, ready=False)
-        wait_until(lambda: "repair DNS" in proxy.get("/api/v1/status")[1], "the hint")
+        for answer in "silent", "":
+            self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", answer))
+            proxy = self.quorate({"p": {"backends": ["s.invalid:6379"]}}, ready=False)
+            wait_until(lambda: "repair DNS" in proxy.get("/api/v1/status")[1], "the hint")
 
     def test_a_starved_voter_says_so_and_ejects_no_server_that_starves_with_it(self):
         server = self.redis()

@@ -128,7 +128,7 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
   } else if (text.find("secrets differ") != std::string_view::npos) {
     incident.why = "its secret differs";
     incident.advice =
-        "give " + name + " and the other members the same [cluster] secret, and restart it";
+        "give all members the same [cluster] secret, and restart only those whose secret changes";
     incident.command.clear();
   } else if (text.find(cluster::kStopped) != std::string_view::npos) {
     incident.why = cluster::kStopped;

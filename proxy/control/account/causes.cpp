@@ -143,8 +143,11 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "wait until the server has loaded its data";
   } else if (failure.starts_with("MISCONF")) {
     incident.advice = "mend the server's disk, so that it can save again";
-  } else if (failure.find("DNS") != std::string::npos) {
-    incident.advice = "repair DNS, or the server's record; to test it";
+  } else if (failure.find("DNS") != std::string::npos ||
+             failure.find("does not resolve") != std::string::npos) {
+    incident.advice =
+        "repair DNS or the server's record, and replace the server only if it is lost for good; to "
+        "test the name";
     incident.command = "quorate check --online " + situation.config_file;
   } else if (fails_only_here(situation, backend) || answers_a_voter(situation, backend)) {
     incident.advice = "check the network between this proxy and the server; to test it";

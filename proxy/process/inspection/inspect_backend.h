@@ -36,6 +36,8 @@ struct Inspection {
   tls::Peer peer;                 ///< empty without TLS
 
   bool ok() const { return problem.empty(); }
+  /// Returns the feature that fails although the server can serve this pool, or "".
+  std::string warning() const { return shard.seen ? shard.seen->capabilities.warning : ""; }
 };
 
 /// The role in which a pool uses a Redis server.

@@ -64,7 +64,7 @@ std::string inspect_shard_server(io::ServerConnection& connection, const config:
   seen.view = seen.mark.view;
   if (seen.software.release < 602) return "is too old: a shard needs Redis 6.2 or newer";
   seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
-  return first_of({seen.capabilities.refusal, seen.capabilities.warning,
+  return first_of({seen.capabilities.refusal,
                    seen.complaint.empty() ? "" : "refuses " + seen.complaint,
                    objection_to_role(seen), objection_to_origin(pool, backend, seen.mark.origin)});
 }
