@@ -89,7 +89,7 @@ std::string withheld_password(const config::Settings& settings, const std::strin
   const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
   return "pool " + pool->name + ": " + address + " is sent no password: " +
          (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
-                    : "add it to backends or password_hosts") +
+                    : "add its host to password_hosts, or its address to backends,") +
          " in the file of each proxy, and reload";
 }
 

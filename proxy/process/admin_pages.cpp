@@ -37,6 +37,12 @@ void AdminPages::on_topology() {
 }
 
 admin::Readiness AdminPages::readiness() {
+  admin::Readiness result = check_readiness(!has_been_ready_);
+  has_been_ready_ = has_been_ready_ || result.ready;
+  return result;
+}
+
+admin::Readiness AdminPages::check_readiness(bool is_starting) {
   admin::Readiness result{.ready = from_.phase == Phase::kServing, .lines = {}};
   result.lines = control::readiness_lines(from_.accountant.fresh_account());
   if (!result.ready) result.lines.emplace_back("[-]draining");
@@ -55,19 +61,20 @@ admin::Readiness AdminPages::readiness() {
   }
   const auto all_motions = motions();
   for (const auto& pool : from_.topology.plan().pools) {
-    if (pool != nullptr && !check_pool(*pool, all_motions, result.lines)) result.ready = false;
+    if (pool != nullptr && !check_pool(*pool, all_motions, is_starting, result.lines))
+      result.ready = false;
   }
-  has_been_ready_ = has_been_ready_ || result.ready;
   return result;
 }
 
 /// Returns true if the pool is ready. Appends the pool's lines of /readyz?verbose.
 bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
-                            std::vector<std::string>& lines) const {
+                            bool is_starting, std::vector<std::string>& lines) const {
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
-    lines.push_back("[-]pool " + pool.name + ": " + from_.accountant.problem_of(pool, standing()));
-    return false;
+    lines.push_back((is_starting ? "[-]pool " : "[!]pool ") + pool.name + ": " +
+                    from_.accountant.problem_of(pool, standing()));
+    return !is_starting;
   }
   size_t count = 0;
   size_t tried = 0;
@@ -78,7 +85,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
     tried += from_.health.was_probed(backend->id) ? 1 : 0;
     answering += from_.health.answers(backend->id) ? 1 : 0;
   }
-  const bool ready = tried == count;
+  const bool ready = !is_starting || tried == count;
   lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
                   " of " + std::to_string(count) + " backends answer");
   if (agreed == nullptr) return ready;  // a pool with discovery
@@ -100,8 +107,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
         return one.second.pool == agreed->serial &&
                one.second.state == cluster::BackendState::kEjected;
       });
-  const bool waits =
-      !has_been_ready_ && !has_lost_servers && motion->second.unserved == cluster::kSlots;
+  const bool waits = is_starting && !has_lost_servers && motion->second.unserved == cluster::kSlots;
   lines.push_back(slots_line(pool.name, motion->second, waits));
   return ready && !waits;
 }

@@ -56,6 +56,9 @@ class AdminPages final : public admin::Pages {
   void on_topology();
 
   admin::Readiness readiness() override;
+  /// Only a starting proxy waits for its pools and for the first check of each server. A later pool
+  /// or server reaches all proxies at once, and would make the whole fleet unready.
+  admin::Readiness check_readiness(bool is_starting);
   void metrics(std::function<void(std::string)> answer) override;
   void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
@@ -72,7 +75,7 @@ class AdminPages final : public admin::Pages {
  private:
   using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
 
-  bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
+  bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;
   Motions motions();

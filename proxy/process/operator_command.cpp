@@ -155,6 +155,10 @@ class Planner {
     if (old.state != cluster::BackendState::kDraining) {
       command_.steps.emplace_back(cluster::Change(cluster::DrainBackend{old.serial, force}));
     }
+    // The addition alone would copy less.
+    if (auto line = describe_copies(map_, map_after(command_, map_), pool)) {
+      command_.consequences = {std::move(*line)};
+    }
     command_.text += ", drain " + pool.rules.name + "/" + old.rules.name + ", then remove it";
     return {};
   }

@@ -276,7 +276,7 @@ std::string Process::send_offer() {
   upgrade::Offer offer{.admin_port = admin_socket_ != nullptr ? admin_socket_->port() : uint16_t{0},
                        .token = admin_token_,
                        .has_log = changeover_->has_log()};
-  for (const auto& [subject, line] : obstacles_in(pages_.readiness()))
+  for (const auto& [subject, line] : obstacles_in(pages_.check_readiness(/*is_starting=*/true)))
     offer.unready.push_back(subject);
   for (const auto& pool : topology_.plan().pools) {
     if (pool != nullptr && has_answering_backend(topology_.plan(), evidence_.health(), pool->id)) {

@@ -183,9 +183,10 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "fewer_copies:p", "if it is lost for good")
         refused = self.follow(incident, "--yes", NEW_ADDRESS=servers[3].address)
         self.assertNotEqual(refused.returncode, 0)
-        self.assertRegex(refused.stderr, "password_hosts .* reload; then repeat this command")
-        member.pools["p"]["password_hosts"] = [f"{HOST}/32"]
+        self.assertRegex(refused.stderr, "its host to password_hosts, .* reload; then repeat this command")
+        member.pools["p"]["password_hosts"] = [HOST]
         self.reload(member)
+        self.assertIn("copies 33.3 %", self.ok(self.follow(incident, "--dry-run", NEW_ADDRESS=servers[3].address)))
         self.obey(incident, "--yes", NEW_ADDRESS=servers[3].address)
         self.assert_mended(member.proxy)
 
@@ -308,9 +309,11 @@ class Copies(HintsTest):
         incident = self.incident(member.proxy, "unavailable:p", "pool recover", *(one.address for one in servers[:2]))
         self.obey(incident)
         self.obey({"command": incident["command"].replace("--dry-run", "--yes")})
-        for _ in range(2):
+        for is_first in True, False:
             self.obey(self.hint(member.proxy, "fewer_copies:p", "lost for good"), "--yes",
                       NEW_ADDRESS=self.redis().address)
+            if is_first:
+                self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
         self.assert_mended(member.proxy)
 
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):
@@ -410,6 +413,23 @@ class Members(HintsTest):
         self.hint(leader.proxy, f"member_down:{dead.name}", "start it again")
         self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
         self.assertTrue(leader.standing()["in_touch"])
+
+    def test_a_new_server_or_pool_does_not_make_the_fleet_unready(self):
+        members = self.found("abc", {"backends": [self.redis().address], "probe_interval": "2s"})
+        for member in members:
+            member.proxy.wait_until_ready()
+        silent = self.redis()
+        silent.freeze()
+        self.addCleanup(silent.thaw)
+        self.ok(members[0].cli("backend", "add", silent.address, "--skip-check", "--yes"))
+        self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
+        for member in members:
+            member.pools["q"] = {"listen": f"{HOST}:{free_port()}", "protocol": "redis", "discovery": "cluster",
+                                 "backends": [f"{HOST}:1"]}
+            self.reload(member)
+        for member in members:
+            self.incident(member.proxy, "discovery:q")
+        wait_until(lambda: all(one.get("/readyz")[0] == 200 for one in members), "all proxies to be ready")
 
     def test_a_voter_without_a_map_does_not_make_a_dead_server_a_network_fault(self):
         server = self.redis()

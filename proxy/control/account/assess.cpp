@@ -191,7 +191,7 @@ Finding lost_quorum(const Situation& situation) {
     incident.advice =
         "stop that voter, run `quorate member recover` on its host, and start it again";
   } else if (const auto stop = first_stop(situation)) {
-    incident.advice = stop->advice;
+    incident.advice = stop->advice + "; also start any voter that is down";
   } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;

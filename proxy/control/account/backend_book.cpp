@@ -68,8 +68,23 @@ bool is_barred(const cluster::ClusterMap& map, const cluster::Backend& backend) 
       [](const cluster::Backend* one) { return !one->obstacle.text.empty(); });
 }
 
-bool has_frozen_slots(const cluster::Pool& pool) {
-  return std::ranges::any_of(pool.slots, [&pool](const auto& run) { return is_frozen(pool, run); });
+/// Returns why no slot of the pool is copied, or "". A slot moves only to a complete set of
+/// servers.
+std::string_view obstacle_to_resync(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  if (std::ranges::any_of(pool.slots, [&pool](const auto& run) { return is_frozen(pool, run); })) {
+    return "cannot be filled, because slots have lost their majority";
+  }
+  const auto is_missing = [&](const auto& one) {
+    const cluster::Backend& backend = one.second;
+    if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved)
+      return false;
+    const Duty duty = duty_of(map, backend);
+    return (duty == Duty::kWaits || duty == Duty::kEjected) && !holds_slots(pool, backend.serial);
+  };
+  const bool waits =
+      pool.rules.versioned() && std::ranges::any_of(map.backends, is_missing) &&
+      std::ranges::count(pool.slots, cluster::SlotPhase::kJoint, &cluster::SlotRun::phase) == 0;
+  return waits ? "its resync waits until the missing servers are back or replaced" : "";
 }
 
 std::string drill_field(const BackendSight& sight) {
@@ -142,8 +157,7 @@ std::string BackendSight::reason() const {
                                         : "ejected after health checks";
     case Duty::kWaits: return "waits to be admitted";
     case Duty::kFills:
-      return lacks_source ? "cannot be filled, because slots have lost their majority"
-                          : "is being filled (resync)";
+      return resync_obstacle.empty() ? "is being filled (resync)" : std::string(resync_obstacle);
     case Duty::kSpare: return "stands by";
     case Duty::kRests: return "has no keys to serve";
     case Duty::kServes: break;
@@ -175,8 +189,8 @@ void BackendBook::on_plan(const cluster::ClusterMap& map, const relay::ServingPl
     sight.serial = backend->serial;
     sight.by_operator = is_agreed && agreed->second.by_operator;
     sight.is_barred = is_agreed && is_barred(map, agreed->second);
-    sight.lacks_source =
-        duty == Duty::kFills && has_frozen_slots(map.pools.at(agreed->second.pool));
+    sight.resync_obstacle =
+        duty == Duty::kFills ? obstacle_to_resync(map, map.pools.at(agreed->second.pool)) : "";
     entry.agreed_run_id = backend->run_id;
     entry.needs_same_process =
         pool.protocol == cluster::Protocol::kRedis && (pool.versioned() || pool.has_followers());

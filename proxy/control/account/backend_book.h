@@ -48,7 +48,7 @@ struct BackendSight {
   bool is_stranger = false;
   /// True if the server is foreign, or is the first of a new shard that the leader cannot open.
   bool is_barred = false;
-  bool lacks_source = false;  ///< true if its pool has slots that no majority can fill
+  std::string_view resync_obstacle;  ///< why no slot is copied to it, or ""; a string literal
   bool in_use = false;
   bool is_away = false;           ///< true from the beginning of an outage until it is in use again
   uint64_t since_ms = 0;          ///< the beginning of the outage, or of the present duty

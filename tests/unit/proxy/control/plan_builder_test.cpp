@@ -224,8 +224,8 @@ TEST_CASE("differences between the file and the map are said, and only they") {
   change(map, cluster::RemoveBackend{serial_of(map, "a")});
   CHECK(differences(settings, map) ==
         std::vector<std::string>{
-            "pool p: 127.0.0.1:4 is sent no password: add it to backends or "
-            "password_hosts in the file of each proxy, and reload",
+            "pool p: 127.0.0.1:4 is sent no password: add its host to password_hosts, or its "
+            "address to backends, in the file of each proxy, and reload",
             "pool p: the configuration file lists backend a, which the cluster does not have; "
             "delete that line, or run quorate backend add",
             "pool p: backend d is in the cluster, but not in the configuration file"});
