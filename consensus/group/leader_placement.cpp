@@ -17,7 +17,7 @@ constexpr std::chrono::milliseconds kServerDetectionSkew{450};
 
 struct Fitness {
   size_t pools = 0;      ///< must be equal, because cluster::better_leader() decides by it
-  size_t survivors = 0;  ///< the servers in use of shards that wait for a failover or a drop
+  size_t survivors = 0;  ///< the servers of shards that wait for a failover or a drop
   size_t primaries = 0;
   size_t replicas = 0;
   size_t members = 0;
@@ -30,19 +30,22 @@ struct Fitness {
   }
 };
 
-/// Returns true if `backend` is in use in its shard, beside a server that no voter reaches.
+/// Returns true if `backend` is needed because its shard has lost a server: one that has restarted,
+/// or that no voter reaches. Any server of the shard may have the data of a lost primary.
 bool is_survivor(const cluster::ClusterMap& map, const cluster::Shard& shard,
                  cluster::BackendSerial backend, const Connectivity& table) {
   const cluster::Pool& pool = map.pools.at(map.backends.at(backend).pool);
   const auto is_lost = [&](const cluster::ShardServer& server) {
+    const std::string& run_id = map.backends.at(server.backend).run_id;
+    if (!run_id.empty() && !server.run_id.empty() && run_id != server.run_id) return true;
     return std::ranges::none_of(table.members, [&](const auto& one) {
       return checks_servers(map, one.first, pool) && one.second.reaches(server.backend);
     });
   };
   const bool is_in_use =
       shard.primary.backend == backend || shard.find_follower(backend) != nullptr;
-  return is_in_use && (is_lost(shard.primary) ||
-                       std::ranges::any_of(shard.followers, is_lost, &cluster::Follower::server));
+  return is_lost(shard.primary) ||
+         (is_in_use && std::ranges::any_of(shard.followers, is_lost, &cluster::Follower::server));
 }
 
 /// Returns nullopt if the member cannot lead.

@@ -22,8 +22,11 @@ constexpr std::chrono::seconds kLeaderTransferTime{3};
 bool is_missed_only_here(const Desk& desk, BackendSerial backend) {
   const Watch& watch = desk.watch(backend);
   const Sighting* primary = desk.sound_primary();
-  return desk.answers_others(backend) && watch.silent_from > desk.now() - kLeaderTransferTime &&
-         primary != nullptr && primary->replicas >= desk.shard().followers.size();
+  // If only the leader reaches the primary, then no proxy acknowledges a write before the drop.
+  const bool can_wait = desk.answers_others(desk.shard().primary.backend) ||
+                        watch.silent_from > desk.now() - kLeaderTransferTime;
+  return desk.answers_others(backend) && can_wait && primary != nullptr &&
+         primary->replicas >= desk.shard().followers.size();
 }
 
 bool has_fallen_away(const Desk& desk, const Trail& trail, const Follower& follower) {
