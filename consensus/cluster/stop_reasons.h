@@ -17,6 +17,14 @@ inline constexpr std::string_view kSetBack = "data_dir was set back to an earlie
 /// Any other reason. Only the member's own status tells it.
 inline constexpr std::string_view kStopped = "the member has stopped";
 
+/// Returns true if `text` contains one of the reasons above.
+constexpr bool tells_of_stop(std::string_view text) {
+  const auto has = [text](std::string_view reason) {
+    return text.find(reason) != std::string_view::npos;
+  };
+  return has(kDiskFailed) || has(kSetBack) || has(kStopped);
+}
+
 /// A member counts its starts in data_dir. The high half of its nonce is this tag plus the count,
 /// so the log tells of each start that a data_dir has forgotten. Older releases draw all bits.
 inline constexpr uint64_t kStartsTag = uint64_t{0x5354415254} << 24;

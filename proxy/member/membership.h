@@ -81,7 +81,9 @@ struct Standing {
   std::string leader;     ///< the leader's name; empty if unknown
   std::string voter;      ///< address of the voter that an observer follows or dials
   std::string problem;    ///< "address: reason" of the last failure to follow, or empty
-  std::string stopped;    ///< why the member has stopped, or empty
+  /// By address: why an observer has failed to follow a voter since it was last in touch.
+  std::map<std::string, std::string> voter_problems;
+  std::string stopped;  ///< why the member has stopped, or empty
   bool is_disk_stalled = false;
   cluster::RulesVersion known_rules = cluster::kNewestRules;
   std::string outdated;  ///< why this proxy is too old to follow its cluster, or empty

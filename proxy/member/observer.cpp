@@ -47,13 +47,16 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   PeerPort::Upcalls port;
   port.on_voter_connected = [this](const cluster::Program& program) {
     problem_.clear();
+    voter_problems_.erase(follower_->status(monotonic_now()).voter);
     follower_->on_connected(program, monotonic_now());
   };
   port.on_voter_message = [this](std::string_view bytes) {
+    if (!voter_problems_.empty() && standing().in_touch) voter_problems_.clear();
     return follower_->on_message(bytes, monotonic_now());
   };
   port.on_voter_lost = [this](const std::string& why) {
     problem_ = why;
+    voter_problems_[follower_->status(monotonic_now()).voter] = why;
     if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
     follower_->on_lost(monotonic_now());
     again_ = true;
@@ -205,6 +208,7 @@ Standing Observer::standing() const {
   standing.voter = status.voter;
   standing.problem =
       status.is_voter_set_back ? status.voter + ": " + std::string(cluster::kSetBack) : problem_;
+  standing.voter_problems = voter_problems_;
   standing.known_rules = own_program(settings_).rules;
   if (!standing.in_touch) standing.outdated = status.outdated.empty() ? refused_ : status.outdated;
   return standing;

@@ -62,7 +62,8 @@ class Observer final : public Membership {
   std::optional<group::Follower> follower_;
   std::shared_ptr<const cluster::ClusterMap> map_;
   std::map<group::RequestId, Answer> requests_;
-  std::string problem_;  ///< Standing::problem
+  std::string problem_;                                ///< Standing::problem
+  std::map<std::string, std::string> voter_problems_;  ///< see Standing
   std::string refused_;  ///< why a voter has refused this proxy as too old, or empty
   uint64_t last_request_ = 0;
   bool pumping_ = false;

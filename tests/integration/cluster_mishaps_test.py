@@ -4,6 +4,7 @@ import contextlib
 import os
 import resource
 import shutil
+import time
 
 import harness
 from harness import HOST, free_port, run, wait_until
@@ -37,6 +38,25 @@ class Mishaps(ShardsTest):
 
     def wait_for_stop(self, member, text):
         wait_until(lambda: text in member.standing().get("stopped", ""), f"{member.name} to stop")
+
+    def test_the_proxies_stay_ready_if_most_disks_are_full_and_a_server_dies(self):
+        server = self.redis()
+        members = self.found("abc", {"backends": [server.address]})
+        for one in members:
+            one.proxy.wait_until_ready()
+        leader = self.leader(members)
+        self.commit(leader)
+        victims = [one for one in members if one is not leader]
+        for one in victims:
+            resource.prlimit(one.proxy.pid, resource.RLIMIT_FSIZE, (1, UNLIMITED))
+        server.kill()
+        leader.change(timeout=1, do="member add", name="late", address="127.0.0.1:1")
+        for one in victims:
+            self.wait_for_stop(one, "the disk failed")
+        for one in members:
+            self.wait_for_status(one, "refuses all")
+        time.sleep(2)  # a proxy becomes unready only after a second
+        wait_until(lambda: all(one.get("/readyz")[0] == 200 for one in members), "all proxies to be ready")
 
     def test_a_leader_with_a_full_disk_follows_and_then_votes_again(self):
         self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],

@@ -71,6 +71,38 @@ class All(CutTest):
         replica.kill()
         self.wait_for(lambda: replica.address not in self.counting(leader), "the replica to be dropped")
 
+    def cut_leader_from_replica_while_no_voter_is_better(self):
+        """Returns the primary and the replica of the shard."""
+        self.servers = [self.server(f"s{number}") for number in range(4)]
+        shards = [self.servers[:2], self.servers[2:]]
+        a, b, c = self.members = self.found_with_shards(shards, names="abc")
+        self.settle()
+        for servers in shards:
+            servers.sort(key=lambda one, primary=self.primary_of(a, servers): one is not primary)
+        primary, replica = shards[0]
+        self.cut((a, replica), (b, shards[1][1]), (c, shards[1][0]))
+        self.keeps(lambda: replica.address in self.counting(b), "the replica is in sync", 4)
+        return primary, replica
+
+    def test_a_replica_stays_and_takes_over_although_each_voter_misses_a_server(self):
+        primary, replica = self.cut_leader_from_replica_while_no_voter_is_better()
+        self.restart_empty(primary)
+        self.wait_for(lambda: self.primary_of(self.members[1], [primary, replica]) is replica, "the failover")
+
+    def test_a_replica_that_the_leader_misses_is_dropped_when_it_loses_its_primary(self):
+        primary, replica = self.cut_leader_from_replica_while_no_voter_is_better()
+        self.cut((primary, replica))
+        self.wait_for(lambda: replica.address not in self.counting(self.members[1]), "the replica to be dropped")
+
+    def test_an_observer_without_voters_stays_unready_although_one_of_them_is_dead(self):
+        primary, _ = self.start_all()
+        a, b, c = self.members
+        observer = self.start_observer()
+        c.kill()
+        self.cut((observer, a), (observer, b), (observer, primary))
+        self.wait_for(lambda: not is_ready(observer), "the observer to be unready")
+        self.keeps(lambda: not is_ready(observer), "the observer is unready", 5)
+
     def test_a_proxy_without_peers_is_unready_once_its_map_is_old(self):
         primary, replica = self.start_all()
         a, b, c = self.members
@@ -166,6 +198,16 @@ class Quorum(CutTest):
         self.cut((a, b))
         self.wait_until_served(self.members, "the cut")
         c.kill()
+        self.wait_for(lambda: all("has no quorum" in headline(one) for one in (a, b)), "the loss of the quorum")
+        self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
+
+    def test_two_voters_stay_ready_if_they_lose_their_link_after_the_third_has_died(self):
+        self.start_quorum()
+        a, b, c = self.members
+        c.kill()
+        self.wait_until_served([a, b], "the death")
+        self.wait_for(lambda: "member c is down" in headline(b), "the slots to move")
+        self.cut((a, b))
         self.wait_for(lambda: all("has no quorum" in headline(one) for one in (a, b)), "the loss of the quorum")
         self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
 

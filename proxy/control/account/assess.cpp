@@ -183,6 +183,10 @@ Finding lost_quorum(const Situation& situation) {
   const auto is_about_certificate = [](const std::string& detail) {
     return detail.find("certificate") != std::string::npos;
   };
+  const auto is_running = [&](const auto& unreached) {
+    const cluster::Member* member = situation.map.find_member(unreached.first);
+    return member != nullptr && sight.connectivity.find(member->id) != nullptr;
+  };
   if (std::ranges::any_of(incident.details, is_about_certificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
     incident.command = "quorate reload" + situation.admin_option;
@@ -192,6 +196,11 @@ Finding lost_quorum(const Situation& situation) {
         "stop that voter, run `quorate member recover` on its host, and start it again";
   } else if (const auto stop = first_stop(situation)) {
     incident.advice = stop->advice + "; also start any voter that is down";
+  } else if (reached > voters / 2 && reached < voters &&
+             std::ranges::all_of(sight.unreached, is_running)) {
+    incident.why = "this proxy reaches no leader, although the other members run";
+    incident.advice =
+        "check the network between this proxy and member " + sight.unreached.begin()->first;
   } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;

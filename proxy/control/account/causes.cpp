@@ -237,6 +237,14 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
+  if (first([](const Cause& one) {
+        return one.backend->objection.starts_with("could not join");
+      }) != nullptr) {
+    incident.advice =
+        "check the server, its primary and the network between them; to see all reasons";
+    incident.command = "quorate backend list" + situation.admin_option;
+    return;
+  }
   const bool needs_help = first([](const Cause& one) {
                             return one.backend->in_use || !one.backend->objection.empty();
                           }) != nullptr;

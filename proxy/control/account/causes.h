@@ -11,7 +11,7 @@ namespace quorate::control {
 
 /// The advice for an incident that only a leader can end.
 inline constexpr const char* kRestoreLeader =
-    "first give this proxy a leader again: repair the voters, or the network";
+    "first give this proxy a leader again: repair the voters, or check the network";
 
 struct Cause {
   const BackendSight* backend = nullptr;

@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <functional>
 #include <set>
 #include <string_view>
 #include <utility>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/account/wording.h"
 #include "proxy/peer/silence.h"
 
@@ -137,7 +139,7 @@ class FleetComparison {
         }
       }
     }
-    if (knows_all_voters() || lacks_owner_everywhere()) return {};
+    if (!may_miss_better_voter() || lacks_owner_everywhere()) return {};
     return Better{"the proxies that it cannot reach may serve everything"};
   }
   bool refuses() const { return !refusals_.empty(); }
@@ -178,23 +180,39 @@ class FleetComparison {
            });
   }
 
-  /// With a leader, an unknown voter is cut off from the majority. A voter whose host refuses the
-  /// connection does not run. A leader that sends no link state does not hear this proxy.
-  bool knows_all_voters() const {
+  /// Returns true if the voter has given up its vote, or if its host refuses the connection.
+  bool is_out(const cluster::Member& voter) const {
+    const ClusterSight& sight = situation_.cluster;
+    const auto shows_it = [](const auto& problems, const std::string& key) {
+      const auto why = problems.find(key);
+      return why != problems.end() &&
+             (why->second.ends_with("connection refused") || cluster::tells_of_stop(why->second));
+    };
+    return shows_it(sight.unreached, voter.name) || shows_it(sight.voter_problems, voter.address);
+  }
+
+  size_t count_voters(auto holds) const {
+    return std::ranges::count_if(situation_.map.members, [&](const auto& one) {
+      return one.second.role == cluster::MemberRole::kVoter && holds(one.second);
+    });
+  }
+  bool is_majority(auto holds) const {
+    return count_voters(holds) > count_voters(std::not_fn(holds));
+  }
+
+  /// Returns true if a voter without a link state may do better. With a leader, such a voter is cut
+  /// off from the majority. A leader that sends no link state does not hear this proxy.
+  bool may_miss_better_voter() const {
     const ClusterSight& sight = situation_.cluster;
     const cluster::Member* leader = situation_.map.find_member(sight.leader);
     const bool is_heard = leader == nullptr || sight.connectivity.find(leader->id) != nullptr;
-    if ((sight.in_touch && is_heard) || is_gone(sight.problem)) return true;
-    return std::ranges::all_of(situation_.map.members, [&](const auto& entry) {
-      const cluster::Member& member = entry.second;
-      const auto unreached = sight.unreached.find(member.name);
-      return member.role != cluster::MemberRole::kVoter || member.name == sight.self ||
-             sight.connectivity.find(member.id) != nullptr ||
-             (unreached != sight.unreached.end() && is_gone(unreached->second));
-    });
+    if (sight.in_touch && is_heard) return false;
+    const auto may_vote = [this](const cluster::Member& one) { return !is_out(one); };
+    const auto is_unknown = [&](const cluster::Member& one) {
+      return one.name != sight.self && sight.connectivity.find(one.id) == nullptr && !is_out(one);
+    };
+    return count_voters(is_unknown) > 0 && is_majority(may_vote);
   }
-
-  static bool is_gone(const std::string& why) { return why.ends_with("connection refused"); }
 
   bool owns_slots(cluster::MemberId member) const {
     const cluster::ClusterMap& map = situation_.map;
@@ -206,25 +224,22 @@ class FleetComparison {
     });
   }
 
-  /// Returns true if an owner of slots does not run, and the voters that this proxy cannot see are
+  /// Returns true if the voters that this proxy cannot reach lack an owner of slots, too, and are
   /// too few to give its slots to another one.
   bool lacks_owner_everywhere() const {
     const ClusterSight& sight = situation_.cluster;
-    size_t voters = 0;
-    size_t unknown = 0;
-    bool has_lost_owner = false;
-    for (const auto& [id, member] : situation_.map.members) {
-      if (member.role != cluster::MemberRole::kVoter) continue;
-      ++voters;
-      const auto why = sight.unreached.find(member.name);
-      if (why == sight.unreached.end()) continue;
-      unknown += is_gone(why->second) ? 0 : 1;
-      has_lost_owner = has_lost_owner || (is_gone(why->second) && owns_slots(id));
-    }
+    const cluster::Member* self = situation_.map.find_member(sight.self);
+    const auto is_cut_off = [&](const cluster::Member& one) {
+      const bool lacks_link = self != nullptr && !sight.connectivity.are_linked(self->id, one.id);
+      return (lacks_link || sight.unreached.contains(one.name)) && !is_out(one);
+    };
+    const auto is_lost_owner = [&](const cluster::Member& one) {
+      return (is_out(one) || one.name == sight.self) && owns_slots(one.id);
+    };
     const auto is_about_owner = [](const Incident* one) {
       return one->kind == IncidentKind::kOwnerUnreachable;
     };
-    return has_lost_owner && 2 * unknown <= voters &&
+    return count_voters(is_lost_owner) > 0 && !is_majority(is_cut_off) &&
            std::ranges::all_of(refusals_, is_about_owner);
   }
 

@@ -128,8 +128,9 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
   // A voter without a leader takes the slots of its clients' keys. Their owner takes them back for
   // its next command.
   const auto is_cut_off = [this](const auto& one) {
+    const group::LinkState* state = situation_.cluster.connectivity.find(one.first);
     return one.second.role == cluster::MemberRole::kVoter &&
-           situation_.cluster.connectivity.find(one.first) == nullptr;
+           (state == nullptr || !state->unreached_members.empty());
   };
   if (situation_.cluster.connectivity.members.empty() ||
       std::ranges::none_of(situation_.map.members, is_cut_off)) {
@@ -172,9 +173,12 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
     owners.insert(name);
   }
   if (slots == 0) return;
-  Incident& incident = add(IncidentKind::kOwnerUnreachable, Severity::kDown,
-                           "refuses writes of " + slots_text(slots), Ids())
-                           .incident;
+  // Without a leader, a voter takes the slots of its clients' keys, unless another one competes.
+  Incident& incident =
+      add(IncidentKind::kOwnerUnreachable, Severity::kDown,
+          (sight.in_touch ? "refuses writes of " : "may refuse writes of ") + slots_text(slots),
+          Ids())
+          .incident;
   incident.why =
       "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
   incident.advice = sight.in_touch

@@ -254,6 +254,7 @@ control::ClusterSight Accountant::cluster_sight(const member::Standing& standing
           .stopped = standing.stopped,
           .outdated = standing.outdated,
           .problem = standing.problem,
+          .voter_problems = standing.voter_problems,
           .unreached = membership_->unreached_members(),
           .connectivity = *membership_->connectivity(),
           .in_touch_ms = in_touch_ms_};
