@@ -1,5 +1,7 @@
 #include "proxy/process/server_check.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -113,7 +115,7 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
     membership.check_login(member.address, server,
                            [results, name = member.name](const std::string& objection) {
                              if (objection.empty()) return results->end_part();
-                             results->end_part({"at proxy " + name + ", " + objection});
+                             results->end_part({fmt::format("at proxy {}, {}", name, objection)});
                            });
   }
 }
