@@ -179,8 +179,8 @@ Follower::Follower(Self process, const Options& options, std::vector<std::string
     : state_(std::make_unique<State>(std::move(process), options, std::move(voters), seed, now)) {}
 Follower::~Follower() = default;
 
-void Follower::on_connected(const cluster::Program& program, Instant now) {
-  state_->on_connected(program, now);
+void Follower::on_connected(raft::MemberId member, const cluster::Program& program, Instant now) {
+  state_->on_connected(member, program, now);
 }
 void Follower::on_lost(Instant now) { state_->on_lost(now); }
 bool Follower::on_message(std::string_view bytes, Instant now) {

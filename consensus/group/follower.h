@@ -46,8 +46,8 @@ class Follower {
   // ---- Events. `now` never goes back. on_message() returns false if the message is invalid; the
   // caller must then close the connection.
 
-  /// `program` is the voter's, from the handshake.
-  void on_connected(const cluster::Program& program, Instant now);
+  /// `member` and `program` are the voter's, from the handshake.
+  void on_connected(raft::MemberId member, const cluster::Program& program, Instant now);
   /// Reports that the connection has closed, or that connecting has failed.
   void on_lost(Instant now);
   [[nodiscard]] bool on_message(std::string_view bytes, Instant now);

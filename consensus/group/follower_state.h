@@ -15,7 +15,7 @@ class Follower::State {
   State(Self process, const Options& options, std::vector<std::string> voters, uint64_t seed,
         Instant now);
 
-  void on_connected(const cluster::Program& program, Instant now);
+  void on_connected(raft::MemberId member, const cluster::Program& program, Instant now);
   void on_lost(Instant now);
   bool on_message(std::string_view bytes, Instant now);
   void on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now);
@@ -78,6 +78,7 @@ class Follower::State {
   // The connection.
   std::vector<std::string> voters_;  ///< the initial addresses
   std::string voter_;
+  raft::MemberId voters_id_{};
   cluster::Program voters_program_;
   Link link_ = Link::kNone;
   bool heard_anything_ = false;  ///< on this connection

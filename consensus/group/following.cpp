@@ -86,10 +86,12 @@ void Follower::State::leave(const std::string& why) {
   output_.disconnect = true;
 }
 
-void Follower::State::on_connected(const cluster::Program& program, Instant now) {
+void Follower::State::on_connected(raft::MemberId member, const cluster::Program& program,
+                                   Instant now) {
   now_ = now;
   if (link_ != Link::kConnecting) return;
   link_ = Link::kOpen;
+  voters_id_ = member;
   voters_program_ = program;
   heard_anything_ = false;
   heard_ = led_ = now;
@@ -262,9 +264,7 @@ bool Follower::State::is_ahead_of_only_voter() const {
   const auto is_voter = [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   };
-  if (!leader_ || voters_index_ >= map_.index || voters_program_.rules < 3) return false;
-  const auto leader = map_.members.find(*leader_);
-  return leader != map_.members.end() && leader->second.address == voter_ &&
+  return leader_ == voters_id_ && voters_index_ < map_.index && voters_program_.rules >= 3 &&
          std::ranges::count_if(map_.members, is_voter) == 1;
 }
 

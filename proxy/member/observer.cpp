@@ -45,10 +45,10 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
     return member != map_->members.end() ? member->second.name : std::string();
   };
   PeerPort::Upcalls port;
-  port.on_voter_connected = [this](const cluster::Program& program) {
+  port.on_voter_connected = [this](raft::MemberId member, const cluster::Program& program) {
     problem_.clear();
     voter_problems_.erase(follower_->status(monotonic_now()).voter);
-    follower_->on_connected(program, monotonic_now());
+    follower_->on_connected(member, program, monotonic_now());
   };
   port.on_voter_message = [this](std::string_view bytes) {
     if (!voter_problems_.empty() && standing().in_touch) voter_problems_.clear();

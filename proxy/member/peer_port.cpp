@@ -215,7 +215,7 @@ void PeerPort::on_established(PeerLink& link) {
     }
     case Purpose::kVoter:
       voter_problems_.erase(link.address());
-      if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.program);
+      if (upcalls_.on_voter_connected) upcalls_.on_voter_connected(remote.member, remote.program);
       return;
     case Purpose::kQuestion: link.send_question(); return;
     case Purpose::kIncoming:

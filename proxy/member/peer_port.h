@@ -64,7 +64,7 @@ class PeerPort final : private io::Stream::Listener {
     std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
     std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
     // Events on the connection that connect_to_voter() opened.
-    std::function<void(const cluster::Program&)> on_voter_connected;
+    std::function<void(raft::MemberId, const cluster::Program&)> on_voter_connected;
     std::function<bool(std::string_view bytes)> on_voter_message;
     std::function<void(const std::string& why)> on_voter_lost;  ///< "address: why"
     /// Called once after all forwards and forward replies of one read.

@@ -57,6 +57,9 @@ class Mishaps(ShardsTest):
             self.wait_for_status(one, "refuses all")
         time.sleep(2)  # a proxy becomes unready only after a second
         wait_until(lambda: all(one.get("/readyz")[0] == 200 for one in members), "all proxies to be ready")
+        for _ in range(20):
+            time.sleep(0.1)
+            self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
 
     def test_a_leader_with_a_full_disk_follows_and_then_votes_again(self):
         self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
@@ -261,26 +264,41 @@ class Mishaps(ShardsTest):
         with contextlib.suppress(FileNotFoundError), open(f"{member.data_dir}/stored-indexes", "rb") as file:
             return file.read()
 
-    def test_an_observer_tells_that_its_only_voter_was_set_back_and_the_hint_works(self):
-        voter, = self.found("a", self.pool)
-        observer = self.join("o", [voter], self.pool, role="observer")
+    def commit_many(self, voter, count):
+        for number in range(count):
+            self.assertEqual(voter.change(do="pool set", pool="p", readmit_after=2 + number % 2)[0], 200)
+
+    def set_back_only_voter(self, voter, observer):
+        """Leaves the voter stopped, with a data_dir that is older than the observer's map."""
         observer.proxy.wait_until_ready()
         voter.proxy.freeze()
         shutil.copytree(voter.data_dir, self.path("snapshot"))
         voter.proxy.thaw()
-
-        def commit(count):
-            for number in range(count):
-                self.assertEqual(voter.change(do="pool set", pool="p", readmit_after=2 + number % 2)[0], 200)
-        commit(20)
+        self.commit_many(voter, 20)
         self.wait_until_applied(observer, voter)
         voter.kill()
         voter.lose_disk()
         shutil.copytree(self.path("snapshot"), voter.data_dir)
+
+    def test_an_observer_tells_that_its_only_voter_was_set_back_at_another_address(self):
+        new_peer = f"{HOST}:{free_port()}"
+        voter, = self.found("a", self.pool)
+        observer = self.member("o", self.pool, join=[voter.peer, new_peer], role="observer").start()
+        self.set_back_only_voter(voter, observer)
+        with open(voter.config) as file:
+            text = file.read()
+        self.write(voter.config, text.replace(voter.peer, new_peer))
+        voter.start()
+        self.wait_for_status(observer, "set back")
+
+    def test_an_observer_tells_that_its_only_voter_was_set_back_and_the_hint_works(self):
+        voter, = self.found("a", self.pool)
+        observer = self.join("o", [voter], self.pool, role="observer")
+        self.set_back_only_voter(voter, observer)
         for one in (observer, voter.start()):
             self.wait_for_status(one, "set back")
         applied = observer.standing()["applied"]
-        commit(60)
+        self.commit_many(voter, 60)
         self.assertEqual(observer.standing()["applied"], applied)
         for one in (observer, voter):
             self.wait_for_status(one, "set back")

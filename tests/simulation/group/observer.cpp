@@ -96,10 +96,10 @@ void Observer::connect(const std::string& voter) {
   followed_ = voter;
   LineEnd end;
   const auto mine = [this](ConnectionId line) { return line_ == line; };
-  end.opened = [this, mine, dialed = outside_.program_of(voter)](ConnectionId line) {
+  end.opened = [this, mine, dialed = outside_.hello_of(voter)](ConnectionId line) {
     when_awake([this, mine, dialed, line] {
       if (!mine(line)) return;
-      follower_->on_connected(dialed, local_now());
+      follower_->on_connected(dialed.first, dialed.second, local_now());
       pump();
     });
   };

@@ -19,7 +19,7 @@ class Observer : public Process {
     std::function<void(const std::string& at, const group::RequestEnd& end)> ended;
     std::function<void(const std::string& at)> died;
     std::function<void(const std::string& who, const ClusterMap& map)> published;
-    std::function<cluster::Program(const std::string& voter)> program_of;
+    std::function<std::pair<MemberId, cluster::Program>(const std::string& voter)> hello_of;
   };
 
   Observer(World& world, const Setting& setting, Oracle& oracle, Lines& lines, Outside outside,

@@ -116,11 +116,11 @@ void Town::add_observer(const std::string& name, std::optional<uint32_t> ttl_ms)
   outside.published = [this](const std::string& who, const ClusterMap& map) {
     published(who, map);
   };
-  outside.program_of = [this](const std::string& address) {
+  outside.hello_of = [this](const std::string& address) {
     for (const auto& [id, voter] : voters_) {
-      if (voter->address() == address) return voter->program();
+      if (voter->address() == address) return std::pair(id, voter->program());
     }
-    return cluster::Program{};
+    return std::pair<MemberId, cluster::Program>();
   };
   std::vector<std::string> seeds;
   for (const auto& [id, voter] : voters_) seeds.push_back(voter->address());

@@ -148,8 +148,8 @@ void Proxy::pump_follower() {
     voter_ = static_cast<Node>(output.connect->front() - 'a');
     send(*voter_, [connection](Proxy& voter) {
       voter.group_->on_observer_connected(connection, {}, voter.now());
-      voter.send(kObserver, [connection](Proxy& to) {
-        if (to.connection_ == number(connection)) to.follower_->on_connected({}, to.now());
+      voter.send(kObserver, [connection, id = id_of(voter.node_)](Proxy& to) {
+        if (to.connection_ == number(connection)) to.follower_->on_connected(id, {}, to.now());
       });
     });
   }

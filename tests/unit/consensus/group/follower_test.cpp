@@ -29,7 +29,7 @@ class Following {
   Following() : follower_(Self{.name = "o", .nonce = {7, 7}}, {}, {"one:1"}, 1, now_) {
     follower_.on_time(now_);
     REQUIRE(follower_.take_output().connect == "one:1");
-    follower_.on_connected({}, now_);
+    follower_.on_connected({}, {}, now_);
     const std::string map = cluster::encode(founded_map());
     hear(Piece{0, map.size(), map});
     REQUIRE(follower_.map().index == 2);

@@ -403,7 +403,7 @@ class Pair {
         line = ConnectionId{++lines};
         linked = true;
         voter.group.on_observer_connected(line, {}, voter.now);
-        follower.on_connected({}, voter.now);
+        follower.on_connected({}, {}, voter.now);
         more = true;
       } else if (output.connect) {
         follower.on_lost(voter.now);
