@@ -59,6 +59,9 @@ class AdminPages final : public admin::Pages {
   /// Only a starting proxy waits for its pools and for the first check of each server. A later pool
   /// or server reaches all proxies at once, and would make the whole fleet unready.
   admin::Readiness check_readiness(bool is_starting);
+  /// An upgrade passes this on, because the new process is no starting proxy.
+  bool has_been_ready() const { return has_been_ready_; }
+  void set_has_been_ready() { has_been_ready_ = true; }
   void metrics(std::function<void(std::string)> answer) override;
   void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;

@@ -199,6 +199,7 @@ bool Process::on_commit(const upgrade::Commit& commit) {
     return false;
   }
   facts_.next_client_id = commit.next_client_id;
+  if (commit.has_been_ready) pages_.set_has_been_ready();
   for (const upgrade::Commit::Pause& pause : commit.pauses) {
     const relay::PoolPlan* pool = control::pool_named(topology_.plan(), pause.pool);
     if (pool != nullptr)
@@ -303,7 +304,8 @@ std::string Process::send_offer() {
 void Process::send_commit() {
   script_copies_ = {};
   script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
-  upgrade::Commit commit{.next_client_id = facts_.next_client_id + kClientIdsOfOldProcess};
+  upgrade::Commit commit{.next_client_id = facts_.next_client_id + kClientIdsOfOldProcess,
+                         .has_been_ready = pages_.has_been_ready()};
   for (const auto& pool : topology_.plan().pools) {
     const auto pause = pool != nullptr ? queries_.pause_of(pool->id) : std::nullopt;
     if (!pause) continue;

@@ -298,6 +298,14 @@ class Settings(WithClients):
         self.assertIn("the file has changed the backends or rules of pool p", self.upgrade_all(proxy).stderr)
         wait_until(lambda: proxy.backend_state(server.address) == "up", "the file's pool")
 
+    def test_a_ready_proxy_stays_ready_although_a_later_pool_has_no_servers_yet(self):
+        proxy, _ = self.redis_pool(1)
+        self.rewrite(proxy, "[pool.p]", f'[pool.q]\nlisten = "{HOST}:{free_port()}"\nprotocol = "redis"\n'
+                                        f'discovery = "cluster"\nbackends = ["{HOST}:1"]\n[pool.p]')
+        self.assertEqual(proxy.reload().returncode, 0)
+        self.upgrade_all(proxy)
+        self.assertEqual(proxy.get("/readyz")[0], 200)
+
     def test_the_new_file_may_have_other_pools_and_addresses(self):
         server, path, port = self.redis(), self.path("old.sock"), free_port()
         proxy = self.quorate({"p": {"backends": [server.address]},

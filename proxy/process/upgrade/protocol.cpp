@@ -45,6 +45,7 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<Commit> auto& m) {
     io(m.next_client_id);
     io.list(m.pauses, sizeof(uint64_t));
+    io(m.has_been_ready);
   }
   static void fields(auto& io, Is<session::MovedClient> auto& m) {
     io(m.pool, m.listener, m.id, m.age_s, m.idle_s);

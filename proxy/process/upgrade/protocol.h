@@ -85,6 +85,7 @@ struct Commit {
   };
   uint64_t next_client_id = 0;
   std::vector<Pause> pauses;
+  bool has_been_ready = false;  ///< the old process has answered /readyz with 200
 };
 struct Serving {};
 /// One MovedClient has arrived.
