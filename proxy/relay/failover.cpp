@@ -94,9 +94,10 @@ void Failover::leave_former_primary(Backend& former, Link& link) {
   }
 }
 
-void Failover::close_waiting_links(Backend& backend) {
+void Failover::close_waiting_links(Backend& backend, base::Instant unless_heard_after) {
   std::vector<Link*> links;
   backend.for_each_link([&](Link& link) {
+    if (link.times.last_received > unless_heard_after) return;
     const Session* owner = link.is_lent() ? clients_.find_live(link.owner) : nullptr;
     const bool listens =
         link.kind() == link::LinkKind::kTracking ||
@@ -145,11 +146,14 @@ void Failover::abandon_links(Backend& backend) {
   base::Instant heard{};
   for (const Link* link : links) heard = std::max(heard, link->times.last_received);
   if (!links.empty() && heard + link::kLateReply > turn_.now()) {
+    bool has_hung_link = false;
     for (Link* link : links) {
       if (link->silent_since() < heard - link::kLateReply && !clients_.stalls(*link)) {
         losses_.drop(*link, LinkLoss::kUnwanted);
+        has_hung_link = true;
       }
     }
+    if (has_hung_link) close_waiting_links(backend, heard - link::kLateReply);
     return;
   }
   if (backend.down()) return;

@@ -40,8 +40,9 @@ class Failover {
   /// were dropped.
   void on_leads_changed(const Leads::Changes& changes);
   /// Closes the links that wait without a time limit. An ejected backend may be frozen with open
-  /// connections, and these links would then wait for ever.
-  void close_waiting_links(link::Backend& backend);
+  /// connections, and these links would then wait for ever. A link stays if it has received
+  /// bytes after `unless_heard_after`.
+  void close_waiting_links(link::Backend& backend, base::Instant unless_heard_after = base::kNever);
   /// Renews the backend's links if `replies` show that it has become a replica. The call comes
   /// before the delivery, so that the client's next command finds a new connection.
   void look_for_readonly(link::Link& link, std::string_view replies);
@@ -52,7 +53,8 @@ class Failover {
   void leave_former_primary(link::Backend& former, link::Link& link);
   void reconnect_now(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend
-  /// may never be ejected. If one link still brings replies, only the overdue links are closed.
+  /// may never be ejected. If one link still brings replies, only the overdue links are closed,
+  /// and with them the silent ones that wait without a time limit.
   void abandon_links(link::Backend& backend);
   /// Returns false if the last renewal was too recent. Commands in flight are answered on their old
   /// links; a lent link is closed when it is given back.
