@@ -127,10 +127,13 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
   }
   // A voter without a leader takes the slots of its clients' keys. Their owner takes them back for
   // its next command.
-  const auto is_cut_off = [this](const auto& one) {
+  const auto is_voter = [&members = situation_.map.members](cluster::MemberId id) {
+    return members.contains(id) && members.at(id).role == cluster::MemberRole::kVoter;
+  };
+  const auto is_cut_off = [&](const auto& one) {
     const group::LinkState* state = situation_.cluster.connectivity.find(one.first);
-    return one.second.role == cluster::MemberRole::kVoter &&
-           (state == nullptr || !state->unreached_members.empty());
+    return is_voter(one.first) &&
+           (state == nullptr || std::ranges::any_of(state->unreached_members, is_voter));
   };
   if (situation_.cluster.connectivity.members.empty() ||
       std::ranges::none_of(situation_.map.members, is_cut_off)) {
