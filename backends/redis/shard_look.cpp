@@ -68,14 +68,14 @@ std::string id_in(std::string_view text) {
   return std::string(is_id ? text : std::string_view());
 }
 
-/// A replica acks once a second. One whose link is cut stays in the list until repl-timeout.
-uint64_t acking_replicas(const Fields& info) {
-  constexpr uint32_t kMaxLagSeconds = 2;
-  return std::ranges::count_if(info, [](const auto& field) {
-    if (!field.first.starts_with("slave")) return false;
-    const auto lag = base::parse_integer<uint32_t>(value_named(field.second, "lag"));
-    return lag && *lag <= kMaxLagSeconds;
-  });
+std::vector<uint64_t> acked_offsets(const Fields& info) {
+  std::vector<uint64_t> offsets;
+  for (const auto& [name, value] : info) {
+    if (!name.starts_with("slave")) continue;
+    const auto offset = base::parse_integer<uint64_t>(value_named(value, "offset"));
+    if (offset) offsets.push_back(*offset);
+  }
+  return offsets;
 }
 
 void take_info(cluster::Sighting& seen, Fields info) {
@@ -99,7 +99,7 @@ void take_info(cluster::Sighting& seen, Fields info) {
   seen.is_syncing = info["master_sync_in_progress"] == "1";
   const std::string_view failover = info["master_failover_state"];
   seen.is_handing_over = !failover.empty() && failover != "no-failover";
-  seen.replicas = acking_replicas(info);
+  seen.acks = acked_offsets(info);
   seen.history = id_in(info["master_replid"]);
   seen.former_history = id_in(info["master_replid2"]);
   seen.offset =

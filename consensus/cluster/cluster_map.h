@@ -67,6 +67,8 @@ struct FilePool {
   bool operator==(const FilePool&) const = default;
 };
 
+using MembersByBackend = std::map<BackendSerial, std::vector<MemberId>>;
+
 struct Member {
   MemberId id{};
   std::string name;                         ///< may be empty, otherwise unique

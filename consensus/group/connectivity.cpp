@@ -10,25 +10,26 @@ bool checks_servers(const cluster::ClusterMap& map, raft::MemberId id, const clu
          cluster::may_connect(map, id, pool);
 }
 
-size_t Connectivity::voters_answered_by(const cluster::ClusterMap& map,
-                                        const cluster::Backend& backend,
-                                        raft::MemberId except) const {
-  size_t count = 0;
+std::vector<raft::MemberId> Connectivity::voters_answered_by(const cluster::ClusterMap& map,
+                                                             const cluster::Backend& backend,
+                                                             raft::MemberId except) const {
+  std::vector<raft::MemberId> voters;
   for (const auto& [id, state] : members) {
     if (id != except && checks_servers(map, id, map.pools.at(backend.pool)) &&
         number(backend.serial) < state.next_backend &&
         !std::ranges::binary_search(state.silent_backends, backend.serial)) {
-      ++count;
+      voters.push_back(id);
     }
   }
-  return count;
+  return voters;
 }
 
-std::set<cluster::BackendSerial> Connectivity::answering_others(const cluster::ClusterMap& map,
-                                                                raft::MemberId self) const {
-  std::set<cluster::BackendSerial> answering;
+cluster::MembersByBackend Connectivity::answering_others(const cluster::ClusterMap& map,
+                                                         raft::MemberId self) const {
+  cluster::MembersByBackend answering;
   for (const auto& [serial, backend] : map.backends) {
-    if (voters_answered_by(map, backend, self) > 0) answering.insert(serial);
+    auto voters = voters_answered_by(map, backend, self);
+    if (!voters.empty()) answering.emplace(serial, std::move(voters));
   }
   return answering;
 }

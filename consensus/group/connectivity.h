@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <map>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -89,12 +88,13 @@ struct Connectivity {
     return (first == nullptr || first->reaches(other)) &&
            (second == nullptr || second->reaches(one));
   }
-  /// Returns the number of voters, other than `except`, whose last check the backend has answered.
-  size_t voters_answered_by(const cluster::ClusterMap& map, const cluster::Backend& backend,
-                            raft::MemberId except) const;
-  /// Returns the backends that have answered the last check of a voter other than `self`.
-  std::set<cluster::BackendSerial> answering_others(const cluster::ClusterMap& map,
-                                                    raft::MemberId self) const;
+  /// Returns the voters, other than `except`, whose last check the backend has answered.
+  std::vector<raft::MemberId> voters_answered_by(const cluster::ClusterMap& map,
+                                                 const cluster::Backend& backend,
+                                                 raft::MemberId except) const;
+  /// Returns voters_answered_by() for each backend that has answered a voter other than `self`.
+  cluster::MembersByBackend answering_others(const cluster::ClusterMap& map,
+                                             raft::MemberId self) const;
   bool operator==(const Connectivity&) const = default;
 };
 

@@ -153,8 +153,9 @@ bool Evidence::is_silent_only_here(const ProbeResult& result) {
   const cluster::Member* self = map.find_member(settings_.cluster.member);
   if (!result.undecided || !result.failure.starts_with("no answer") ||
       backend == map.backends.end() ||
-      membership_->connectivity()->voters_answered_by(
-          map, backend->second, self != nullptr ? self->id : raft::MemberId{}) == 0) {
+      membership_->connectivity()
+          ->voters_answered_by(map, backend->second, self != nullptr ? self->id : raft::MemberId{})
+          .empty()) {
     silent_probes_.erase(result.backend);
     return false;
   }

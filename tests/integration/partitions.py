@@ -52,10 +52,10 @@ class PartitionsTest(ShardsTest):
         self.firewall.listens(name, server.address)
         return server
 
-    def start_all(self, **pool):
-        """Returns (primary, replica) of a new `all` pool. Sets `members`: a, which leads, b and c."""
+    def start_all(self, names="abc", **pool):
+        """Returns (primary, replica) of a new `all` pool. Sets `members`; the first one leads."""
         self.servers = [self.server("s1"), self.server("s2")]
-        self.members = self.found_with_shards([self.servers], names="abc", **pool)
+        self.members = self.found_with_shards([self.servers], names=names, **pool)
         self.settle()
         primary = self.primary_of(self.members[0], self.servers)
         return primary, next(one for one in self.servers if one is not primary)

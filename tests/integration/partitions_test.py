@@ -5,7 +5,7 @@ import re
 
 import harness
 from firewall import LARGE_PACKETS, from_ports
-from harness import wait_until
+from harness import HOST, wait_until
 from partitions import WELL, PartitionsTest, headline, is_ready, serves
 from resp import Resp
 
@@ -91,8 +91,19 @@ class All(CutTest):
 
     def test_a_replica_that_the_leader_misses_is_dropped_when_it_loses_its_primary(self):
         primary, replica = self.cut_leader_from_replica_while_no_voter_is_better()
+        with Resp(self.server("backup").address) as backup:  # its acks must not count for the replica
+            backup.ask("REPLICAOF", HOST, primary.port)
+            wait_until(lambda: b"master_link_status:up" in backup.ask("INFO", "replication"), "the backup's link")
+        self.keeps(lambda: replica.address in self.counting(self.members[1]), "the replica is in sync", 2)
         self.cut((primary, replica))
         self.wait_for(lambda: replica.address not in self.counting(self.members[1]), "the replica to be dropped")
+
+    def test_the_replica_is_dropped_if_no_voter_reaches_both_servers(self):
+        primary, replica = self.start_all(names="abcde")
+        a, b, c, d, e = self.members
+        e.kill()
+        self.cut((a, replica), (b, replica), (c, primary), (d, primary))
+        self.wait_until_served([a, b], "the cuts")
 
     def test_an_observer_without_voters_stays_unready_although_one_of_them_is_dead(self):
         primary, _ = self.start_all()
@@ -192,7 +203,7 @@ class Quorum(CutTest):
                       "the loss")
         self.check_signals(self.members)
 
-    def test_two_voters_without_a_link_stay_ready_if_the_third_dies(self):
+    def test_one_of_two_voters_without_a_link_stays_ready_if_the_third_dies(self):
         self.start_quorum()
         a, b, c = self.members
         self.cut((a, b))
@@ -201,7 +212,7 @@ class Quorum(CutTest):
         self.wait_for(lambda: all("has no quorum" in headline(one) for one in (a, b)), "the loss of the quorum")
         self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
 
-    def test_two_voters_stay_ready_if_they_lose_their_link_after_the_third_has_died(self):
+    def test_a_voter_stays_ready_if_two_lose_their_link_after_the_third_has_died(self):
         self.start_quorum()
         a, b, c = self.members
         c.kill()

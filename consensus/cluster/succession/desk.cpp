@@ -161,6 +161,12 @@ BackendSerial Desk::saw(Moment errand, Sighting sighting, base::Instant now) {
   return found->first;
 }
 
+bool Desk::answer_same_voter(BackendSerial one, BackendSerial other) const {
+  if (!answers_others(one) || !answers_others(other)) return false;
+  const std::vector<MemberId>& voters = answering_others_.at(one);
+  return std::ranges::find_first_of(voters, answering_others_.at(other)) != voters.end();
+}
+
 void Desk::missed(Moment errand, Miss miss, std::string_view why, base::Instant now) {
   const auto found = find_errand(errand);
   if (found == posts_.end()) return;

@@ -15,7 +15,6 @@
 #include <functional>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "consensus/cluster/succession/succession.h"
@@ -50,7 +49,7 @@ struct Watch {
 class Desk {
  public:
   Desk(uint64_t number, const std::function<Nonce()>& draw,
-       const std::set<BackendSerial>& answering_others)
+       const MembersByBackend& answering_others)
       : number_(number), draw_(draw), answering_others_(answering_others) {}
 
   // ---- For Steward.
@@ -91,6 +90,8 @@ class Desk {
   const Watch& watch(BackendSerial backend) const;
   /// See Succession::set_answering_others().
   bool answers_others(BackendSerial backend) const { return answering_others_.contains(backend); }
+  /// Returns true if one voter other than the leader gets answers from both servers.
+  bool answer_same_voter(BackendSerial one, BackendSerial other) const;
   /// Returns the server's sighting if its look began after `after`, else nullptr.
   const Sighting* seen(BackendSerial backend, Moment after = 0) const;
   /// Returns the primary's sighting if it shows the process of the map, able to take writes.
@@ -139,7 +140,7 @@ class Desk {
 
   uint64_t number_;
   const std::function<Nonce()>& draw_;
-  const std::set<BackendSerial>& answering_others_;
+  const MembersByBackend& answering_others_;
   const ClusterMap* map_ = nullptr;
   const Pool* pool_ = nullptr;
   const Shard* shard_ = nullptr;

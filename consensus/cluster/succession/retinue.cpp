@@ -19,14 +19,13 @@ constexpr std::chrono::seconds kLeaderTransferTime{3};
 
 /// Returns true if only the link between the leader and the replica seems to be broken. A firewall
 /// can refuse a connection, too; but a replica that has died is also missing at its primary.
-bool is_missed_only_here(const Desk& desk, BackendSerial backend) {
-  const Watch& watch = desk.watch(backend);
-  const Sighting* primary = desk.sound_primary();
-  // If only the leader reaches the primary, then no proxy acknowledges a write before the drop.
-  const bool can_wait = desk.answers_others(desk.shard().primary.backend) ||
-                        watch.silent_from > desk.now() - kLeaderTransferTime;
-  return desk.answers_others(backend) && can_wait && primary != nullptr &&
-         primary->replicas >= desk.shard().followers.size();
+bool is_missed_only_here(const Desk& desk, const Trail& trail, BackendSerial backend) {
+  const base::Instant silent_from = desk.watch(backend).silent_from;
+  // If no voter reaches both servers, then none acknowledges a write before the drop.
+  const bool can_wait = desk.answer_same_voter(backend, desk.shard().primary.backend) ||
+                        silent_from > desk.now() - kLeaderTransferTime;
+  return desk.answers_others(backend) && can_wait && desk.sound_primary() != nullptr &&
+         trail.has_kept_replicas(desk.shard().followers.size(), silent_from - kLongestEcho);
 }
 
 bool has_fallen_away(const Desk& desk, const Trail& trail, const Follower& follower) {
@@ -35,7 +34,7 @@ bool has_fallen_away(const Desk& desk, const Trail& trail, const Follower& follo
   if (watch.miss == Miss::kRefused ||
       (watch.silent_from <= desk.now() - kLongestEcho &&
        trail.answers_after(watch.silent_from) >= kAnswersOfPrimary)) {
-    return !is_missed_only_here(desk, follower.server.backend);
+    return !is_missed_only_here(desk, trail, follower.server.backend);
   }
   if (!watch.seen) return false;
   const Sighting& seen = *watch.seen;

@@ -94,7 +94,7 @@ struct Sighting {
   bool is_linked = false;        ///< master_link_status:up
   bool is_syncing = false;       ///< master_sync_in_progress:1
   bool is_handing_over = false;  ///< master_failover_state is not no-failover
-  uint64_t replicas = 0;         ///< the connected replicas that have acked lately
+  std::vector<uint64_t> acks{};  ///< the offset that each connected replica has acked
   std::string history{};         ///< master_replid
   std::string former_history{};  ///< master_replid2; empty if it is all zeros
   uint64_t offset = 0;           ///< slave_repl_offset of a replica, else master_repl_offset

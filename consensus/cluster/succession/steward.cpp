@@ -50,7 +50,10 @@ void Steward::decide() {
 
 void Steward::saw(Moment errand, Sighting sighting, base::Instant now) {
   if (wake().saw(errand, std::move(sighting), now) != primary_) return;
-  if (const Sighting* primary = desk_.sound_primary()) reign_.trail.note(primary->offset, now);
+  if (const Sighting* primary = desk_.sound_primary()) {
+    reign_.trail.note(primary->offset, now);
+    reign_.trail.note_acks(primary->acks, now);
+  }
 }
 
 bool Steward::serves(BackendSerial backend) const {

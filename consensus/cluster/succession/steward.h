@@ -4,7 +4,6 @@
 #pragma once
 
 #include <functional>
-#include <set>
 #include <string>
 
 #include "consensus/cluster/succession/desk.h"
@@ -20,7 +19,7 @@ namespace quorate::cluster {
 class Steward {
  public:
   Steward(uint64_t number, PoolSerial pool, std::string name, const std::function<Nonce()>& draw,
-          const std::set<BackendSerial>& answering_others)
+          const MembersByBackend& answering_others)
       : pool_(pool), name_(std::move(name)), desk_(number, draw, answering_others) {}
 
   /// Does nothing unless the map or an answer is new, or a time has come. REQUIRES: `map` has the

@@ -13,7 +13,6 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -66,11 +65,9 @@ class Succession {
   ~Succession();
 
   Output step(const ClusterMap& map, base::Instant now);
-  /// Names the servers that have answered the last health check of another voter. If the leader
-  /// misses such a server, the fault may be the leader's own link.
-  void set_answering_others(std::set<BackendSerial> servers) {
-    answering_others_ = std::move(servers);
-  }
+  /// Names the servers that have answered the last health check of another voter, each with those
+  /// voters. If the leader misses such a server, the fault may be the leader's own link.
+  void set_answering_others(MembersByBackend servers) { answering_others_ = std::move(servers); }
 
   /// Answers a look.
   void saw(Ticket ticket, Sighting sighting, base::Instant now);
@@ -89,7 +86,7 @@ class Succession {
   Steward* find(Ticket ticket) const;
 
   std::function<Nonce()> draw_;
-  std::set<BackendSerial> answering_others_;
+  MembersByBackend answering_others_;
   std::map<std::pair<PoolSerial, std::string>, uint64_t> numbers_;
   std::map<uint64_t, std::unique_ptr<Steward>> stewards_;  ///< by Ticket::shard
   uint64_t next_number_ = 1;

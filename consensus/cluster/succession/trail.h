@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "consensus/base/time.h"
@@ -20,6 +21,20 @@ class Trail {
     // The oldest mark stays, so that a long lag is not shown as a short one.
     if (marks_.size() == kMostMarks) marks_.erase(marks_.begin() + 1);
     marks_.push_back({offset, at});
+  }
+
+  /// Counts the replicas that keep up. `acks` is Sighting::acks of the primary.
+  void note_acks(const std::vector<uint64_t>& acks, base::Instant at) {
+    const auto count = static_cast<size_t>(std::ranges::count_if(
+        acks, [&](uint64_t offset) { return lag_of(offset, at).time < kLongestAckLag; }));
+    if (count < replicas_) replica_lost_at_ = at;
+    replicas_ = count;
+  }
+
+  /// Returns true if at least `count` replicas keep up, and none was lost after `from`. The acks
+  /// name no backend, and a primary may also have replicas that are not in the pool.
+  bool has_kept_replicas(size_t count, base::Instant from) const {
+    return replicas_ >= count && (!replica_lost_at_ || *replica_lost_at_ <= from);
   }
 
   /// Returns the lag of a follower that had reached `offset` at the time `at`.
@@ -48,12 +63,16 @@ class Trail {
  private:
   static constexpr std::chrono::milliseconds kLeastGap{50};
   static constexpr size_t kMostMarks = 128;
+  /// A replica acks once a second. One whose link is cut stays connected until repl-timeout.
+  static constexpr std::chrono::milliseconds kLongestAckLag{2500};
 
   struct Mark {
     uint64_t offset;
     base::Instant at;
   };
   std::vector<Mark> marks_;  // ascending in both fields
+  size_t replicas_ = 0;
+  std::optional<base::Instant> replica_lost_at_;
 };
 
 }  // namespace quorate::cluster

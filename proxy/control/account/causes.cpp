@@ -114,7 +114,8 @@ bool answers_a_voter(const Situation& situation, const BackendSight& backend) {
   if (agreed == situation.map.backends.end()) return false;
   const cluster::DetectionRules& rules =
       situation.map.pools.at(agreed->second.pool).rules.detection;
-  return situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {}) > 0 &&
+  return !situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {})
+              .empty() &&
          elapsed_ms(backend.unable_since_ms, situation.now_ms) >
              uint64_t{rules.interval_ms} + rules.deadline_ms;
 }
@@ -145,9 +146,9 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "mend the server's disk, so that it can save again";
   } else if (failure.find("DNS") != std::string::npos ||
              failure.find("does not resolve") != std::string::npos) {
+    // A stopped container loses its record, too.
     incident.advice =
-        "repair DNS or the server's record, and replace the server only if it is lost for good; to "
-        "test the name";
+        "start the server if it has stopped, or else repair DNS or its record; to test the name";
     incident.command = "quorate check --online " + situation.config_file;
   } else if (fails_only_here(situation, backend) || answers_a_voter(situation, backend)) {
     incident.advice = "check the network between this proxy and the server; to test it";
@@ -271,7 +272,7 @@ bool fails_only_here(const Situation& situation, const BackendSight& backend) {
     return one.second.role == cluster::MemberRole::kVoter;
   });
   const group::Connectivity& table = situation.cluster.connectivity;
-  const size_t answered = table.voters_answered_by(situation.map, agreed->second, {});
+  const size_t answered = table.voters_answered_by(situation.map, agreed->second, {}).size();
   const auto accusers = std::ranges::count_if(table.members, [&](const auto& one) {
     return group::checks_servers(situation.map, one.first,
                                  situation.map.pools.at(agreed->second.pool)) &&

@@ -55,15 +55,18 @@ void Server::execute(const Entry& entry) {
   }
 }
 
-size_t Server::linked_replicas() const {
-  return static_cast<size_t>(std::ranges::count_if(all_, [&](const Server* other) {
-    return other->config_.source == this && other->link_ == Link::kUp;
-  }));
+std::vector<uint64_t> Server::acks() const {
+  std::vector<uint64_t> offsets;
+  for (const Server* other : all_) {
+    if (other->config_.source != this || other->link_ != Link::kUp) continue;
+    offsets.push_back(other->data_.offset);
+  }
+  return offsets;
 }
 
 bool Server::add(size_t element) {
   if (is_replica() ? config_.limits.is_read_only || is_loading()
-                   : linked_replicas() < config_.limits.min_replicas) {
+                   : acks().size() < config_.limits.min_replicas) {
     return false;
   }
   if (is_replica()) {
@@ -119,7 +122,7 @@ cluster::Sighting Server::look(const cluster::Look& look) const {
           .is_linked = link_ == Link::kUp,
           .is_syncing = link_ == Link::kSyncing || is_loading(),
           .is_handing_over = heir_ != nullptr,
-          .replicas = linked_replicas(),
+          .acks = acks(),
           .history = std::to_string(data_.history),
           .former_history = former_history_ == 0 ? "" : std::to_string(former_history_),
           .offset = data_.offset,
@@ -164,7 +167,7 @@ std::string Server::obey(const cluster::Order& order, Server* named) {
           [&](const WriteView& deed) -> std::string {
             if (is_replica()) return "READONLY";
             if (disk_full_until_ > agenda_.now()) return "MISCONF";
-            if (order.min_replicas == 0 && linked_replicas() < config_.limits.min_replicas) {
+            if (order.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
               return "NOREPLICAS";
             }
             if (deed.mark.view < std::exchange(written_view_, deed.mark.view)) {

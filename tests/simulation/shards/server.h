@@ -172,7 +172,7 @@ class Server {
   void pull();
   void receive();
   void continue_hand_over(uint64_t attempt, Instant deadline);
-  size_t linked_replicas() const;
+  std::vector<uint64_t> acks() const;  ///< the offsets of the linked replicas
 
   Agenda& agenda_;
   const std::vector<Server*>& all_;
