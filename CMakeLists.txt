@@ -14,7 +14,6 @@ option(QUORATE_LTO "link the program with link-time optimization" OFF)
 option(QUORATE_TESTS "build the tests" ON)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_BY_FOLDER "compile each folder as one unit, for a faster full build" OFF)
-option(QUORATE_LARGE_UNITS "with QUORATE_BY_FOLDER: also merge related folders" OFF)
 option(QUORATE_PCH "with QUORATE_BY_FOLDER: precompile proxy/precompiled.h; no ccache" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
@@ -76,24 +75,60 @@ endif()
 
 # Headers and templates take most of the compile time, so the sources of a folder are compiled as one
 # unit. Two sources of a unit must not use one name for two things, even in an unnamed namespace.
+# The folders of a line below share a unit, if they are in one library. The first match counts.
+# No unit has more than 8,000 lines, so that an edit is compiled in seconds.
+set(SHARED_UNITS
+  "consensus/(base|raft|ring)"
+  "consensus/cluster.*"
+  "backends/wire.*"
+  "backends/redis.*"
+  "backends/(link|memcached)"
+  "proxy/quorum/(repair|transactions)"
+  "proxy/quorum.*"
+  "proxy/relay/(backends|clients)"
+  "proxy/(relay.*|session)"
+  "proxy/redis/(connection|pushes)"
+  "proxy/redis/(blocking|busy|quorum)"
+  "proxy/redis.*"
+  "proxy/memcached.*"
+  "proxy/config.*"
+  "backends/io|proxy/(client.*|common|worker)"
+  "proxy/member.*"
+  "proxy/admin.*"
+  "proxy/control/(changes|faults|inspection|plan)/io|proxy/drill/.*/io"
+  "proxy/control.*/io"
+  "proxy/control/(incidents|metrics)"
+  "proxy/control.*"
+  "proxy/drill.*"
+  "proxy/process.*"
+  "proxy/cli/drill.*"
+  "proxy/cli/(backup|playground)"
+  "proxy/cli.*"
+  "tests/unit/consensus/(cluster|ring|failover).*"
+  "tests/unit/backends/redis.*"
+  "tests/unit/backends/wire.*"
+  "tests/unit/proxy/(relay|session|redis|memcached).*"
+  "tests/unit/proxy/control.*"
+  "tests/unit/proxy/drill.*"
+  "tests/unit/proxy/cli.*"
+  "tests/unit/proxy/process.*")
+
 function(quorate_by_folder target)
   if(NOT QUORATE_BY_FOLDER)
     return()
   endif()
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
-    cmake_path(ABSOLUTE_PATH source OUTPUT_VARIABLE folder)
+    cmake_path(ABSOLUTE_PATH source NORMALIZE OUTPUT_VARIABLE folder)
     cmake_path(GET folder PARENT_PATH folder)
     cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
-    string(REGEX REPLACE "^(proxy/(admin|control|drill|member|process|redis|replicate)|backends/redis)/.*" "\\1" folder ${folder})
-    string(REGEX REPLACE "^proxy/cli/.*" proxy/cli/parts folder ${folder})
-    string(REGEX REPLACE "^(tests/unit/proxy/[a-z]+)/.*" "\\1" folder ${folder})
-    if(QUORATE_LARGE_UNITS)
-      string(REGEX REPLACE "^(backends/io|proxy/(admin|io|member|process))$" server folder ${folder})
-      string(REGEX REPLACE "^proxy/(session|relay|redis|memcached.*)$" data_path folder ${folder})
-      string(REGEX REPLACE "^(consensus|backends)/.*" "\\1" folder ${folder})
-    endif()
-    string(MAKE_C_IDENTIFIER ${folder} group)
+    foreach(unit IN LISTS SHARED_UNITS)
+      if(folder MATCHES "^(${unit})$")
+        set(folder ${unit})
+        break()
+      endif()
+    endforeach()
+    string(REGEX REPLACE "[^a-z]+" _ group ${folder})
     set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
   endforeach()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP
@@ -111,16 +146,17 @@ function(quorate_optimize_under_asan target)
   endif()
 endfunction()
 
-# Builds a library from all sources in the given folders and their subfolders, EXCEPT one of these.
+# Builds a library from all sources in the given folders and their subfolders. ONLY and EXCEPT take a
+# regular expression for the name of a subfolder.
 function(quorate_library name)
-  cmake_parse_arguments(PARSE_ARGV 1 library "" EXCEPT "")
-  set(sources)
-  foreach(folder ${library_UNPARSED_ARGUMENTS})
-    file(GLOB_RECURSE found CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${folder}/*.cpp)
-    list(APPEND sources ${found})
-  endforeach()
+  cmake_parse_arguments(PARSE_ARGV 1 library "" "ONLY;EXCEPT" "")
+  list(TRANSFORM library_UNPARSED_ARGUMENTS APPEND /*.cpp OUTPUT_VARIABLE patterns)
+  file(GLOB_RECURSE sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${patterns})
+  if(library_ONLY)
+    list(FILTER sources INCLUDE REGEX "/(${library_ONLY})/")
+  endif()
   if(library_EXCEPT)
-    list(FILTER sources EXCLUDE REGEX "/${library_EXCEPT}/")
+    list(FILTER sources EXCLUDE REGEX "/(${library_EXCEPT})/")
   endif()
   add_library(${name} STATIC ${sources})
   quorate_by_folder(${name})
@@ -131,23 +167,23 @@ embed_acceptor_scripts(${CMAKE_BINARY_DIR}/backends/redis/acceptor_scripts.inc)
 embed_script_guard(${CMAKE_BINARY_DIR}/backends/redis/script_guard.inc)
 include(proxy/admin/page/embed.cmake)
 embed_page(${CMAKE_BINARY_DIR}/proxy/admin/page/files.inc)
-embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/html/style.inc)
+embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/report/style.inc)
 
 # The pure libraries.
-quorate_library(quorate_consensus consensus/base consensus/cluster consensus/group consensus/raft)
+quorate_library(quorate_consensus consensus EXCEPT storage)
 quorate_optimize_under_asan(quorate_consensus)
 quorate_library(quorate_backends backends/wire backends/link backends/redis
   backends/memcached)
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
-quorate_library(quorate_replicate proxy/replicate)
-target_link_libraries(quorate_replicate PUBLIC quorate_backends)
-quorate_library(quorate_decides proxy/session proxy/relay proxy/redis proxy/memcached)
-target_link_libraries(quorate_decides PUBLIC quorate_backends quorate_replicate fmt::fmt)
-quorate_library(quorate_control proxy/control)
-target_link_libraries(quorate_control PUBLIC quorate_decides)
+quorate_library(quorate_quorum proxy/quorum)
+target_link_libraries(quorate_quorum PUBLIC quorate_backends)
+quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached)
+target_link_libraries(quorate_relay PUBLIC quorate_backends quorate_quorum fmt::fmt)
+quorate_library(quorate_control proxy/control EXCEPT io)
+target_link_libraries(quorate_control PUBLIC quorate_relay quorate_config)
 quorate_library(quorate_canary proxy/drill/canary)
 target_link_libraries(quorate_canary PUBLIC quorate_backends)
-quorate_library(quorate_drill proxy/drill EXCEPT proxy/drill/canary)
+quorate_library(quorate_drill proxy/drill EXCEPT "canary|io")
 target_link_libraries(quorate_drill PUBLIC quorate_canary quorate_control)
 
 # The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
@@ -156,7 +192,7 @@ target_link_libraries(quorate_peer PUBLIC quorate_consensus OpenSSL::Crypto)
 
 if(NOT QUORATE_SANITIZE)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
-  foreach(library quorate_consensus quorate_backends quorate_replicate quorate_decides)
+  foreach(library quorate_consensus quorate_backends quorate_quorum quorate_relay)
     target_compile_options(${library} PRIVATE $<$<CONFIG:RelWithDebInfo>:-O3>)
   endforeach()
 endif()
@@ -173,22 +209,26 @@ target_link_libraries(quorate_tls PUBLIC quorate_consensus OpenSSL::SSL)
 # The I/O layer.
 quorate_library(quorate_config proxy/config)
 target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
-quorate_library(quorate_acts backends/io proxy/io proxy/member)
-target_link_libraries(quorate_acts PUBLIC quorate_drill quorate_control quorate_config quorate_peer
+quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker proxy/member)
+target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config quorate_peer
   quorate_storage PkgConfig::LIBUV PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED OpenSSL::Crypto
   fmt::fmt spdlog::spdlog Threads::Threads)
-quorate_library(quorate_process proxy/admin proxy/process)
-target_link_libraries(quorate_process PUBLIC quorate_acts ${HTTP_PARSER})
+quorate_library(quorate_admin proxy/admin)
+target_link_libraries(quorate_admin PUBLIC quorate_io ${HTTP_PARSER})
+quorate_library(quorate_control_io proxy/control proxy/drill ONLY io)
+target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_drill)
+quorate_library(quorate_process proxy/process)
+target_link_libraries(quorate_process PUBLIC quorate_control_io)
 quorate_library(quorate_cli proxy/cli)
 target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP} ${ZSTD})
 if(QUORATE_LTO)
   # These parts serve no request. They are built for a small program and a short link.
   foreach(library quorate_cli quorate_config quorate_control quorate_canary quorate_drill
-                  quorate_process)
+                  quorate_admin quorate_control_io quorate_process)
     target_compile_options(${library} PRIVATE -Os -fno-lto -ffunction-sections)
   endforeach()
   # This file of them does: it carries the commands between proxies.
-  set_source_files_properties(proxy/process/forwarding.cpp PROPERTIES
+  set_source_files_properties(proxy/control/quorum/io/forwarding.cpp PROPERTIES
     SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS "-O2;-flto=auto")
 endif()
 
@@ -208,9 +248,9 @@ install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND
 
 # An optimized program is hardened. The standard library checks its indexes outside the data path.
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
-  set(DATA_PATH quorate_consensus quorate_backends quorate_replicate quorate_decides)
+  set(DATA_PATH quorate_consensus quorate_backends quorate_quorum quorate_relay)
   set(OTHER_PARTS quorate_control quorate_canary quorate_drill quorate_peer quorate_storage
-      quorate_tls quorate_config quorate_acts quorate_process quorate_cli quorate)
+      quorate_tls quorate_config quorate_io quorate_admin quorate_control_io quorate_process quorate_cli quorate)
   foreach(part ${DATA_PATH} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
                            -U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

@@ -104,7 +104,7 @@ class Backend {
   bool hands_over() const { return (obstacles_ & kHandsOver) != 0; }
   void set_hands_over(bool is_moving) { set(kHandsOver, is_moving); }
 
-  /// Returns the fault that a drill imitates on single requests (relay/request_faults.h).
+  /// Returns the fault that a drill imitates on single requests (relay/backends/request_faults.h).
   const ImitatedFault& request_fault() const { return request_fault_; }
   void set_request_fault(const ImitatedFault& fault) {
     request_fault_ = fault;
@@ -228,7 +228,7 @@ class Backend {
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
-  /// redis: the latest refusal that no script can have written (relay/script_errors.h)
+  /// redis: the latest refusal that no script can have written (relay/backends/script_errors.h)
   ErrorCode refusal = ErrorCode::kOther;
   base::Instant refused_at{};
   base::Instant next_probe{};

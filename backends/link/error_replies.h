@@ -9,7 +9,7 @@
 
 #include "backends/link/counters.h"
 #include "backends/link/reply_framer.h"
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 
 namespace quorate::link {
 

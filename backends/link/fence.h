@@ -1,6 +1,6 @@
 // Fence: a request that quorate adds and whose reply is known in advance. If that reply arrives at
 // the expected position, the server has sent as many replies as it got requests. This file writes
-// and recognizes fences; proxy/relay/reply_guard.h decides when to send them.
+// and recognizes fences; proxy/relay/backends/reply_guard.h decides when to send them.
 //
 // A fence is not a Pending: it has no timeout, is never retried and is not counted. These fences
 // are unrelated to the fences of slots in replicated pools.

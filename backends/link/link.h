@@ -58,7 +58,7 @@ struct RedisLinkState {
   /// The error that a probe has got, and the value of popped() when its script is answered.
   ErrorCode probe_error = ErrorCode::kOther;
   uint32_t probed_script = 0;
-  // For replies that wait for followers (proxy/relay/echoes.h).
+  // For replies that wait for followers (proxy/relay/shards/echoes.h).
   bool awaits_echoes = false;  ///< the pool has keys with consistency "all"
   bool is_carry_echoed =
       false;              ///< a lent link: the replies that are left of the last read may leave

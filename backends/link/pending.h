@@ -36,7 +36,7 @@ struct Pending {
   bool is_blocking : 1 = false;
   bool needs_fences : 1 = false;   ///< the form is unknown, so a retry needs fences too
   bool needs_no_echo : 1 = false;  ///< the keys are "async", in a pool that also has "all"
-  /// A client's script may have written the errors in the reply (relay/script_errors.h).
+  /// A client's script may have written the errors in the reply (relay/backends/script_errors.h).
   bool runs_script : 1 = false;
   uint8_t wrong_types = 0;  ///< redis: the wire::ReplyTypes that the reply cannot have
   uint8_t receiver = 0;     ///< kReceiver: the id of a relay::Receiver

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <string_view>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "backends/wire/resp_reply.h"
 
 namespace quorate::link {

@@ -3,7 +3,7 @@
 #include <array>
 #include <string>
 
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 
 namespace quorate::memcached {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <array>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
 

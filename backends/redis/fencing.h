@@ -1,5 +1,5 @@
 // The names by which workers tell a server which view they know, and the leader's reading of them.
-// consensus/cluster/succession/fencing.h has the protocol. The code does no I/O.
+// consensus/failover/fencing.h has the protocol. The code does no I/O.
 #pragma once
 
 #include <cstdint>

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "backends/redis/acceptor.h"
 #include "backends/redis/handshake.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/resp_write.h"

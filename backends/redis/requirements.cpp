@@ -171,13 +171,13 @@ Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names) {
   return commands;
 }
 
-cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies) {
+failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies) {
   struct Refused {
     std::string names;
     std::string error;  // the first
   };
   std::map<std::string_view, Refused> by_purpose;
-  cluster::Capabilities found;
+  failover::Capabilities found;
   const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];

@@ -15,7 +15,7 @@
 
 #include "backends/redis/pipeline.h"
 #include "consensus/cluster/consistency.h"
-#include "consensus/cluster/succession/sighting.h"
+#include "consensus/failover/sighting.h"
 
 namespace quorate::redis {
 
@@ -28,7 +28,7 @@ std::string refusal_of_trial(std::string_view reply);
 /// Returns the rest of the trial: for a quorum pool, or else for a server of a shard.
 Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names);
 /// REQUIRES: `replies` has one RESP2 or RESP3 reply for each of trial_commands(mode).
-cluster::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies);
+failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std::string> replies);
 
 /// Why a server with min-replicas-to-write does not suit a pool without shards.
 inline constexpr std::string_view kNeedsReplicas =

@@ -41,7 +41,7 @@ std::string_view value_named(std::string_view list, std::string_view name) {
   return {};
 }
 
-void add_fields(Fields& fields, cluster::Software& software, std::string_view info) {
+void add_fields(Fields& fields, failover::Software& software, std::string_view info) {
   constexpr size_t kMaxModules = 64;
   while (!info.empty()) {
     std::string_view line = cut_at(info, '\n');
@@ -78,7 +78,7 @@ std::vector<uint64_t> acked_offsets(const Fields& info) {
   return offsets;
 }
 
-void take_info(cluster::Sighting& seen, Fields info) {
+void take_info(failover::Sighting& seen, Fields info) {
   seen.run_id = id_in(info["run_id"]);
   seen.is_cluster = info["cluster_enabled"] == "1";
   seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
@@ -118,12 +118,12 @@ void take_output_limits(cluster::ServerLimits& limits, std::string_view classes)
   }
 }
 
-cluster::Settings settings_in(Fields values) {
-  cluster::Settings settings;
+failover::Settings settings_in(Fields values) {
+  failover::Settings settings;
   settings.max_memory = number_or_zero<uint64_t>(values["maxmemory"]);
   settings.policy = tamed(values["maxmemory-policy"]);
-  settings.is_ours = values["masteruser"] == cluster::kFollowerUser;
-  settings.is_locked = settings.is_ours && values["masterauth"] == cluster::kNoPassword;
+  settings.is_ours = values["masteruser"] == failover::kFollowerUser;
+  settings.is_locked = settings.is_ours && values["masterauth"] == failover::kNoPassword;
   cluster::ServerLimits& limits = settings.limits;
   limits.min_replicas = number_or_zero<uint32_t>(values["min-replicas-to-write"]);
   limits.max_lag_s = number_or_zero<uint32_t>(values["min-replicas-max-lag"]);
@@ -201,7 +201,7 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply) {
   return cluster::parse_mark(value.text);
 }
 
-Pipeline commands_of(const cluster::Look& look, const CommandNames& names) {
+Pipeline commands_of(const failover::Look& look, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
   // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
   // the server would execute the commands of an order without their condition.
@@ -209,7 +209,7 @@ Pipeline commands_of(const cluster::Look& look, const CommandNames& names) {
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});
   commands.add(mark_question());
-  if (look.publishes) commands.add({"pUBLISH", cluster::kLeaderChannel, "0"});
+  if (look.publishes) commands.add({"pUBLISH", failover::kLeaderChannel, "0"});
   for (const std::string_view section : kSections) commands.add({"iNFO", section});
   commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
   for (const std::string_view name : kSettingNames) commands.add({"CONFIG", "GET", name});
@@ -218,7 +218,7 @@ Pipeline commands_of(const cluster::Look& look, const CommandNames& names) {
   return commands;
 }
 
-base::Result<Seen, std::string> read_look(const cluster::Look& look,
+base::Result<Seen, std::string> read_look(const failover::Look& look,
                                           std::span<const std::string> replies) {
   const Pipeline commands = commands_of(look);
   if (replies.size() != commands.count()) return base::Failure{std::string("replies are missing")};
@@ -227,7 +227,7 @@ base::Result<Seen, std::string> read_look(const cluster::Look& look,
   for (int guards = 0; guards < 3; ++guards) {
     if (!reader.next_accepted()) seen.is_watched = false;
   }
-  cluster::Sighting& sighting = seen.sighting;
+  failover::Sighting& sighting = seen.sighting;
   const wire::RespTree view = reader.next();
   sighting.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
   if (view.kind == ReplyKind::kText) {

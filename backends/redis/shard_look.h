@@ -1,5 +1,5 @@
 // A look at a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
-// consensus/cluster/succession/sighting.h. The replies may be hostile. The code does no I/O.
+// consensus/failover/sighting.h. The replies may be hostile. The code does no I/O.
 //
 // Commands that MONITOR would show have an unusual spelling ("iNFO"), by which the relay hides
 // them.
@@ -12,21 +12,21 @@
 
 #include "backends/redis/pipeline.h"
 #include "consensus/base/result.h"
-#include "consensus/cluster/succession/sighting.h"
+#include "consensus/failover/sighting.h"
 
 namespace quorate::redis {
 
 struct Seen {
-  cluster::Sighting sighting;
+  failover::Sighting sighting;
   /// True if the server has accepted MULTI, EXEC and WATCH, so that an order is conditional.
   bool is_watched = false;
 };
 
 /// Returns the commands of a look, without the prompt.
-Pipeline commands_of(const cluster::Look& look, const CommandNames& names = {});
+Pipeline commands_of(const failover::Look& look, const CommandNames& names = {});
 /// Returns what the replies to commands_of(look) show, or why they show nothing. The sighting has
 /// no capabilities.
-base::Result<Seen, std::string> read_look(const cluster::Look& look,
+base::Result<Seen, std::string> read_look(const failover::Look& look,
                                           std::span<const std::string> replies);
 
 /// Appends the command whose reply mark_in() reads. It must run in database 0.

@@ -4,14 +4,14 @@
 #include <string_view>
 #include <variant>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_tree.h"
-#include "consensus/cluster/succession/sighting.h"
+#include "consensus/failover/sighting.h"
 
 namespace quorate::redis {
 namespace {
 
-using cluster::OrderEnd;
+using failover::OrderEnd;
 
 /// Appends the commands of a deed.
 struct DeedWriter {
@@ -28,14 +28,14 @@ struct DeedWriter {
     set("replica-announce-port", address.port);
   }
   void log_in(std::string_view password) const {
-    set("masteruser", cluster::kFollowerUser);
+    set("masteruser", failover::kFollowerUser);
     set("masterauth", password);
   }
 
-  void operator()(const cluster::WriteView& deed) const {
+  void operator()(const failover::WriteView& deed) const {
     commands.add({"sET", cluster::kViewKey, to_text(deed.mark)});
   }
-  void operator()(const cluster::SetLimits& deed) const {
+  void operator()(const failover::SetLimits& deed) const {
     const cluster::ServerLimits& limits = deed.limits;
     set("min-replicas-max-lag", limits.max_lag_s);
     set("min-replicas-to-write", limits.min_replicas);
@@ -48,38 +48,38 @@ struct DeedWriter {
                                           std::to_string(limits.soft_bytes) + ' ' +
                                           std::to_string(limits.soft_s));
   }
-  void operator()(const cluster::Invite& deed) const {
-    commands.add({"ACL", "SETUSER", cluster::kFollowerUser, "reset", "on",
+  void operator()(const failover::Invite& deed) const {
+    commands.add({"ACL", "SETUSER", failover::kFollowerUser, "reset", "on",
                   '>' + acceptor::to_text(deed.password), "+psync", "+sync", "+replconf", "+ping"});
   }
-  void operator()(const cluster::Follow& deed) const {
+  void operator()(const failover::Follow& deed) const {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(deed.password));
     commands.add({"CLIENT", "KILL", "TYPE", "master"});
     commands.add({"REPLICAOF", other.host, std::to_string(other.port)});
   }
-  void operator()(const cluster::Lock&) const { log_in(cluster::kNoPassword); }
-  void operator()(const cluster::Detach&) const { commands.add({"REPLICAOF", "NO", "ONE"}); }
-  void operator()(const cluster::HandOver& deed) const {
+  void operator()(const failover::Lock&) const { log_in(failover::kNoPassword); }
+  void operator()(const failover::Detach&) const { commands.add({"REPLICAOF", "NO", "ONE"}); }
+  void operator()(const failover::HandOver& deed) const {
     if (own.port != 0) announce(own);
     log_in(acceptor::to_text(deed.password));
     commands.add({"FAILOVER", "TO", other.host, std::to_string(other.port), "TIMEOUT",
                   std::to_string(deed.timeout_ms)});
   }
-  void operator()(const cluster::AbortHandOver&) const { commands.add({"FAILOVER", "ABORT"}); }
-  void operator()(const cluster::Release&) const {
+  void operator()(const failover::AbortHandOver&) const { commands.add({"FAILOVER", "ABORT"}); }
+  void operator()(const failover::Release&) const {
     commands.add({"REPLICAOF", "NO", "ONE"});
     set("masteruser", "");
     set("masterauth", "");
     announce({});
   }
-  void operator()(const cluster::KillClients& deed) const {
+  void operator()(const failover::KillClients& deed) const {
     for (const uint64_t id : deed.ids) commands.add({"CLIENT", "KILL", "ID", std::to_string(id)});
   }
 };
 
 /// A server may repeat a part of a command in its error, and errors are logged.
-OrderResult refusal_of(const cluster::Order& order, std::string_view command, std::string error) {
+OrderResult refusal_of(const failover::Order& order, std::string_view command, std::string error) {
   std::visit(
       [&error](const auto& deed) {
         if constexpr (requires { deed.password; }) {
@@ -93,13 +93,13 @@ OrderResult refusal_of(const cluster::Order& order, std::string_view command, st
 
 }  // namespace
 
-cluster::BackendSerial other_server_of(const cluster::Order& order) {
-  if (const auto* follow = std::get_if<cluster::Follow>(&order.deed)) return follow->primary;
-  if (const auto* hand_over = std::get_if<cluster::HandOver>(&order.deed)) return hand_over->heir;
+cluster::BackendSerial other_server_of(const failover::Order& order) {
+  if (const auto* follow = std::get_if<failover::Follow>(&order.deed)) return follow->primary;
+  if (const auto* hand_over = std::get_if<failover::HandOver>(&order.deed)) return hand_over->heir;
   return {};
 }
 
-Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
+Pipeline commands_of(const failover::Order& order, const ReplicationAddress& own,
                      const ReplicationAddress& other, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
   const DeedWriter writer{commands, own, other};
@@ -117,7 +117,7 @@ Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
   return commands;
 }
 
-OrderResult read_order(const cluster::Order& order, const Pipeline& commands,
+OrderResult read_order(const failover::Order& order, const Pipeline& commands,
                        std::span<const std::string> replies) {
   if (replies.size() != commands.count()) return {};
   size_t first_queued = 0;

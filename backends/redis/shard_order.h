@@ -1,5 +1,5 @@
 // An order to a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
-// consensus/cluster/succession/order.h. The replies may be hostile. The code does no I/O.
+// consensus/failover/order.h. The replies may be hostile. The code does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 #include <string>
 
 #include "backends/redis/pipeline.h"
-#include "consensus/cluster/succession/order.h"
+#include "consensus/failover/order.h"
 
 namespace quorate::redis {
 
@@ -18,17 +18,17 @@ struct ReplicationAddress {
 };
 
 struct OrderResult {
-  cluster::OrderEnd end = cluster::OrderEnd::kUnknown;
+  failover::OrderEnd end = failover::OrderEnd::kUnknown;
   std::string error{};  ///< for kRefused; never has the order's password
 };
 
 /// Returns the other server that the order names, or 0.
-cluster::BackendSerial other_server_of(const cluster::Order& order);
+cluster::BackendSerial other_server_of(const failover::Order& order);
 
 /// `own` is the address of the receiver, and `other` that of other_server_of(order).
-Pipeline commands_of(const cluster::Order& order, const ReplicationAddress& own,
+Pipeline commands_of(const failover::Order& order, const ReplicationAddress& own,
                      const ReplicationAddress& other, const CommandNames& names = {});
-OrderResult read_order(const cluster::Order& order, const Pipeline& commands,
+OrderResult read_order(const failover::Order& order, const Pipeline& commands,
                        std::span<const std::string> replies);
 
 }  // namespace quorate::redis

@@ -5,7 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
-#include "consensus/cluster/succession/sighting.h"
+#include "consensus/failover/sighting.h"
 
 namespace quorate::redis {
 
@@ -110,7 +110,7 @@ void StreamTail::decide(std::string& output) {
           : is_left_out     ? Kind::kOther
                             : Kind::kWrite;
   // The group's leader publishes in database 0, so a lead-in without SELECT can still tell.
-  if (lead_in_ > 0 && name == "publish" && first_words_[1] == cluster::kLeaderChannel) {
+  if (lead_in_ > 0 && name == "publish" && first_words_[1] == failover::kLeaderChannel) {
     database_ = 0;
   }
   if (kind_ != Kind::kWrite) return;

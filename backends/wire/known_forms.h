@@ -1,5 +1,6 @@
 // The forms of Redis commands that are known to get exactly one reply, and the types of that
-// reply. Only these forms share a backend connection without fences (proxy/relay/reply_guard.h).
+// reply. Only these forms share a backend connection without fences
+// (proxy/relay/backends/reply_guard.h).
 //
 // The forms come from the sheet (command_rules.inc). A form is unknown if the name or any option is
 // not listed there. Scripts are always unknown: they put the client's bytes into status and error

@@ -15,15 +15,15 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "consensus/cluster/hash.h"
-#include "consensus/cluster/placement.h"
-#include "consensus/cluster/ring.h"
+#include "consensus/ring/hash.h"
+#include "consensus/ring/placement.h"
+#include "consensus/ring/ring.h"
 
 namespace {
 
 using namespace quorate;
-using cluster::Distribution;
-using cluster::HashKind;
+using ring::Distribution;
+using ring::HashKind;
 
 constexpr size_t kKeyLength = 20;
 constexpr size_t kKeys = 1 << 16;
@@ -63,8 +63,8 @@ Keys make_keys() {
   return keys;
 }
 
-std::vector<cluster::PlacementMember> make_members(size_t count) {
-  std::vector<cluster::PlacementMember> members;
+std::vector<ring::PlacementMember> make_members(size_t count) {
+  std::vector<ring::PlacementMember> members;
   for (size_t i = 0; i < count; ++i) {
     members.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
                        .weight = 1,
@@ -76,22 +76,22 @@ std::vector<cluster::PlacementMember> make_members(size_t count) {
 
 void print_hashes(const Keys& keys) {
   std::printf("hash of a %zu-byte key, ns\n", kKeyLength);
-  for (uint8_t i = 0; i < cluster::kHashKinds; ++i) {
+  for (uint8_t i = 0; i < ring::kHashKinds; ++i) {
     const auto kind = static_cast<HashKind>(i);
     const double cost =
-        best_nanoseconds(kKeys, [&](size_t k) { return cluster::hash_of(kind, keys[k]); });
-    std::printf("  %-14s %6.2f\n", std::string(cluster::name_of(kind)).c_str(), cost);
+        best_nanoseconds(kKeys, [&](size_t k) { return ring::hash_of(kind, keys[k]); });
+    std::printf("  %-14s %6.2f\n", std::string(ring::name_of(kind)).c_str(), cost);
   }
 }
 
 void print_ring(size_t members) {
   base::Random random(2);
-  std::vector<cluster::RingPoint> points;
+  std::vector<ring::RingPoint> points;
   for (size_t i = 0; i < members * 160; ++i) {
     points.push_back({random.next(), static_cast<uint32_t>(i % members)});
   }
-  std::ranges::sort(points, {}, &cluster::RingPoint::token);
-  const cluster::Ring ring(points);
+  std::ranges::sort(points, {}, &ring::RingPoint::token);
+  const ring::Ring ring(points);
   std::vector<uint64_t> places(1 << 18);
   for (uint64_t& place : places) place = random.next();
 
@@ -101,7 +101,7 @@ void print_ring(size_t members) {
   const double waiting = best_nanoseconds(
       places.size(), [&](size_t i) { return before = ring.owner(places[i] + (before >> 16)); });
   const double binary = best_nanoseconds(places.size(), [&](size_t i) {
-    const auto at = std::ranges::lower_bound(points, places[i], {}, &cluster::RingPoint::token);
+    const auto at = std::ranges::lower_bound(points, places[i], {}, &ring::RingPoint::token);
     return (at == points.end() ? points.begin() : at)->member;
   });
   std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", members, points.size(), indexed, waiting,
@@ -110,10 +110,10 @@ void print_ring(size_t members) {
 
 void print_owner(const Keys& keys, HashKind hash, Distribution distribution,
                  const std::string& tag) {
-  std::printf("  %-20s %-9s %-4s", std::string(cluster::name_of(distribution)).c_str(),
-              std::string(cluster::name_of(hash)).c_str(), tag.c_str());
+  std::printf("  %-20s %-9s %-4s", std::string(ring::name_of(distribution)).c_str(),
+              std::string(ring::name_of(hash)).c_str(), tag.c_str());
   for (const size_t members : {3, 10, 100, 1000}) {
-    const auto placement = cluster::Placement::build(
+    const auto placement = ring::Placement::build(
         {.hash = hash, .distribution = distribution, .hash_tag = tag}, make_members(members));
     base::Random random(3);
     std::printf(" %7.2f", best_nanoseconds(

@@ -1,6 +1,6 @@
 // Fixed limits. A limit that an operator may need to change is a setting instead (conf/quorate.toml
 // lists the settings with their defaults). The limits of the cluster map are in
-// consensus/cluster/cluster_map.h, and the limits of versioned writes in proxy/replicate/limits.h.
+// consensus/cluster/cluster_map.h, and the limits of versioned writes in proxy/quorum/limits.h.
 #pragma once
 
 #include <cstddef>
@@ -42,6 +42,8 @@ inline constexpr size_t kDiscoveryAnswerBytes = 16 * kMiB;
 // --- the admin port ---
 inline constexpr size_t kAdminConnections = 64;
 inline constexpr size_t kAdminRequestBytes = 64 * kKiB;
+/// The JSON of a drill's report. The admin port takes a request of this size.
+inline constexpr size_t kMaxReportBytes = kMiB;
 
 // --- the data path ---
 /// Size of one socket read. A command or reply up to this size is handled whole; anything larger is

@@ -1,6 +1,6 @@
 #include "consensus/cluster/busy_scripts.h"
 
-#include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {
 

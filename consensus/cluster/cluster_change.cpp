@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/assert.h"
-#include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/mutation.h"
 
 namespace quorate::cluster {

@@ -1,7 +1,7 @@
 #include "consensus/cluster/cluster_codec.h"
 
 #include "consensus/base/fields.h"
-#include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {
 namespace {
@@ -25,9 +25,11 @@ struct Format {
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
   static void fields(auto& io, Is<Cause> auto& m) { io.choice(m, Cause::kOperatorForced); }
-  static void fields(auto& io, Is<HashKind> auto& m) { io.choice(m, HashKind{kHashKinds - 1}); }
-  static void fields(auto& io, Is<Distribution> auto& m) {
-    io.choice(m, Distribution{kDistributions - 1});
+  static void fields(auto& io, Is<ring::HashKind> auto& m) {
+    io.choice(m, ring::HashKind{ring::kHashKinds - 1});
+  }
+  static void fields(auto& io, Is<ring::Distribution> auto& m) {
+    io.choice(m, ring::Distribution{ring::kDistributions - 1});
   }
 
   // ---- The map.
@@ -43,7 +45,7 @@ struct Format {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
     if (io.version() >= 3) io(m.zone);
   }
-  static void fields(auto& io, Is<PlacementRules> auto& m) {
+  static void fields(auto& io, Is<ring::PlacementRules> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
   }
   static void fields(auto& io, Is<DetectionRules> auto& m) {

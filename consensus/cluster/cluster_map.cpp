@@ -4,7 +4,7 @@
 #include <set>
 
 #include "consensus/base/assert.h"
-#include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/changes/change_steps.h"
 
 namespace quorate::cluster {
 namespace {

@@ -125,7 +125,7 @@ struct PoolRules {
   OnEject on_eject = OnEject::kKeep;
   uint32_t replicas = 1;
   uint32_t min_up = 1;
-  PlacementRules placement;
+  ring::PlacementRules placement;
   DetectionRules detection;
   /// With kAsync: a primary refuses writes while the follower that counts is silent.
   bool bounded_loss = false;

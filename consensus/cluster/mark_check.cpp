@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_map.h"
-#include "consensus/cluster/succession/mutation.h"
+#include "consensus/cluster/failover_mutation.h"
 
 namespace quorate::cluster {
 

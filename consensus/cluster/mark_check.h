@@ -1,6 +1,6 @@
 // MarkCheck: what a worker demands of a server's mark before it uses a new connection. It keeps a
 // worker from foreign data (data_mark.h), and from a server that has fenced it
-// (succession/fencing.h).
+// (consensus/failover/fencing.h).
 #pragma once
 
 #include <cstdint>

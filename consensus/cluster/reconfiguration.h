@@ -8,7 +8,7 @@
 //                                                    that needs a resync is unreachable
 //
 // Only a slot's owner knows when the keys have been copied, and the owner then requests EndMove
-// (proxy/replicate). This class does no I/O and is not thread-safe.
+// (proxy/quorum). This class does no I/O and is not thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -71,7 +71,7 @@ class Reconfiguration {
   enum class Fate : uint8_t { kInPlace, kMoving, kWaiting, kHeld, kFrozen };
   /// The inputs that determine the slots' target backends.
   struct Ring {
-    PlacementRules rules;
+    ring::PlacementRules rules;
     uint32_t replicas = 0;
     std::vector<BackendRules> backends;
 

@@ -4,11 +4,11 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/cluster/hash.h"
-#include "consensus/cluster/hash_tag.h"
 #include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/record_keys.h"
 #include "consensus/cluster/slot_members.h"
+#include "consensus/ring/hash.h"
+#include "consensus/ring/hash_tag.h"
 
 namespace quorate::cluster {
 namespace {
@@ -83,8 +83,8 @@ uint16_t ReplicaTable::slot_of(std::string_view key) const {
   if (is_record_key(key)) [[unlikely]]
     return kHomeSlot;
   const std::string_view hashed =
-      hash_tag_.empty() ? key : hashed_part(key, hash_tag_[0], hash_tag_[1]);
-  return slot_of_hash(hash_of(HashKind::kXxh3, hashed));
+      hash_tag_.empty() ? key : ring::hashed_part(key, hash_tag_[0], hash_tag_[1]);
+  return slot_of_hash(ring::hash_of(ring::HashKind::kXxh3, hashed));
 }
 
 const ReplicaBackend* ReplicaTable::find_backend(BackendSerial serial) const {

@@ -14,7 +14,7 @@
 //                     proxies (proxy/member/drills), the zones of members and sessions
 //                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
 //                     transactions: marks in metas, records, forwarded steps
-//                     (backends/redis/step.h)
+//                     (backends/redis/quorum/step.h)
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "consensus/cluster/hash.h"
+#include "consensus/ring/hash.h"
 
 namespace quorate::cluster {
 
@@ -17,7 +17,7 @@ inline std::string shown_shard_name(std::string_view ring_name) {
                           ring_name.find('.') != ring_name.rfind('.');
   if (!is_address) return std::string(ring_name);
   constexpr std::string_view kDigits = "0123456789abcdef";
-  const uint64_t hash = hash_of(HashKind::kXxh3, ring_name);
+  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, ring_name);
   std::string name = "s-";
   for (int shift = 20; shift >= 0; shift -= 4) name += kDigits[(hash >> shift) & 0xf];
   return name;

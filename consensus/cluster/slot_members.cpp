@@ -3,13 +3,13 @@
 #include <algorithm>
 #include <string>
 
-#include "consensus/cluster/hash.h"
-#include "consensus/cluster/placement.h"
+#include "consensus/ring/hash.h"
+#include "consensus/ring/placement.h"
 
 namespace quorate::cluster {
 
 std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, const Pool& pool) {
-  std::vector<PlacementMember> members;
+  std::vector<ring::PlacementMember> members;
   std::vector<BackendSerial> serials;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.rules.spare) continue;
@@ -23,7 +23,7 @@ std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, c
     serials.push_back(serial);
   }
   std::vector<std::vector<BackendSerial>> places(kSlots);
-  const Placement placement = Placement::build(pool.rules.placement, members);
+  const ring::Placement placement = ring::Placement::build(pool.rules.placement, members);
   if (placement.empty()) return places;
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
     for (const uint32_t member :
@@ -39,7 +39,7 @@ uint64_t candidate_score(std::string_view name, uint16_t slot) {
   std::string key(name);
   key.push_back(static_cast<char>(slot & 0xFF));
   key.push_back(static_cast<char>(slot >> 8));
-  return hash_of(HashKind::kXxh3, key);
+  return ring::hash_of(ring::HashKind::kXxh3, key);
 }
 
 }  // namespace quorate::cluster

@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/cluster/change_steps.h"
+#include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/slot_members.h"
 
 namespace quorate::cluster::steps {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "consensus/cluster/placement.h"
+#include "consensus/ring/placement.h"
 
 namespace quorate::cluster {
 
@@ -55,7 +55,7 @@ struct BackendView {
   std::string address;     ///< the address of `server`
   Nonce incarnation;       ///< the incarnation of `server`
   BackendState state{};
-  PlacementMember member;  ///< name, weight, zone, and whether it is on the ring
+  ring::PlacementMember member;  ///< name, weight, zone, and whether it is on the ring
   /// True if commands fail immediately: the backend is ejected, on the ring, and has no stand-in.
   bool refuses = false;
 
@@ -66,7 +66,7 @@ struct PoolView {
   PoolSerial serial{};
   std::string name;
   uint64_t epoch = 0;  ///< identifies the fields below, and grows whenever they change
-  PlacementRules rules;
+  ring::PlacementRules rules;
   /// One for each of Pool::shards. Else ascending by serial, without spares and removed backends.
   std::vector<BackendView> members;
 

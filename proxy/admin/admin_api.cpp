@@ -9,7 +9,7 @@
 #include "proxy/admin/page/files.h"
 #include "proxy/admin/query.h"
 #include "proxy/admin/replies.h"
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::admin {
 
@@ -158,9 +158,11 @@ void report_as_json(const Call& call) {
 }
 
 void report_as_page(const Call& call) {
-  const std::string* report = report_named(call.commands.drills(), call.request.path, ".html");
+  const Drills& drills = call.commands.drills();
+  const std::string* report = report_named(drills, call.request.path, ".html");
   if (report == nullptr) return call.respond(text(404, "there is no report of that drill\n"));
-  call.respond(report_file(call.has_token() ? *report : without_client_data(*report)));
+  call.respond(
+      report_file(drills.html_of(call.has_token() ? *report : without_client_data(*report))));
 }
 
 template <auto page>
@@ -244,7 +246,7 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::
         return respond(text(401, "needs the token: Authorization: Bearer …\n"));
       }
       if (!route->is_polled) {
-        io::log_info("admin request", {{"path", request.path}, {"body", request.body}});
+        common::log_info("admin request", {{"path", request.path}, {"body", request.body}});
       }
     } else if (request.method != "GET" && request.method != "HEAD") {
       return respond(text(405, "GET only\n"));

@@ -17,11 +17,11 @@
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
 //   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
-//   POST /api/v1/change    runs an operator's command (process/operator_request.h);
+//   POST /api/v1/change    runs an operator's command (control/changes/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
-//   POST /api/v1/drill     begins, feeds and ends a drill (process/desk/drill_desk.h)
+//   POST /api/v1/drill     begins, feeds and ends a drill (drill/api/io/drill_desk.h)
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/testimony (drill_routes.h)
-//   POST /api/v1/strays    counts or deletes strays (process/stray_job.h)
+//   POST /api/v1/strays    counts or deletes strays (control/changes/io/stray_job.h)
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names

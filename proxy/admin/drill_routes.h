@@ -27,6 +27,8 @@ class Drills {
   virtual std::string list() const = 0;
   /// Returns nullptr if there is no such report.
   virtual const std::string* find(uint64_t number) const = 0;
+  /// Returns the page that shows the JSON of a report.
+  virtual std::string html_of(std::string_view report) const = 0;
 };
 
 /// Returns {"ok":false,"text":…}.

@@ -11,8 +11,8 @@
 #include <string>
 
 #include "proxy/admin/http_server.h"
+#include "proxy/common/refusals.h"
 #include "proxy/config/settings.h"
-#include "proxy/io/refusals.h"
 
 namespace quorate::admin {
 
@@ -27,13 +27,13 @@ class Gate {
   bool accepts_origin(const HttpRequest& request);
   /// Returns false if the request carries neither `token` nor its authorization_for().
   bool accepts_token(const HttpRequest& request, const std::string& token);
-  const io::Refusals& refusals() const { return refusals_; }
+  const common::Refusals& refusals() const { return refusals_; }
 
  private:
   bool is_open_page(const HttpRequest& request) const;
 
   const config::AdminSettings& settings_;
-  io::Refusals refusals_{"admin request refused", {"host", "origin", "token"}};
+  common::Refusals refusals_{"admin request refused", {"host", "origin", "token"}};
 };
 
 }  // namespace quorate::admin

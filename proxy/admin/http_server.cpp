@@ -10,10 +10,9 @@
 #include "consensus/base/limits.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
-#include "proxy/drill/report/report.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/refusals.h"
-#include "proxy/io/thread_time.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/refusals.h"
+#include "proxy/common/thread_time.h"
 
 namespace quorate::admin {
 
@@ -95,7 +94,7 @@ struct HttpServer::Connection {
   /// Returns the most bytes that the current request may have.
   size_t limit() const {
     const bool has_report = parser.method == HTTP_POST && url == "/api/v1/drills";
-    return limits::kAdminRequestBytes + (has_report ? drill::kMaxReportBytes : 0);
+    return limits::kAdminRequestBytes + (has_report ? limits::kMaxReportBytes : 0);
   }
 
   static Connection& of(http_parser* parser) { return *static_cast<Connection*>(parser->data); }
@@ -302,7 +301,7 @@ void HttpServer::dispatch(Connection& connection) {
 
   HttpRequest& request = connection.request;
   request.method = http_method_str(static_cast<http_method>(connection.parser.method));
-  request.from = io::remote_address(connection.stream->handle());
+  request.from = common::remote_address(connection.stream->handle());
   note_destination(*connection.stream, request);
   const size_t question = connection.url.find('?');
   request.path = connection.url.substr(0, question);
@@ -316,11 +315,11 @@ void HttpServer::dispatch(Connection& connection) {
 }
 
 void HttpServer::give_turn() {
-  if (const std::optional<uint64_t> turn = turns_.begin(io::monotonic_now())) {
+  if (const std::optional<uint64_t> turn = turns_.begin(common::monotonic_now())) {
     handler_(connections_.at(*turn)->request,
-             [this, id = *turn, began = io::thread_time()](const HttpResponse& response) {
+             [this, id = *turn, began = common::thread_time()](const HttpResponse& response) {
                respond(id, response);
-               turns_.end(id, io::thread_time() - began, io::monotonic_now());
+               turns_.end(id, common::thread_time() - began, common::monotonic_now());
                set_timer();
              });
   }
@@ -330,7 +329,8 @@ void HttpServer::give_turn() {
 void HttpServer::set_timer() {
   const base::Instant deadline = turns_.next_deadline();
   if (deadline == base::kNever) return;
-  const auto wait = std::chrono::ceil<std::chrono::milliseconds>(deadline - io::monotonic_now());
+  const auto wait =
+      std::chrono::ceil<std::chrono::milliseconds>(deadline - common::monotonic_now());
   // With 0 ms, libuv may run the timer again before it reads any socket.
   uv_update_time(loop_);
   uv_timer_start(

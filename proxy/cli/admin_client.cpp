@@ -10,10 +10,10 @@
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
 #include "proxy/cli/admin_access.h"
+#include "proxy/client/blocking_socket.h"
+#include "proxy/common/untrusted_json.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
-#include "proxy/io/blocking_socket.h"
-#include "proxy/io/untrusted_json.h"
 
 namespace quorate::cli {
 
@@ -23,7 +23,8 @@ constexpr size_t kLongestLine = 8192;
 constexpr size_t kLongestBody = size_t{64} << 20;
 
 /// Returns an error message, or an empty string.
-std::string exchange(io::BlockingSocket& socket, const std::string& request, AdminAnswer& answer) {
+std::string exchange(client::BlockingSocket& socket, const std::string& request,
+                     AdminAnswer& answer) {
   std::string problem = socket.send(request);
   std::string line;
   if (problem.empty()) problem = socket.receive_line(kLongestLine, line);
@@ -44,7 +45,7 @@ std::string exchange(io::BlockingSocket& socket, const std::string& request, Adm
 }
 
 /// Returns why the request cannot have the token, or an empty string.
-std::string add_token(const io::BlockingSocket& socket, const config::Address& address,
+std::string add_token(const client::BlockingSocket& socket, const config::Address& address,
                       std::string& request) {
   // The token belongs to the proxy that has this port on this host.
   if (!socket.ends_on_this_host()) return "is on another host; run this command on that host";
@@ -92,10 +93,10 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     return answer;
   }
   answer.exit_code = kExitUnreachable;
-  auto connected = io::BlockingSocket::connect(address.value(), patience, tls::Party::kAdmin);
+  auto connected = client::BlockingSocket::connect(address.value(), patience, tls::Party::kAdmin);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
-    io::BlockingSocket socket = std::move(connected).value();
+    client::BlockingSocket socket = std::move(connected).value();
     std::string request = head + " HTTP/1.1\r\nHost: localhost\r\n";
     if (with_token) problem = add_token(socket, address.value(), request);
     if (problem.empty()) {
@@ -117,7 +118,7 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     err << "quorate: " << admin << ": " << problem << "\n";
     return answer;
   }
-  answer.body = io::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
+  answer.body = common::parse_untrusted_json<nlohmann::ordered_json>(answer.text);
   if (answer.status == 200) problem = problem_with_reply(head, answer);
   if (!problem.empty()) {
     err << "quorate: " << admin << " does not answer like a proxy's admin port: " << problem

@@ -3,7 +3,7 @@
 #include <ostream>
 
 #include "proxy/config/substitution.h"
-#include "proxy/config/twemproxy_import.h"
+#include "proxy/config/twemproxy/twemproxy_import.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {

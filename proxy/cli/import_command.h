@@ -4,7 +4,7 @@
 #include <iosfwd>
 #include <string>
 
-#include "proxy/config/diagnostic.h"
+#include "proxy/config/parser/diagnostic.h"
 
 namespace quorate::cli {
 

@@ -37,7 +37,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     ring.rules = pool.placement_rules();
     ring.replicas = pool.replicas;
     ring.prefixes = pool.prefix_rules();
-    for (const cluster::PlacementMember& member : pool.ring_members()) {
+    for (const ring::PlacementMember& member : pool.ring_members()) {
       if (!member.on_ring) continue;
       // The file knows only which server of a shard leads at the beginning.
       const auto first =
@@ -58,10 +58,10 @@ PoolRing ring_of(const nlohmann::ordered_json& pool) {
   ring.epoch = pool.at("epoch").get<uint64_t>();
   ring.rules.hash_tag = pool.at("hash_tag");
   ring.rules.points = pool.at("points");
-  for (const auto& choice : config::choices<cluster::HashKind>()) {
+  for (const auto& choice : config::choices<ring::HashKind>()) {
     if (choice.text == pool.at("hash").get<std::string>()) ring.rules.hash = choice.value;
   }
-  const auto distribution = cluster::distribution_named(pool.at("distribution").get<std::string>());
+  const auto distribution = ring::distribution_named(pool.at("distribution").get<std::string>());
   if (distribution) ring.rules.distribution = *distribution;
   for (const auto& member : pool.at("members")) {
     ring.members.push_back({.name = member.at("name"),
@@ -141,8 +141,8 @@ std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::
     return !source.pool.empty() && ring.name != source.pool;
   });
   for (PoolRing& ring : rings) {
-    if (!cluster::problem_with(ring.rules, ring.members)) {
-      ring.placement = cluster::Placement::build(ring.rules, ring.members);
+    if (!ring::problem_with(ring.rules, ring.members)) {
+      ring.placement = ring::Placement::build(ring.rules, ring.members);
       if (ring.replicas > 1 && ring.slots.empty()) ring.slots = slots_of(ring);
     }
   }

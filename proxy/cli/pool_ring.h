@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "consensus/cluster/placement.h"
 #include "consensus/cluster/prefix_rule.h"
+#include "consensus/ring/placement.h"
 
 namespace quorate::cli {
 
@@ -29,10 +29,10 @@ struct SlotHolders {
 struct PoolRing {
   std::string name;
   std::optional<uint64_t> epoch;  ///< not set for a ring from a file
-  cluster::PlacementRules rules;
-  std::vector<cluster::PlacementMember> members;
+  ring::PlacementRules rules;
+  std::vector<ring::PlacementMember> members;
   std::vector<RingServer> servers;  ///< the server of each member
-  cluster::Placement placement;
+  ring::Placement placement;
   uint32_t replicas = 1;           ///< copies of each key
   std::vector<SlotHolders> slots;  ///< kSlots entries if replicated, otherwise empty
   std::vector<cluster::PrefixRule> prefixes;

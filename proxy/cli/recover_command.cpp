@@ -3,9 +3,9 @@
 #include <ostream>
 
 #include "consensus/storage/posix_directory.h"
+#include "proxy/common/clock.h"
 #include "proxy/config/load.h"
 #include "proxy/exit_code.h"
-#include "proxy/io/clock.h"
 #include "proxy/member/recovery.h"
 
 namespace quorate::cli {
@@ -47,7 +47,7 @@ int run_recover(const RecoverOptions& options, std::ostream& out, std::ostream& 
     return kExitFailed;
   }
   const auto report =
-      member::recover(*directory.value(), address->text(), io::wall_now(), options.force);
+      member::recover(*directory.value(), address->text(), common::wall_now(), options.force);
   if (!report.ok()) {
     err << "quorate: " << cluster.data_dir << ": " << report.error() << "\n";
     return kExitFailed;

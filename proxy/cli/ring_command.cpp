@@ -53,7 +53,7 @@ struct Whereabouts {
 };
 
 Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
-                           const cluster::Explanation& how) {
+                           const ring::Explanation& how) {
   Whereabouts found;
   if (how.token) found.token = fmt::format("{:x}", *how.token);
   if (!ring.slots.empty()) found.token = fmt::format("slot {}", ring.slot_of(key));
@@ -82,7 +82,7 @@ Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
 void add_whereabouts(const std::string& asked, const PoolRing& ring, const std::string& key,
                      Table& table, Json& json) {
   const auto how = ring.placement.explain(key);
-  const std::string hash = fmt::format("{}:{:x}", cluster::name_of(ring.rules.hash), how.hash);
+  const std::string hash = fmt::format("{}:{:x}", ring::name_of(ring.rules.hash), how.hash);
   const Whereabouts found = whereabouts_of(ring, key, how);
   const bool is_own = asked == ring.name;
   table.add({is_own ? asked : asked + "->" + ring.name, key, std::string(how.hashed), hash,

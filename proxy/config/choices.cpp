@@ -11,7 +11,7 @@ std::array<Choice<Enumeration>, count> named_by_cluster() {
   std::array<Choice<Enumeration>, count> all{};
   for (uint8_t i = 0; i < count; ++i) {
     const auto value = static_cast<Enumeration>(i);
-    all[i] = {cluster::name_of(value), value};
+    all[i] = {ring::name_of(value), value};
   }
   return all;
 }
@@ -29,13 +29,13 @@ std::span<const Choice<Protocol>> choices<Protocol>() {
 
 template <>
 std::span<const Choice<HashKind>> choices<HashKind>() {
-  static const auto kChoices = named_by_cluster<HashKind, cluster::kHashKinds>();
+  static const auto kChoices = named_by_cluster<HashKind, ring::kHashKinds>();
   return kChoices;
 }
 
 template <>
 std::span<const Choice<Distribution>> choices<Distribution>() {
-  static const auto kChoices = named_by_cluster<Distribution, cluster::kDistributions>();
+  static const auto kChoices = named_by_cluster<Distribution, ring::kDistributions>();
   return kChoices;
 }
 

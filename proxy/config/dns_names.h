@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "proxy/config/checks/table_findings.h"
 #include "proxy/config/settings.h"
-#include "proxy/config/table_findings.h"
 
 namespace quorate::config {
 

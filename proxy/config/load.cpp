@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "proxy/config/document.h"
-#include "proxy/config/meaning.h"
-#include "proxy/config/places.h"
+#include "proxy/config/checks/meaning.h"
+#include "proxy/config/parser/document.h"
+#include "proxy/config/parser/places.h"
 #include "proxy/config/reader.h"
 #include "proxy/config/tls_profiles.h"
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
-#include "proxy/config/diagnostic.h"
+#include "proxy/config/parser/diagnostic.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 

@@ -11,7 +11,7 @@
 
 #include "consensus/base/text.h"
 #include "proxy/config/choices.h"
-#include "proxy/config/nearest.h"
+#include "proxy/config/parser/nearest.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
 #include "proxy/config/value_reader.h"

@@ -2,9 +2,9 @@
 // forbids. Keeps going after an error; the value then keeps its default and is marked unsound.
 #pragma once
 
-#include "proxy/config/diagnostic.h"
-#include "proxy/config/document.h"
-#include "proxy/config/places.h"
+#include "proxy/config/parser/diagnostic.h"
+#include "proxy/config/parser/document.h"
+#include "proxy/config/parser/places.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 

@@ -216,7 +216,7 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
 
     {"hash", &P::hash, {.moves_keys = true}},
     {"distribution", &P::distribution, {.moves_keys = true}},
-    {"points", &P::points, {.range = {1, cluster::kMaxPointsPerWeight}, .moves_keys = true}},
+    {"points", &P::points, {.range = {1, ring::kMaxPointsPerWeight}, .moves_keys = true}},
     {"hash_tag", &P::hash_tag, {.rule = hash_tag, .moves_keys = true}},
 
     {"discovery", &P::discovery, {.reload = Reload::kDrain, .only = Protocol::kRedis}},

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
-#include "consensus/cluster/ring_name.h"
+#include "consensus/ring/ring_name.h"
 
 namespace quorate::config {
 
@@ -41,8 +41,8 @@ bool PoolSettings::has_shards() const {
                              [](const BackendSettings& one) { return !one.shard.empty(); });
 }
 
-std::vector<cluster::PlacementMember> PoolSettings::ring_members() const {
-  std::vector<cluster::PlacementMember> members;
+std::vector<ring::PlacementMember> PoolSettings::ring_members() const {
+  std::vector<ring::PlacementMember> members;
   std::set<std::string_view> placed;
   const bool by_shard = has_shards();
   for (const BackendSettings& one : backends) {
@@ -64,7 +64,7 @@ PoolSettings default_pool(Protocol protocol, Distribution distribution) {
 }
 
 std::string default_backend_name(const Address& address, Distribution distribution) {
-  return cluster::ring_name(distribution, address.text());
+  return ring::ring_name(distribution, address.text());
 }
 
 }  // namespace quorate::config

@@ -17,18 +17,18 @@
 #include "backends/tls/choice.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
-#include "consensus/cluster/placement.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/topology.h"
+#include "consensus/ring/placement.h"
 
 namespace quorate::config {
 
 using base::Duration;
 using cluster::Consistency;
-using cluster::Distribution;
-using cluster::HashKind;
 using cluster::Protocol;
 using link::PoolLimits;
+using ring::Distribution;
+using ring::HashKind;
 using namespace std::chrono_literals;
 
 enum class LogLevel : uint8_t { kTrace, kDebug, kInfo, kWarn, kError };
@@ -88,7 +88,7 @@ struct SecretKeys {
 struct BackendSettings {
   Address address{};
   std::string name{};   ///< hashed onto the ring; unique in its pool
-  uint32_t weight = 1;  ///< 1..cluster::max_weight()
+  uint32_t weight = 1;  ///< 1..ring::max_weight()
   std::string zone{};
   bool spare = false;  ///< used only in place of an ejected backend
   uint32_t db = 0;     ///< redis only
@@ -172,10 +172,10 @@ struct PoolSettings {
   /// Returns true if the members of the ring are shards, which may have several servers.
   bool has_shards() const;
   /// Returns the members of the ring: each backend, or the first server of each shard.
-  std::vector<cluster::PlacementMember> ring_members() const;
+  std::vector<ring::PlacementMember> ring_members() const;
   /// Returns `rules` as the cluster keeps them.
   std::vector<cluster::PrefixRule> prefix_rules() const;
-  cluster::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
+  ring::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
 };
 
 struct LogSettings {

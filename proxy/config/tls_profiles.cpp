@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "backends/tls/profile.h"
+#include "proxy/config/checks/table_findings.h"
 #include "proxy/config/expiry.h"
 #include "proxy/config/schema.h"
-#include "proxy/config/table_findings.h"
 
 namespace quorate::config {
 namespace {

@@ -4,8 +4,8 @@
 
 #include <string_view>
 
-#include "proxy/config/diagnostic.h"
-#include "proxy/config/places.h"
+#include "proxy/config/parser/diagnostic.h"
+#include "proxy/config/parser/places.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 

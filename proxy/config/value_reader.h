@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "proxy/config/choices.h"
-#include "proxy/config/document.h"
-#include "proxy/config/nearest.h"
-#include "proxy/config/places.h"
+#include "proxy/config/parser/document.h"
+#include "proxy/config/parser/nearest.h"
+#include "proxy/config/parser/places.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/text_of.h"

@@ -6,8 +6,8 @@
 
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
-#include "proxy/io/log.h"
-#include "proxy/member/named_members.h"
+#include "proxy/common/log.h"
+#include "proxy/member/peers/named_members.h"
 
 namespace quorate::member {
 
@@ -113,7 +113,7 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
   auto opened = storage::Storage::open(*found.directory);
   if (!opened) return base::Failure{storage::to_string(opened.error())};
   for (const storage::TornTail& torn : opened.value().torn_tails) {
-    io::log_warn(
+    common::log_warn(
         "the end of the log was cut: a write was interrupted; no acknowledged entry is lost",
         {{"file", torn.file}, {"offset", torn.offset}, {"bytes", torn.bytes}});
   }

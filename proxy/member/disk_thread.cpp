@@ -7,7 +7,7 @@
 namespace quorate::member {
 
 DiskThread::DiskThread(std::unique_ptr<storage::Directory> directory,
-                       std::unique_ptr<storage::Storage> storage, io::Mailbox& mailbox,
+                       std::unique_ptr<storage::Storage> storage, common::Mailbox& mailbox,
                        Upcalls upcalls)
     : directory_(std::move(directory)),
       storage_(std::move(storage)),

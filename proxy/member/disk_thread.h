@@ -19,7 +19,7 @@
 
 #include "consensus/raft/entry.h"
 #include "consensus/storage/storage.h"
-#include "proxy/io/mailbox.h"
+#include "proxy/common/mailbox.h"
 
 namespace quorate::member {
 
@@ -32,7 +32,7 @@ class DiskThread {
 
   /// Upcalls come through `mailbox`, on its loop, until stop().
   DiskThread(std::unique_ptr<storage::Directory> directory,
-             std::unique_ptr<storage::Storage> storage, io::Mailbox& mailbox, Upcalls upcalls);
+             std::unique_ptr<storage::Storage> storage, common::Mailbox& mailbox, Upcalls upcalls);
   /// Waits for the thread.
   ~DiskThread();
 
@@ -51,7 +51,7 @@ class DiskThread {
 
   std::unique_ptr<storage::Directory> directory_;
   std::unique_ptr<storage::Storage> storage_;
-  io::Mailbox& mailbox_;
+  common::Mailbox& mailbox_;
   const std::shared_ptr<Upcalls> upcalls_;  // emptied when stopped
   std::mutex mutex_;
   std::condition_variable wake_;

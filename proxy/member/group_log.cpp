@@ -1,6 +1,6 @@
 #include "proxy/member/group_log.h"
 
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::member {
 
@@ -49,9 +49,9 @@ bool is_detail(const group::Event& event, bool is_history) {
 }  // namespace
 
 void log_event(const group::Event& event, bool is_history) {
-  const auto log = is_detail(event, is_history) ? io::log_debug
-                   : is_warning(event.kind)     ? io::log_warn
-                                                : io::log_info;
+  const auto log = is_detail(event, is_history) ? common::log_debug
+                   : is_warning(event.kind)     ? common::log_warn
+                                                : common::log_info;
   log(name_of(event), {{"what", event.text}});
 }
 

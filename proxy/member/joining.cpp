@@ -2,7 +2,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "proxy/io/untrusted_json.h"
+#include "proxy/common/untrusted_json.h"
 
 namespace quorate::member {
 
@@ -17,7 +17,7 @@ std::string text_of(const Json& json) {
 /// Returns read(json). Fails if a field is missing or has the wrong type, or if "error" is set.
 template <class Value, class Read>
 base::Result<Value, std::string> decode(const std::string& text, Read read) {
-  const auto json = io::parse_untrusted_json<Json>(text);
+  const auto json = common::parse_untrusted_json<Json>(text);
   try {
     if (json.is_object() && json.contains("error")) {
       return base::Failure{json.at("error").get<std::string>()};

@@ -15,7 +15,7 @@
 
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/raft/crc32c.h"
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::member {
 
@@ -103,7 +103,8 @@ std::shared_ptr<const cluster::ClusterMap> LastMap::read() {
   const std::string text{std::istreambuf_iterator<char>(file), {}};
   auto parsed = parse_last_map(text);
   if (!parsed.ok()) {
-    io::log_warn("cannot read the saved cluster map", {{"file", file_}, {"why", parsed.error()}});
+    common::log_warn("cannot read the saved cluster map",
+                     {{"file", file_}, {"why", parsed.error()}});
     return nullptr;
   }
   kept_ = std::make_shared<const cluster::ClusterMap>(std::move(parsed).value());
@@ -153,7 +154,7 @@ void LastMap::end_write(const std::string& problem) {
   writing_ = false;
   if (!problem.empty()) kept_ = nullptr;
   if (std::exchange(logged_problem_, problem) != problem && !problem.empty()) {
-    io::log_warn("cannot save the cluster map", {{"file", file_}, {"why", problem}});
+    common::log_warn("cannot save the cluster map", {{"file", file_}, {"why", problem}});
   }
   if (pending_ == nullptr) return;
   if (timer_ == nullptr) return begin_write();

@@ -21,7 +21,7 @@
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
-#include "proxy/member/drills/drill_note.h"
+#include "proxy/member/peers/drill_note.h"
 
 namespace quorate::member {
 
@@ -43,7 +43,7 @@ struct Upcalls {
   /// Called before on_map() with the map that the events have changed.
   std::function<void(const std::vector<group::Event>&)> on_events;
   std::function<void(const group::ProbeOrder&)> on_probe_order;
-  /// Receives a command of a replicated pool from another member (relay/forward.h).
+  /// Receives a command of a replicated pool from another member (relay/shared/forward.h).
   std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
   std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
   /// Called after each batch of forwards and replies.

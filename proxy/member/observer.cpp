@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "consensus/cluster/stop_reasons.h"
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/joining.h"
 #include "proxy/member/own_program.h"
@@ -15,7 +15,7 @@ namespace quorate::member {
 
 namespace {
 
-using io::monotonic_now;
+using common::monotonic_now;
 
 std::vector<std::string> texts_of(const std::vector<config::Address>& addresses) {
   std::vector<std::string> texts;

@@ -16,7 +16,7 @@
 #include "consensus/group/follower.h"
 #include "proxy/config/settings.h"
 #include "proxy/member/membership.h"
-#include "proxy/member/peer_port.h"
+#include "proxy/member/peers/peer_port.h"
 
 namespace quorate::member {
 

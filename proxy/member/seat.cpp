@@ -6,10 +6,10 @@
 
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/storage/posix_directory.h"
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/own_program.h"
-#include "proxy/member/peer_port.h"
+#include "proxy/member/peers/peer_port.h"
 #include "proxy/member/random.h"
 #include "proxy/member/voter.h"
 
@@ -51,7 +51,7 @@ std::optional<base::Result<DataDir, std::string>> read_if_writable(
 
 }  // namespace
 
-Seat::Seat(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+Seat::Seat(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
            config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls)
     : loop_(loop),
       buffer_(buffer),
@@ -74,7 +74,7 @@ std::string Seat::start(bool succeeds) {
       if (const auto error = try_disk(*directory.value())) stopped_ = disk_failure(*error);
     }
     if (stopped_.empty()) return opened.error();
-    io::log_error("member stopped; the pools are still served", {{"why", stopped_}});
+    common::log_error("member stopped; the pools are still served", {{"why", stopped_}});
     follow();
     refuse_peers();
     return {};
@@ -198,7 +198,7 @@ void Seat::end(Part& part) {
 void Seat::close() {
   if (stopped_ == cluster::kDiskIsStalled ||
       (voter_.runs() && voter().standing().is_disk_stalled)) {
-    io::log_warn("the exit waits for a stalled disk", {{"data_dir", settings_.data_dir}});
+    common::log_warn("the exit waits for a stalled disk", {{"data_dir", settings_.data_dir}});
   }
   if (refusing_port_) refusing_port_->close();
   for (Part* part : {&voter_, &observer_}) {

@@ -29,8 +29,8 @@
 
 #include "backends/io/stream.h"
 #include "consensus/base/result.h"
+#include "proxy/common/mailbox.h"
 #include "proxy/config/settings.h"
-#include "proxy/io/mailbox.h"
 #include "proxy/member/data_dir.h"
 #include "proxy/member/membership.h"
 
@@ -42,7 +42,7 @@ class Voter;
 class Seat final : public Membership {
  public:
   /// `peer_socket` returns a new descriptor of the bound peer port, for each new Voter.
-  Seat(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+  Seat(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
        config::ClusterSettings settings, std::function<int()> peer_socket, Upcalls upcalls);
   ~Seat() override;
 
@@ -141,7 +141,7 @@ class Seat final : public Membership {
 
   uv_loop_t* loop_;
   io::ReadBuffer& buffer_;
-  io::Mailbox& mailbox_;
+  common::Mailbox& mailbox_;
   config::ClusterSettings settings_;
   const std::function<int()> peer_socket_;
   const Upcalls upcalls_;

@@ -3,8 +3,8 @@
 #include <cmath>
 
 #include "consensus/base/bytes.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/log.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 
 namespace quorate::member {
 
@@ -16,8 +16,8 @@ constexpr double kWarnedSkewSeconds = 0.5;
 peer::ClusterClock::Now both_clocks() {
   peer::ClusterClock::Now now{};
   for (int attempt = 0; attempt < 3; ++attempt) {
-    now = {io::monotonic_now(), io::wall_now()};
-    if (io::monotonic_now() - now.instant < std::chrono::microseconds(100)) break;
+    now = {common::monotonic_now(), common::wall_now()};
+    if (common::monotonic_now() - now.instant < std::chrono::microseconds(100)) break;
   }
   return now;
 }
@@ -31,7 +31,7 @@ Timekeeper::Timekeeper(bool is_member, std::atomic<int64_t>& offset_us)
 
 std::string Timekeeper::question() {
   std::string bytes;
-  base::put(bytes, static_cast<uint64_t>(io::monotonic_now().time_since_epoch().count()));
+  base::put(bytes, static_cast<uint64_t>(common::monotonic_now().time_since_epoch().count()));
   return bytes;
 }
 
@@ -61,7 +61,7 @@ void Timekeeper::on_tick(size_t members) {
   const int64_t offset_us = clock_.offset().count();
   const double jump = static_cast<double>(offset_us - offset_us_.exchange(offset_us)) / 1e6;
   if (std::abs(jump) > kWarnedSkewSeconds) {
-    io::log_warn(
+    common::log_warn(
         "the cluster's time has jumped: the expiry of keys in quorum pools shifts by the same "
         "amount",
         {{"seconds", std::to_string(jump)}});
@@ -69,12 +69,12 @@ void Timekeeper::on_tick(size_t members) {
   const double skew = skew_seconds();
   if (!has_warned_ && std::abs(skew) > kWarnedSkewSeconds) {
     has_warned_ = true;
-    io::log_warn("the clock of this machine differs from the cluster's time",
-                 {{"seconds_ahead", std::to_string(skew)},
-                  {"hint", "keys of quorum pools expire by the cluster's time; check NTP"}});
+    common::log_warn("the clock of this machine differs from the cluster's time",
+                     {{"seconds_ahead", std::to_string(skew)},
+                      {"hint", "keys of quorum pools expire by the cluster's time; check NTP"}});
   } else if (has_warned_ && std::abs(skew) < kWarnedSkewSeconds / 2) {
     has_warned_ = false;
-    io::log_info("the clock of this machine agrees with the cluster's time again");
+    common::log_info("the clock of this machine agrees with the cluster's time again");
   }
 }
 

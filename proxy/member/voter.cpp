@@ -5,10 +5,10 @@
 
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/raft/jumps.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/log.h"
-#include "proxy/member/named_members.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/member/own_program.h"
+#include "proxy/member/peers/named_members.h"
 #include "proxy/member/random.h"
 
 namespace quorate::member {
@@ -37,7 +37,7 @@ void close_timer(uv_timer_t*& timer) {
 
 // ---- Start.
 
-Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
              const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
              Upcalls upcalls)
     : loop_(loop),
@@ -68,7 +68,7 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
 Voter::~Voter() { ASSERT(timer_ == nullptr); }
 
 base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
-    uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+    uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
     const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds, DataDir found,
     int descriptor, Upcalls upcalls) {
   std::unique_ptr<Voter> voter(
@@ -107,7 +107,7 @@ void Voter::start_group(const raft::Durable& durable) {
       DiskThread::Upcalls{.on_persisted =
                               [this](uint64_t sequence) {
                                 if (!stopped_.empty()) return;
-                                group_->on_persisted(sequence, io::monotonic_now());
+                                group_->on_persisted(sequence, common::monotonic_now());
                                 pump();
                               },
                           .on_failed = [this](const std::string& why) { stop_member(why); }});
@@ -117,11 +117,12 @@ void Voter::start_group(const raft::Durable& durable) {
   waiting_.reset();
   named_ = named_in(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {
-    io::log_error("the term on this disk is absurd",
-                  {{"term", durable.hard_state.term},
-                   {"hint",
-                    "if the other members have a leader, replace this member; if not, stop all "
-                    "members and run quorate member recover on the member with the longest log"}});
+    common::log_error(
+        "the term on this disk is absurd",
+        {{"term", durable.hard_state.term},
+         {"hint",
+          "if the other members have a leader, replace this member; if not, stop all "
+          "members and run quorate member recover on the member with the longest log"}});
   }
   port_->local().hello.member = identity_.id;
   port_->local().hello.cluster_id = wire(identity_.cluster);
@@ -133,17 +134,17 @@ void Voter::start_group(const raft::Durable& durable) {
                          .program = own_program(settings_),
                          .zone = settings_.zone};
   group_.emplace(identity_.id, self, options_of(settings_), durable, random_number(),
-                 io::monotonic_now());
+                 common::monotonic_now());
   group_->restore_stored_indexes(stored_indexes_);
-  io::log_info("member started", {{"member", settings_.member},
-                                  {"id", raft::number(identity_.id)},
-                                  {"cluster", settings_.name},
-                                  {"listen", own_address_}});
+  common::log_info("member started", {{"member", settings_.member},
+                                      {"id", raft::number(identity_.id)},
+                                      {"cluster", settings_.name},
+                                      {"listen", own_address_}});
   pump();
 }
 
 PeerPort::Upcalls Voter::port_upcalls() {
-  using io::monotonic_now;
+  using common::monotonic_now;
   PeerPort::Upcalls upcalls;
   upcalls.on_member_message = [this](const peer::Hello& from, std::string_view bytes) {
     return !group_ || group_->on_message(from.member, from.program, bytes, monotonic_now());
@@ -210,13 +211,13 @@ void Voter::request(group::Request request, Answer answer) {
   }
   const group::RequestId id{++last_request_};
   requests_[id] = std::move(answer);
-  group_->request(id, std::move(request), io::monotonic_now());
+  group_->request(id, std::move(request), common::monotonic_now());
   pump();
 }
 
 void Voter::on_probe(const group::ProbeResult& result) {
   if (!group_ || !stopped_.empty()) return;
-  group_->on_probe(result, io::monotonic_now());
+  group_->on_probe(result, common::monotonic_now());
   pump();
 }
 
@@ -228,7 +229,7 @@ bool Voter::orders_probes() const {
 
 void Voter::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) {
   if (!group_ || !stopped_.empty()) return;
-  group_->on_traffic(backend, failures_in_a_row, io::monotonic_now());
+  group_->on_traffic(backend, failures_in_a_row, common::monotonic_now());
   pump();
 }
 
@@ -269,8 +270,8 @@ void Voter::pump() {
   if (pumping_ || !group_ || !stopped_.empty()) return;
   if (group_->was_set_back()) {
     if (const storage::Status done = mark_as_set_back(*directory_); !done) {
-      io::log_error("cannot mark data_dir as set back; do not start this member with it again",
-                    {{"why", storage::to_string(done.error())}});
+      common::log_error("cannot mark data_dir as set back; do not start this member with it again",
+                        {{"why", storage::to_string(done.error())}});
     }
     return stop_member(std::string(cluster::kSetBack));
   }
@@ -342,7 +343,7 @@ bool Voter::carry_out(group::Output& output) {
 
 /// Uses the setup timer, because each event starts the group's timer anew.
 void Voter::measure_delay() {
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   if (group_) group_->on_local_delay(now - tick_due_.value_or(now), now);
   tick_due_ = now + std::chrono::milliseconds(kSetupIntervalMs);
 }
@@ -350,10 +351,10 @@ void Voter::measure_delay() {
 void Voter::watch_disk() {
   if (!group_) return;
   if (std::string bytes = group_->stored_indexes();
-      bytes != stored_indexes_ && io::monotonic_now() >= next_save_) {
+      bytes != stored_indexes_ && common::monotonic_now() >= next_save_) {
     stored_indexes_ = bytes;
     disk_->write_stored_indexes(std::move(bytes));
-    next_save_ = io::monotonic_now() + std::chrono::milliseconds(500);
+    next_save_ = common::monotonic_now() + std::chrono::milliseconds(500);
   }
   disk_stall_.on_tick(group_->status().raft);
   if (disk_stall_.has_failed()) stop_member(std::string(cluster::kDiskIsStalled));
@@ -366,13 +367,13 @@ void Voter::arm_timer() {
     return;
   }
   const auto wait =
-      std::chrono::ceil<std::chrono::milliseconds>(deadline - io::monotonic_now()).count();
+      std::chrono::ceil<std::chrono::milliseconds>(deadline - common::monotonic_now()).count();
   uv_update_time(loop_);
   uv_timer_start(
       timer_,
       [](uv_timer_t* timer) {
         auto& voter = *static_cast<Voter*>(timer->data);
-        voter.group_->on_time(io::monotonic_now());
+        voter.group_->on_time(common::monotonic_now());
         voter.pump();
       },
       static_cast<uint64_t>(std::max<int64_t>(wait, 0)), 0);
@@ -381,7 +382,7 @@ void Voter::arm_timer() {
 void Voter::stop_member(const std::string& why) {
   if (!stopped_.empty()) return;
   stopped_ = why;
-  io::log_error("member stopped; the pools are still served", {{"why", why}});
+  common::log_error("member stopped; the pools are still served", {{"why", why}});
   port_->close();
   uv_timer_stop(timer_);
   uv_timer_stop(setup_timer_);

@@ -24,14 +24,14 @@
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/group/disk_stall_detector.h"
 #include "consensus/group/group.h"
+#include "proxy/common/mailbox.h"
 #include "proxy/config/settings.h"
-#include "proxy/io/mailbox.h"
 #include "proxy/member/data_dir.h"
 #include "proxy/member/disk_thread.h"
 #include "proxy/member/identity_file.h"
 #include "proxy/member/joining.h"
 #include "proxy/member/membership.h"
-#include "proxy/member/peer_port.h"
+#include "proxy/member/peers/peer_port.h"
 
 namespace quorate::member {
 
@@ -40,7 +40,7 @@ class Voter final : public Membership {
   /// Returns the running member, or an error message for the operator. `descriptor` must be bound
   /// to the peer port.
   static base::Result<std::unique_ptr<Voter>, std::string> open(
-      uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+      uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
       const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
       DataDir found, int descriptor, Upcalls upcalls);
   ~Voter() override;
@@ -83,7 +83,7 @@ class Voter final : public Membership {
   bool has_told_observers(raft::Index index) const;
 
  private:
-  Voter(uv_loop_t* loop, io::ReadBuffer& buffer, io::Mailbox& mailbox,
+  Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
         const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
         Upcalls upcalls);
 
@@ -123,7 +123,7 @@ class Voter final : public Membership {
   MemberTable with_programs(MemberTable table) const;
 
   uv_loop_t* loop_;
-  io::Mailbox& mailbox_;
+  common::Mailbox& mailbox_;
   const config::ClusterSettings settings_;
   std::vector<cluster::DefinePool> seeds_;
   Upcalls upcalls_;

@@ -5,8 +5,8 @@
 #include <variant>
 
 #include "consensus/group/observer_rights.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/log.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/member/group_log.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/random.h"
@@ -52,7 +52,7 @@ void Voter::find_moved_members() {
     }
   }
   port_->set_members(dialed_);
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   if (group_->leader() || !identity_.cluster || now < next_search_) return;
   next_search_ = now + std::chrono::seconds(1);
   std::set<std::string> addresses;
@@ -125,7 +125,7 @@ void Voter::propose(const std::string& what, const cluster::Change& change) {
 
 void Voter::warn_once(const std::string& why) {
   if (std::exchange(last_warning_, why) != why)
-    io::log_warn("cluster request failed", {{"why", why}});
+    common::log_warn("cluster request failed", {{"why", why}});
 }
 
 void Voter::join() {

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <utility>
 
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 #include "proxy/member/own_program.h"
 #include "proxy/member/voter.h"
 
@@ -62,7 +62,7 @@ Standing Voter::standing() const {
 
 MemberTable Voter::table() const {
   const group::GroupStatus status = group_->status();
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   const auto seconds = [&](base::Instant then) {
     return std::chrono::duration<double>(now - then).count();
   };
@@ -154,7 +154,7 @@ void Voter::list_members(std::function<void(MemberTable)> answer) {
 
 std::optional<raft::MemberId> Voter::heir() const {
   if (!group_ || !stopped_.empty()) return std::nullopt;
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   std::optional<raft::PeerStatus> best;
   for (const raft::PeerStatus& peer : group_->status().raft.peers) {
     const bool is_fit = group_->configuration().is_voter(peer.id) &&

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "proxy/memcached/binary_replies.h"
-#include "proxy/memcached/followers.h"
+#include "proxy/memcached/shards/followers.h"
 
 namespace quorate::memcached {
 

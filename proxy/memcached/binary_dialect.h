@@ -11,9 +11,9 @@
 #include "proxy/memcached/binary_broadcasts.h"
 #include "proxy/memcached/binary_replies.h"
 #include "proxy/memcached/common_dialect.h"
-#include "proxy/memcached/followers.h"
 #include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
+#include "proxy/memcached/shards/followers.h"
 
 namespace quorate::memcached {
 

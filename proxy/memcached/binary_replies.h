@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/progress.h"
 

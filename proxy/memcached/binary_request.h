@@ -1,8 +1,8 @@
 // The properties of a framed binary request that the dialect and its broadcasts need.
 #pragma once
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_match.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_match.h"
 
 namespace quorate::memcached {
 

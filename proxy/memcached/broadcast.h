@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/memcached/followers.h"
+#include "proxy/memcached/shards/followers.h"
+#include "proxy/relay/clients/join.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/join.h"
 
 namespace quorate::memcached {
 

@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "proxy/memcached/canary_keys.h"
 
 namespace quorate::memcached {

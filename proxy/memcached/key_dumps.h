@@ -20,7 +20,7 @@
 #include <string>
 #include <string_view>
 
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {

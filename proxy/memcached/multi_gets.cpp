@@ -1,6 +1,6 @@
 #include "proxy/memcached/multi_gets.h"
 
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "consensus/base/release.h"
 
 namespace quorate::memcached {

@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/memcached/followers.h"
+#include "proxy/memcached/shards/followers.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {

@@ -3,9 +3,9 @@
 
 #include <cstdint>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_text.h"
-#include "proxy/relay/sample.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_text.h"
+#include "proxy/relay/shared/sample.h"
 
 namespace quorate::memcached {
 

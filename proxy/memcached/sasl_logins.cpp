@@ -1,6 +1,6 @@
 #include "proxy/memcached/sasl_logins.h"
 
-#include "backends/wire/memcached_login.h"
+#include "backends/wire/memcached/memcached_login.h"
 #include "consensus/base/text.h"
 
 namespace quorate::memcached {

@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/wire/memcached_match.h"
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_match.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "proxy/memcached/broadcast.h"
 #include "proxy/memcached/stats_sum.h"
 #include "proxy/memcached/text_request.h"

@@ -5,8 +5,8 @@
 
 #include <string>
 
-#include "backends/wire/memcached_text.h"
-#include "proxy/memcached/followers.h"
+#include "backends/wire/memcached/memcached_text.h"
+#include "proxy/memcached/shards/followers.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {

@@ -4,8 +4,8 @@
 #include <memory>
 #include <utility>
 
-#include "backends/wire/memcached_login.h"
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_login.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "consensus/base/release.h"
 #include "proxy/memcached/broadcast.h"
 #include "proxy/memcached/canary_keys.h"

@@ -10,11 +10,11 @@
 #include <vector>
 
 #include "proxy/memcached/common_dialect.h"
-#include "proxy/memcached/followers.h"
 #include "proxy/memcached/key_dumps.h"
 #include "proxy/memcached/meta_commands.h"
 #include "proxy/memcached/multi_gets.h"
 #include "proxy/memcached/request_facts.h"
+#include "proxy/memcached/shards/followers.h"
 #include "proxy/memcached/text_broadcasts.h"
 #include "proxy/memcached/text_replies.h"
 

@@ -1,6 +1,6 @@
 #include "proxy/memcached/text_replies.h"
 
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_reply.h"
 
 namespace quorate::memcached {
 

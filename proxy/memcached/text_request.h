@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "backends/memcached/own_requests.h"
-#include "backends/wire/memcached_text.h"
-#include "proxy/relay/requests.h"
+#include "backends/wire/memcached/memcached_text.h"
+#include "proxy/relay/backends/requests.h"
 
 namespace quorate::memcached {
 

@@ -4,9 +4,9 @@
 
 #include <optional>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_text.h"
-#include "proxy/memcached/copies/shard_copies.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_text.h"
+#include "proxy/memcached/shards/shard_copies.h"
 
 namespace quorate::memcached {
 

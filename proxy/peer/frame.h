@@ -30,7 +30,7 @@ enum class FrameKind : uint8_t {
   kPiece = 22,         ///< a piece of a large kForward or kForwardReply (pieces.h)
   kAskTime = 23,       ///< asks a member for its clocks (proxy/member/timekeeper.h)
   kTime = 24,          ///< the reply to kAskTime
-  kDrillNote = 25,     ///< only on a drill line (proxy/member/drills/drill_lines.h)
+  kDrillNote = 25,     ///< only on a drill line (proxy/member/peers/drill_lines.h)
 };
 
 inline constexpr size_t kFrameHeaderBytes = 5;

@@ -26,7 +26,7 @@ inline constexpr uint16_t kLeastVersion = 3;
 inline constexpr uint16_t kVersion = 3;
 /// A flag: the dialer has only observer_secret. Its nonce is then its public key (voter_key.h).
 inline constexpr uint32_t kRestrictedFlag = 1;
-/// A flag: the dialer wants a line for drill notes (proxy/member/drills/drill_lines.h).
+/// A flag: the dialer wants a line for drill notes (proxy/member/peers/drill_lines.h).
 inline constexpr uint32_t kDrillLineFlag = 2;
 inline constexpr size_t kMaxNameBytes = 64;
 inline constexpr size_t kMaxAddressBytes = 512;

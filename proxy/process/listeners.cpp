@@ -9,8 +9,7 @@
 #include <cstring>
 #include <utility>
 
-#include "proxy/control/where/where.h"
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::process {
 
@@ -26,7 +25,7 @@ void close_copies(Listeners::Bound& bound) {
   }
 }
 
-std::string cannot_listen(const io::ListenSpec& spec, int error) {
+std::string cannot_listen(const common::ListenSpec& spec, int error) {
   return "cannot listen on " + spec.text + ": " + std::strerror(error);
 }
 
@@ -43,7 +42,7 @@ io::HandshakeLimits handshake_limits(const config::Settings& settings) {
 struct WantedSocket {
   const config::PoolSettings* pool;
   const config::Address* address;
-  io::ListenSpec spec;
+  common::ListenSpec spec;
 };
 
 std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
@@ -51,7 +50,7 @@ std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
   for (const config::PoolSettings& pool : settings.pools) {
     std::string owner = "pool " + pool.name;
     for (const config::ListenAddress& address : pool.listen) {
-      io::ListenSpec spec = listen_spec(address, owner);
+      common::ListenSpec spec = listen_spec(address, owner);
       if (spec.key != spec.text) owner += "'";
       spec.mode = pool.unix_mode.bits;
       wanted.push_back({&pool, &address, std::move(spec)});
@@ -62,7 +61,7 @@ std::vector<WantedSocket> sockets_wanted_by(const config::Settings& settings) {
 
 }  // namespace
 
-io::ListenSpec listen_spec(const config::Address& address, std::string_view owner) {
+common::ListenSpec listen_spec(const config::Address& address, std::string_view owner) {
   const bool is_any_port = !address.is_unix() && address.port == 0;
   return {.host = address.host,
           .port = address.port,
@@ -71,20 +70,21 @@ io::ListenSpec listen_spec(const config::Address& address, std::string_view owne
           .key = is_any_port ? address.text() + " of " + std::string(owner) : address.text()};
 }
 
-io::ListenSpec admin_spec(const config::AdminSettings& admin) {
+common::ListenSpec admin_spec(const config::AdminSettings& admin) {
   return listen_spec(admin.listen.value_or(config::Address{}), "the admin port");
 }
 
-base::Result<io::ResolvedHosts, std::string> resolve_new_sockets(
-    const config::Settings& settings, const std::vector<io::ListeningSockets::Entry>& known) {
+base::Result<common::ResolvedHosts, std::string> resolve_new_sockets(
+    const config::Settings& settings, const std::vector<common::ListeningSockets::Entry>& known) {
   std::vector<WantedSocket> wanted = sockets_wanted_by(settings);
   if (settings.admin.listen)
     wanted.push_back({nullptr, &*settings.admin.listen, admin_spec(settings.admin)});
-  io::ResolvedHosts hosts;
+  common::ResolvedHosts hosts;
   for (const auto& [pool, address, spec] : wanted) {
-    const bool is_new = std::ranges::count(known, spec.key, &io::ListeningSockets::Entry::key) == 0;
+    const bool is_new =
+        std::ranges::count(known, spec.key, &common::ListeningSockets::Entry::key) == 0;
     if (!is_new || address->is_unix()) continue;
-    const auto host = io::resolve_host(spec);
+    const auto host = common::resolve_host(spec);
     if (!host) {
       return base::Failure{host.error() +
                            (pool != nullptr ? " (pool " + pool->name + ")" : " (admin.listen)")};
@@ -116,7 +116,7 @@ std::string Listeners::prepare(const config::Settings& settings, uint32_t worker
 }
 
 std::string Listeners::open(const config::PoolSettings& pool, const config::Address& address,
-                            const io::ListenSpec& spec, uint32_t workers, bool is_trial) {
+                            const common::ListenSpec& spec, uint32_t workers, bool is_trial) {
   const bool is_new = !has_socket(bound_, spec.key);
   if (is_new && sockets_.is_open(spec.key)) return cannot_listen(spec, EADDRINUSE);
   const auto socket = sockets_.open(spec, workers);
@@ -145,17 +145,17 @@ std::string Listeners::open(const config::PoolSettings& pool, const config::Addr
 void Listeners::commit() {
   for (const Bound& old : bound_) {
     if (has_socket(next_, old.key)) continue;
-    io::log_info("no longer listening", {{"pool", old.pool}, {"address", old.text}});
+    common::log_info("no longer listening", {{"pool", old.pool}, {"address", old.text}});
   }
   for (const Bound& bound : next_) {
     if (!is_held_back_) configure(bound);
     const auto old = std::ranges::find(bound_, bound.key, &Bound::key);
     if (old != bound_.end() && old->pool == bound.pool && old->tls == bound.tls) continue;
     if (bound.tls) {
-      io::log_info("listening",
-                   {{"pool", bound.pool}, {"address", bound.text}, {"tls", bound.tls.name}});
+      common::log_info("listening",
+                       {{"pool", bound.pool}, {"address", bound.text}, {"tls", bound.tls.name}});
     } else {
-      io::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
+      common::log_info("listening", {{"pool", bound.pool}, {"address", bound.text}});
     }
   }
   close(bound_, next_);
@@ -166,8 +166,8 @@ void Listeners::configure(const Bound& bound) {
   int error = bound.socket->listen(bound.backlog);
   if (error == 0) error = bound.socket->set_mode(bound.mode);
   if (error != 0) {
-    io::log_warn("cannot set backlog or unix_mode",
-                 {{"address", bound.text}, {"why", std::strerror(error)}});
+    common::log_warn("cannot set backlog or unix_mode",
+                     {{"address", bound.text}, {"why", std::strerror(error)}});
   }
 }
 
@@ -188,14 +188,14 @@ void Listeners::close(std::vector<Bound>& list, const std::vector<Bound>& kept) 
   list.clear();
 }
 
-std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& plan,
-                                                    uint32_t worker) {
-  std::vector<io::ListenOrder> orders;
+std::vector<worker::ListenOrder> Listeners::take_orders(const relay::ServingPlan& plan,
+                                                        uint32_t worker) {
+  std::vector<worker::ListenOrder> orders;
   if (is_held_back_) return orders;
   for (Bound& bound : bound_) {
     orders.push_back({.key = bound.key,
                       .address = bound.text,
-                      .pool = control::pool_named(plan, bound.pool)->id,
+                      .pool = plan.pool_named(bound.pool)->id,
                       .is_tcp = bound.socket->is_tcp(),
                       .backlog = bound.backlog,
                       .tls = bound.tls,
@@ -208,7 +208,7 @@ std::vector<io::ListenOrder> Listeners::take_orders(const relay::ServingPlan& pl
 std::map<cluster::PoolId, ListenTexts> Listeners::by_pool(const relay::ServingPlan& plan) const {
   std::map<cluster::PoolId, ListenTexts> addresses;
   for (const Bound& bound : bound_) {
-    ListenTexts& texts = addresses[control::pool_named(plan, bound.pool)->id];
+    ListenTexts& texts = addresses[plan.pool_named(bound.pool)->id];
     texts.all.push_back(bound.text);
     if (bound.tls) texts.with_tls.push_back(bound.text);
   }

@@ -13,24 +13,24 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/common/listening_sockets.h"
 #include "proxy/config/settings.h"
-#include "proxy/io/listening_sockets.h"
-#include "proxy/io/worker_listeners.h"
-#include "proxy/process/listen_texts.h"
-#include "proxy/relay/serving_plan.h"
+#include "proxy/process/status/listen_texts.h"
+#include "proxy/relay/shared/serving_plan.h"
+#include "proxy/worker/worker_listeners.h"
 
 namespace quorate::process {
 
 /// Returns the request for a socket. `owner` tells apart the sockets that ask for any free port.
-io::ListenSpec listen_spec(const config::Address& address, std::string_view owner);
+common::ListenSpec listen_spec(const config::Address& address, std::string_view owner);
 
 /// Returns the request for the socket of the admin port.
-io::ListenSpec admin_spec(const config::AdminSettings& admin);
+common::ListenSpec admin_spec(const config::AdminSettings& admin);
 
 /// Returns the addresses of the TCP sockets that `settings` needs besides `known`, or an error text
 /// for the operator. Blocks until the resolver answers, so the control loop must not call it.
-base::Result<io::ResolvedHosts, std::string> resolve_new_sockets(
-    const config::Settings& settings, const std::vector<io::ListeningSockets::Entry>& known);
+base::Result<common::ResolvedHosts, std::string> resolve_new_sockets(
+    const config::Settings& settings, const std::vector<common::ListeningSockets::Entry>& known);
 
 class Listeners {
  public:
@@ -38,7 +38,7 @@ class Listeners {
     std::string pool;
     std::string key;
     std::string text;  ///< the address with the port that was actually bound
-    const io::ListeningSocket* socket;
+    const common::ListeningSocket* socket;
     int backlog;
     uint32_t mode;
     tls::Choice tls;
@@ -46,7 +46,7 @@ class Listeners {
     std::vector<std::vector<int>> copies{};  ///< by worker, of a new socket, until take_orders()
   };
 
-  explicit Listeners(io::ListeningSockets& sockets) : sockets_(sockets) {}
+  explicit Listeners(common::ListeningSockets& sockets) : sockets_(sockets) {}
   ~Listeners();
   Listeners(const Listeners&) = delete;
   Listeners& operator=(const Listeners&) = delete;
@@ -64,18 +64,18 @@ class Listeners {
   void release();
 
   /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
-  std::vector<io::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
+  std::vector<worker::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
   const std::vector<Bound>& bound() const { return bound_; }
   std::map<cluster::PoolId, ListenTexts> by_pool(const relay::ServingPlan& plan) const;
 
  private:
   std::string open(const config::PoolSettings& pool, const config::Address& address,
-                   const io::ListenSpec& spec, uint32_t workers, bool is_trial);
+                   const common::ListenSpec& spec, uint32_t workers, bool is_trial);
   static void configure(const Bound& bound);
   /// Empties `list`, and closes the sockets that `kept` does not have.
   void close(std::vector<Bound>& list, const std::vector<Bound>& kept);
 
-  io::ListeningSockets& sockets_;
+  common::ListeningSockets& sockets_;
   std::vector<Bound> bound_;
   std::vector<Bound> next_;  // between prepare() and commit()
   bool is_held_back_ = false;

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
-#include "proxy/io/heap.h"
-#include "proxy/io/log.h"
+#include "proxy/common/heap.h"
+#include "proxy/common/log.h"
 
 namespace quorate::process {
 
@@ -25,14 +25,15 @@ constexpr size_t kUnmeasuredDivisor = 64;
 
 void MemoryKeeper::set_limit(uint64_t bytes) {
   budget_.limit = bytes;
-  budget_.resident = io::resident_bytes();
+  budget_.resident = common::resident_bytes();
   smallest_ = std::min(smallest_, budget_.resident.load());  // a burst may precede the first tick
-  io::keep_free_at_most(std::clamp(bytes / 32 / facts_.workers, 128 * limits::kKiB, kMostKeptFree));
+  common::keep_free_at_most(
+      std::clamp(bytes / 32 / facts_.workers, 128 * limits::kKiB, kMostKeptFree));
   if (bytes < facts_.workers * limits::kMemoryPerWorker) {
-    io::log_warn("max_memory is too small for so many workers, and may be exceeded",
-                 {{"max_memory", bytes},
-                  {"workers", facts_.workers},
-                  {"needed", facts_.workers * limits::kMemoryPerWorker}});
+    common::log_warn("max_memory is too small for so many workers, and may be exceeded",
+                     {{"max_memory", bytes},
+                      {"workers", facts_.workers},
+                      {"needed", facts_.workers * limits::kMemoryPerWorker}});
   }
 }
 
@@ -40,20 +41,20 @@ bool MemoryKeeper::on_received(size_t bytes) {
   unmeasured_ += bytes;
   if (unmeasured_ < budget_.limit / kUnmeasuredDivisor) return false;
   unmeasured_ = 0;
-  budget_.resident = io::resident_bytes();
+  budget_.resident = common::resident_bytes();
   return budget_.is_tight();
 }
 
 bool MemoryKeeper::on_tick(base::Instant now) {
-  size_t resident = io::resident_bytes();
+  size_t resident = common::resident_bytes();
   smallest_ = std::min(smallest_, resident);
   const bool is_steady =
       std::max(resident, after_trim_) - std::min(resident, after_trim_) < limits::kMiB;
   if (resident > smallest_ + kWorthTrimming &&
       now >= last_trim_ + (is_steady ? kSteadyTrimPause : kTrimPause)) {
-    io::trim_heap();
+    common::trim_heap();
     last_trim_ = now;
-    resident = after_trim_ = io::resident_bytes();
+    resident = after_trim_ = common::resident_bytes();
   }
   budget_.resident = resident;
   return budget_.is_tight();

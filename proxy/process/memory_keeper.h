@@ -1,12 +1,13 @@
-// MemoryKeeper: the control thread's part of max_memory (relay/memory_budget.h). It sets the limit,
-// notices growth that no worker has caused, and returns free memory to the kernel after a burst.
+// MemoryKeeper: the control thread's part of max_memory (relay/shared/memory_budget.h). It sets the
+// limit, notices growth that no worker has caused, and returns free memory to the kernel after a
+// burst.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 
 #include "consensus/base/time.h"
-#include "proxy/relay/process_facts.h"
+#include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::process {
 

@@ -11,16 +11,17 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/admin/token.h"
+#include "proxy/common/clock.h"
+#include "proxy/control/changes/io/outcome_page.h"
+#include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/descriptors.h"
-#include "proxy/control/seed.h"
+#include "proxy/control/io/process_usage.h"
+#include "proxy/control/plan/seed.h"
 #include "proxy/exit_code.h"
-#include "proxy/io/clock.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
-#include "proxy/process/operator_plan.h"
-#include "proxy/process/pages.h"
-#include "proxy/process/process_usage.h"
 #include "proxy/process/ready_file.h"
+#include "proxy/process/status/pages.h"
 #include "proxy/version.h"
 
 namespace quorate::process {
@@ -55,21 +56,22 @@ std::string os_name() {
 }
 
 uint64_t max_memory_of(const config::Settings& settings) {
-  return settings.max_memory != 0 ? settings.max_memory : read_machine().default_max_memory();
+  return settings.max_memory != 0 ? settings.max_memory
+                                  : control::read_machine().default_max_memory();
 }
 
 void check_descriptor_limit(const config::Settings& settings, uint32_t workers) {
-  const uint64_t limit = raise_descriptor_limit();
+  const uint64_t limit = control::raise_descriptor_limit();
   const control::DescriptorNeed need = control::descriptors_needed(settings, workers);
   if (need.expected <= limit) return;
-  io::log_warn("fewer file descriptors than max_clients and pinned_connections need",
-               {{"limit", limit},
-                {"needed", need.all()},
-                {"of_these_pinned", need.lent},
-                {"clients_possible", limit > need.others ? limit - need.others : 0},
-                {"hint",
-                 "raise it with ulimit -n or LimitNOFILE=, or lower max_clients or "
-                 "pinned_connections"}});
+  common::log_warn("fewer file descriptors than max_clients and pinned_connections need",
+                   {{"limit", limit},
+                    {"needed", need.all()},
+                    {"of_these_pinned", need.lent},
+                    {"clients_possible", limit > need.others ? limit - need.others : 0},
+                    {"hint",
+                     "raise it with ulimit -n or LimitNOFILE=, or lower max_clients or "
+                     "pinned_connections"}});
 }
 
 std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings) {
@@ -90,18 +92,18 @@ uint64_t connected_clients(const relay::ProcessFacts& facts) {
 
 void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
   for (const relay::LimitReport& one : reports) {
-    io::log_warn("client reached a limit", {{"pool", one.pool},
-                                            {"client", one.client},
-                                            {"limit", one.limit},
-                                            {"effect", one.effect},
-                                            {"held_bytes", one.held_bytes}});
+    common::log_warn("client reached a limit", {{"pool", one.pool},
+                                                {"client", one.client},
+                                                {"limit", one.limit},
+                                                {"effect", one.effect},
+                                                {"held_bytes", one.held_bytes}});
   }
 }
 
 /// Returns an objection if the command removes a voter, and too few of the others run. The cluster
 /// could then not even undo the removal. The leader ends the session of a member that is down.
-std::string objection_to_voters(const OperatorCommand& command, const cluster::ClusterMap& map,
-                                const group::Connectivity& table) {
+std::string objection_to_voters(const control::OperatorCommand& command,
+                                const cluster::ClusterMap& map, const group::Connectivity& table) {
   const auto* step =
       command.steps.empty() ? nullptr : std::get_if<raft::Change>(&command.steps.front());
   const auto* removal = step != nullptr ? std::get_if<raft::Remove>(&step->front()) : nullptr;
@@ -123,11 +125,11 @@ std::string objection_to_voters(const OperatorCommand& command, const cluster::C
 }
 
 /// Returns an objection if the command adds a server that would get none of its pool's passwords.
-std::string objection_to_logins(const OperatorCommand& command, const config::Settings& settings,
-                                const cluster::ClusterMap& map) {
+std::string objection_to_logins(const control::OperatorCommand& command,
+                                const config::Settings& settings, const cluster::ClusterMap& map) {
   const std::vector<std::string> before = control::withheld_passwords(settings, map);
   for (const std::string& warning :
-       control::withheld_passwords(settings, map_after(command, map))) {
+       control::withheld_passwords(settings, control::map_after(command, map))) {
     if (std::ranges::find(before, warning) == before.end()) {
       return warning + "; then repeat this command";
     }
@@ -165,8 +167,8 @@ Process::Process(RunOptions options)
   uv_timer_init(&loop_, &facts_timer_);
   uv_timer_init(&loop_, &drain_timer_);
   facts_timer_.data = drain_timer_.data = this;
-  figures_.subscribe([this](const std::vector<control::WorkerReport>& reports) {
-    if (phase_ == Phase::kServing) accountant_.on_reports(reports);
+  figures_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
+    if (phase_ == control::Phase::kServing) accountant_.on_reports(reports);
   });
 }
 
@@ -200,14 +202,14 @@ int Process::run() {
 // ---- Start.
 
 /// Returns false. Logs the error, and also prints it on the terminal if the log goes to a file.
-bool Process::cannot_start(std::string_view event, std::initializer_list<io::LogField> fields) {
-  io::log_error(event, fields);
+bool Process::cannot_start(std::string_view event, std::initializer_list<common::LogField> fields) {
+  common::log_error(event, fields);
   if (!settings_.log.file.empty()) {
     std::string text = "quorate: " + std::string(event);
-    for (const io::LogField& field : fields) {
+    for (const common::LogField& field : fields) {
       text.append("; ").append(field.name).append(": ").append(field.value);
     }
-    io::print_error_output(text + "\n");
+    common::print_error_output(text + "\n");
   }
   exit_code_ = kExitFailed;
   return false;
@@ -218,26 +220,26 @@ bool Process::load_configuration() {
   const auto colour =
       ::isatty(STDERR_FILENO) != 0 ? config::Colour::kAlways : config::Colour::kNever;
   if (!loaded.ok()) {
-    io::print_error_output(config::render(loaded.error(), colour));
+    common::print_error_output(config::render(loaded.error(), colour));
     exit_code_ = kExitConfiguration;
     return false;
   }
-  io::print_error_output(config::render(loaded.value().warnings, colour));
+  common::print_error_output(config::render(loaded.value().warnings, colour));
   settings_ = std::move(loaded).value().settings;
-  if (!io::open_log(settings_.log)) {
-    io::print_error_output("quorate: cannot open log file " + settings_.log.file + "\n");
+  if (!common::open_log(settings_.log)) {
+    common::print_error_output("quorate: cannot open log file " + settings_.log.file + "\n");
     exit_code_ = kExitFailed;
     return false;
   }
   const uint64_t max_memory = max_memory_of(settings_);
-  worker_count_ =
-      settings_.workers != 0 ? settings_.workers : read_machine().default_workers(max_memory);
+  worker_count_ = settings_.workers != 0 ? settings_.workers
+                                         : control::read_machine().default_workers(max_memory);
   facts_.version = kVersion;
   facts_.run_id = random_hex(40);
   facts_.os = os_name();
   facts_.process_id = ::getpid();
   facts_.workers = worker_count_;
-  facts_.started = io::wall_now();
+  facts_.started = common::wall_now();
   memory_keeper_.set_limit(max_memory);
   check_descriptor_limit(settings_, worker_count_);
   return true;
@@ -277,7 +279,7 @@ int Process::serve_admin() {
   const auto created = keeps_token ? base::Result<std::string, std::string>(offer.token)
                                    : admin::create_token(admin_socket_->port());
   // Without a token file, the admin port still serves its pages but accepts no change.
-  if (!created.ok()) io::log_warn("no token for the admin port", {{"why", created.error()}});
+  if (!created.ok()) common::log_warn("no token for the admin port", {{"why", created.error()}});
   admin_token_ = created.ok() ? created.value() : random_hex(64);
   if (!admin_) {
     admin_.emplace(&loop_, buffer_,
@@ -391,20 +393,21 @@ void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   following_.emplace(&loop_, buffer_, settings_, *membership_);
   pages_.set_membership(*membership_, timekeeper_.get());
   drills_.set_membership(*membership_);
-  drill_office_ = std::make_unique<DrillOffice>(&loop_, settings_, topology_, timeline_, faults_,
-                                                queries_, *membership_);
-  drill_desk_.emplace(settings_, topology_, drills_, *membership_,
-                      DrillDesk::Upcalls{[this] { return drill_office_->highest_number() + 1; }});
+  drill_office_ = std::make_unique<drill::DrillOffice>(&loop_, settings_, topology_, timeline_,
+                                                       faults_, queries_, *membership_);
+  drill_desk_.emplace(
+      settings_, topology_, drills_, *membership_,
+      drill::DrillDesk::Upcalls{[this] { return drill_office_->highest_number() + 1; }});
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
 
 bool Process::start_workers() {
-  const io::Worker::Upcalls upcalls{
+  const worker::Worker::Upcalls upcalls{
       .on_link_events =
           [this](uint32_t worker, std::vector<relay::LinkEvent> events) {
             mailbox_.post([this, worker, events = std::move(events)] {
-              if (phase_ == Phase::kServing)
-                script_keeper_.share(*membership_, io::monotonic_now());
+              if (phase_ == control::Phase::kServing)
+                script_keeper_.share(*membership_, common::monotonic_now());
               evidence_.on_link_events(worker, events);
             });
           },
@@ -430,7 +433,7 @@ bool Process::start_workers() {
       .on_wishes =
           [this](std::vector<relay::PoolWish> wishes) {
             mailbox_.post([this, wishes = std::move(wishes)] {
-              upkeep_.wishes().add(wishes, io::monotonic_now());
+              upkeep_.wishes().add(wishes, common::monotonic_now());
             });
           },
       .on_tight_memory =
@@ -445,7 +448,7 @@ bool Process::start_workers() {
           }};
   for (uint32_t number = 0; number < worker_count_; ++number) {
     workers_.push_back(
-        std::make_unique<io::Worker>(number, member::random_number(), facts_, upcalls));
+        std::make_unique<worker::Worker>(number, member::random_number(), facts_, upcalls));
   }
   listeners_.commit();
   pages_.set_listen_addresses(listeners_.by_pool(topology_.plan()));
@@ -494,11 +497,11 @@ bool Process::report_ready() {
 
 void Process::announce() {
   sockets_.settle();
-  io::log_info("started",
-               {{"version", kVersion},
-                {"workers", worker_count_},
-                {"max_memory", facts_.memory.limit.load()},
-                {"admin", admin_socket_ ? std::to_string(admin_socket_->port()) : "none"}});
+  common::log_info("started",
+                   {{"version", kVersion},
+                    {"workers", worker_count_},
+                    {"max_memory", facts_.memory.limit.load()},
+                    {"admin", admin_socket_ ? std::to_string(admin_socket_->port()) : "none"}});
   service_.ready();
 }
 
@@ -518,20 +521,20 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
   script_keeper_.on_map();
-  if ((differs || gave_up) && phase_ != Phase::kStopping) publish_plan();
+  if ((differs || gave_up) && phase_ != control::Phase::kStopping) publish_plan();
   accountant_.on_topology();
   pages_.on_topology();
   update_drills();
 }
 
 void Process::on_found(const std::string& name) {
-  if (phase_ == Phase::kStopping) return;
+  if (phase_ == control::Phase::kStopping) return;
   std::string text;
   for (const control::FoundPrimary& primary : discoverer_.found(name)->primaries) {
     text += (text.empty() ? "" : " ") + primary.address.text();
     for (const control::ServerAddress& replica : primary.replicas) text += "<" + replica.text();
   }
-  io::log_info("servers found", {{"pool", name}, {"servers", text}});
+  common::log_info("servers found", {{"pool", name}, {"servers", text}});
   publish_plan();
 }
 
@@ -552,15 +555,15 @@ void Process::publish_plan() {
 }
 
 void Process::on_tick() {
-  if (memory_keeper_.on_tick(io::monotonic_now())) {
+  if (memory_keeper_.on_tick(common::monotonic_now())) {
     for (auto& worker : workers_) worker->measure_memory();
   }
   publish_facts();
-  for (const auto& report : facts_.login_failures.take_reports(io::monotonic_now())) {
-    io::log_warn("authentication failed", {{"pool", report.pool},
-                                           {"times", report.count},
-                                           {"last_client", report.client},
-                                           {"last_user", report.user}});
+  for (const auto& report : facts_.login_failures.take_reports(common::monotonic_now())) {
+    common::log_warn("authentication failed", {{"pool", report.pool},
+                                               {"times", report.count},
+                                               {"last_client", report.client},
+                                               {"last_user", report.user}});
   }
   if (timekeeper_ != nullptr) {
     // The map of a new cluster may not have all founders yet.
@@ -569,25 +572,28 @@ void Process::on_tick() {
     timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
   }
   update_drills();
-  if (phase_ != Phase::kStopping) figures_.on_tick(io::monotonic_now());
-  if (phase_ == Phase::kServing) file_pools_.on_tick(*membership_, settings_, io::monotonic_now());
+  if (phase_ != control::Phase::kStopping) figures_.on_tick(common::monotonic_now());
+  if (phase_ == control::Phase::kServing)
+    file_pools_.on_tick(*membership_, settings_, common::monotonic_now());
   upkeep_.on_tick();
-  if (phase_ == Phase::kServing) script_keeper_.share(*membership_, io::monotonic_now());
-  if (phase_ == Phase::kServing) accountant_.on_tick();
-  if (phase_ != Phase::kStopping) {
+  if (phase_ == control::Phase::kServing)
+    script_keeper_.share(*membership_, common::monotonic_now());
+  if (phase_ == control::Phase::kServing) accountant_.on_tick();
+  if (phase_ != control::Phase::kStopping) {
     shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
   }
   following_->on_tick();
-  if (phase_ == Phase::kServing) resolver_.on_tick(*membership_, io::monotonic_now());
-  service_.on_tick(io::monotonic_now(), workers_, accountant_);
-  if (phase_ == Phase::kServing) cache_following_.step(*membership_);
+  if (phase_ == control::Phase::kServing) resolver_.on_tick(*membership_, common::monotonic_now());
+  service_.on_tick(common::monotonic_now(), workers_, accountant_);
+  if (phase_ == control::Phase::kServing) cache_following_.step(*membership_);
   refuse_blocked_reloads();
   step_upgrade();
 }
 
 void Process::update_drills() {
-  if (topology_.renew_canary_pass(io::wall_now()) && phase_ != Phase::kStopping) publish_plan();
-  if (!drill_desk_ || phase_ == Phase::kStopping) return;
+  if (topology_.renew_canary_pass(common::wall_now()) && phase_ != control::Phase::kStopping)
+    publish_plan();
+  if (!drill_desk_ || phase_ == control::Phase::kStopping) return;
   drills_.update();
   if (!workers_.empty()) drill_office_->update(drills_.docket().running());
   drill_desk_->update();
@@ -626,7 +632,7 @@ bool Process::unpause(const std::string& name) {
 
 std::pair<int, std::string> Process::strays(const std::string& body) {
   if (const std::string why = objection_to_changes(); !why.empty()) {
-    return {409, outcome_json({}, "busy", why)};
+    return {409, control::outcome_json({}, "busy", why)};
   }
   return stray_job_.answer(
       body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
@@ -635,39 +641,40 @@ std::pair<int, std::string> Process::strays(const std::string& body) {
 
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
   if (const std::string why = objection_to_changes(); !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+    return answer(409, control::outcome_json({}, "invalid", why));
   }
-  if (alone_ != nullptr && needs_cluster(body)) {
-    return answer(409,
-                  outcome_json({}, "invalid",
-                               "this proxy is in no cluster: edit its configuration file and "
-                               "run quorate reload. Followers need a [cluster] and a restart"));
+  if (alone_ != nullptr && control::needs_cluster(body)) {
+    return answer(
+        409, control::outcome_json({}, "invalid",
+                                   "this proxy is in no cluster: edit its configuration file and "
+                                   "run quorate reload. Followers need a [cluster] and a restart"));
   }
   if (const std::string why = membership_->standing().outdated; !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+    return answer(409, control::outcome_json({}, "invalid", why));
   }
   if (script_keeper_.allows_locally(body)) {
-    OperatorCommand allowed;
+    control::OperatorCommand allowed;
     allowed.text = "allow the script at this proxy";
     return operator_steps_->carry_out(std::move(allowed), std::move(answer));
   }
   const auto planned = command_of(body);
-  if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
-  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (!planned.ok()) return answer(409, control::outcome_json({}, "invalid", planned.error()));
+  const control::OperatorRequest request =
+      control::parse_operator_request(body).value_or(control::OperatorRequest{});
   // An adoption exchanges the addresses of servers that the pool has already.
   if (request.skips_check || request.action == "pool adopt")
     return operator_steps_->carry_out(planned.value(), std::move(answer));
   // `backend add` may come before its server starts: that server waits, and takes nobody's place.
   const bool replaces = request.action == "backend replace";
   const auto on_checked = [this, body, answer,
-                           replaces](const std::vector<ServerCheck::Failure>& failures) {
+                           replaces](const std::vector<control::ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
-    if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
-    for (const ServerCheck::Failure& failure : failures) {
+    if (!command.ok()) return answer(409, control::outcome_json({}, "invalid", command.error()));
+    for (const control::ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? replaces : !failure.is_warning) {
-        return answer(409, outcome_json({}, "invalid",
-                                        "nothing was changed, because " + failure.text +
-                                            " (--skip-check changes it anyway)"));
+        return answer(409, control::outcome_json({}, "invalid",
+                                                 "nothing was changed, because " + failure.text +
+                                                     " (--skip-check changes it anyway)"));
       }
       command.value().consequences.push_back(
           failure.text + (failure.is_absent ? "; it is not used until it passes" : ""));
@@ -675,15 +682,15 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
     operator_steps_->carry_out(std::move(command).value(), answer);
   };
   server_check_.check(settings_, *membership_, topology_.map(),
-                      map_after(planned.value(), topology_.map()), on_checked);
+                      control::map_after(planned.value(), topology_.map()), on_checked);
 }
 
-base::Result<OperatorCommand, std::string> Process::command_of(const std::string& body) {
+base::Result<control::OperatorCommand, std::string> Process::command_of(const std::string& body) {
   if (std::string why = objection_to_changes(); !why.empty()) return base::Failure{std::move(why)};
-  auto parsed =
-      parse_operator_command(body, topology_.map(), upkeep_.admission().returned(topology_.map()));
+  auto parsed = control::parse_operator_command(body, topology_.map(),
+                                                upkeep_.admission().returned(topology_.map()));
   if (!parsed.ok()) return parsed;
-  const OperatorCommand& command = parsed.value();
+  const control::OperatorCommand& command = parsed.value();
   for (const std::string& why :
        {resolver_.objection_to(command), objection_to_removal(command),
         objection_to_voters(command, topology_.map(), *membership_->connectivity()),
@@ -695,7 +702,7 @@ base::Result<OperatorCommand, std::string> Process::command_of(const std::string
 
 void Process::order_drill(const std::string& body, std::function<void(int, std::string)> answer) {
   if (const std::string why = objection_to_changes(); !why.empty()) {
-    return answer(409, outcome_json({}, "invalid", why));
+    return answer(409, control::outcome_json({}, "invalid", why));
   }
   drill_desk_->take(body, std::move(answer));
 }
@@ -704,8 +711,8 @@ void Process::apply_settings(config::Settings next) {
   const config::LogSettings old_log = settings_.log;
   if (next.pools.size() > settings_.pools.size()) check_descriptor_limit(next, worker_count_);
   settings_ = std::move(next);
-  if (!(settings_.log == old_log) && !io::open_log(settings_.log)) {
-    io::log_error("cannot open log file", {{"file", settings_.log.file}});
+  if (!(settings_.log == old_log) && !common::open_log(settings_.log)) {
+    common::log_error("cannot open log file", {{"file", settings_.log.file}});
     settings_.log = old_log;
   }
   memory_keeper_.set_limit(max_memory_of(settings_));
@@ -722,7 +729,7 @@ void Process::apply_settings(config::Settings next) {
 void Process::on_signal(int number) {
   if (number == SIGUSR2) return begin_upgrade({}, [](int, const std::string&) {});
   if (number == SIGHUP) return reload_on_signal();
-  if (phase_ != Phase::kServing) return stop("second signal");
+  if (phase_ != control::Phase::kServing) return stop("second signal");
   if (predecessor_.is_taking_over()) return stop("signal");
   if (exodus_) return leave();
   begin_drain();
@@ -731,15 +738,15 @@ void Process::on_signal(int number) {
 /// Hands the lead and the slots over before the clients leave, so that no command waits for a
 /// takeover.
 void Process::begin_drain() {
-  phase_ = Phase::kDraining;
+  phase_ = control::Phase::kDraining;
   successor_.give_up("the proxy is shutting down");
   service_.stopping();
-  io::log_info("draining", {{"clients", connected_clients(facts_)}});
+  common::log_info("draining", {{"clients", connected_clients(facts_)}});
   changeover_->leave([this] { drain_workers(); });
 }
 
 void Process::drain_workers() {
-  if (phase_ == Phase::kStopping || std::exchange(workers_drain_, true)) return;
+  if (phase_ == control::Phase::kStopping || std::exchange(workers_drain_, true)) return;
   listeners_.close_all();
   for (auto& worker : workers_) worker->drain();
   const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(settings_.drain_timeout);
@@ -750,15 +757,15 @@ void Process::drain_workers() {
 }
 
 void Process::on_worker_drained() {
-  if (++drained_workers_ == workers_.size() && phase_ == Phase::kDraining) stop("drained");
+  if (++drained_workers_ == workers_.size() && phase_ == control::Phase::kDraining) stop("drained");
 }
 
 void Process::stop(std::string_view why) {
-  if (phase_ == Phase::kStopping) return;
+  if (phase_ == control::Phase::kStopping) return;
   const bool serving = !workers_.empty();
-  phase_ = Phase::kStopping;
+  phase_ = control::Phase::kStopping;
   if (serving)
-    io::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients(facts_)}});
+    common::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients(facts_)}});
   for (auto& worker : workers_) worker->stop();
   for (auto& worker : workers_) worker->join();
   if (changeover_) changeover_->close();

@@ -23,44 +23,44 @@
 
 #include "proxy/admin/admin_api.h"
 #include "proxy/admin/http_server.h"
+#include "proxy/common/log.h"
 #include "proxy/config/load.h"
-#include "proxy/control/account/timeline.h"
-#include "proxy/io/log.h"
+#include "proxy/control/changes/io/operator_steps.h"
+#include "proxy/control/changes/io/server_check.h"
+#include "proxy/control/changes/io/stray_job.h"
+#include "proxy/control/changes/operator_command.h"
+#include "proxy/control/discovery/io/discoverer.h"
+#include "proxy/control/discovery/io/resolver.h"
+#include "proxy/control/faults/io/fault_keeper.h"
+#include "proxy/control/faults/io/imitations.h"
+#include "proxy/control/health/io/evidence.h"
+#include "proxy/control/incidents/io/accountant.h"
+#include "proxy/control/incidents/timeline.h"
+#include "proxy/control/io/worker_queries.h"
+#include "proxy/control/metrics/io/figure_keeper.h"
+#include "proxy/control/plan/io/file_pools.h"
+#include "proxy/control/plan/io/script_keeper.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/quorum/io/forwarding.h"
+#include "proxy/control/quorum/io/replica_upkeep.h"
+#include "proxy/control/shards/io/cache_following.h"
+#include "proxy/control/shards/io/following.h"
+#include "proxy/control/shards/io/shard_watch.h"
+#include "proxy/drill/api/io/drill_desk.h"
+#include "proxy/drill/record/io/drill_office.h"
 #include "proxy/member/alone.h"
 #include "proxy/member/last_map.h"
 #include "proxy/member/timekeeper.h"
-#include "proxy/process/account/accountant.h"
-#include "proxy/process/admin_pages.h"
-#include "proxy/process/changeover/changeover.h"
-#include "proxy/process/desk/drill_desk.h"
-#include "proxy/process/discoverer.h"
-#include "proxy/process/dns/resolver.h"
-#include "proxy/process/drills/fault_keeper.h"
-#include "proxy/process/drills/imitations.h"
-#include "proxy/process/evidence.h"
-#include "proxy/process/figures/figure_keeper.h"
-#include "proxy/process/file_pools.h"
-#include "proxy/process/forwarding.h"
 #include "proxy/process/listeners.h"
 #include "proxy/process/memory_keeper.h"
-#include "proxy/process/operator_command.h"
-#include "proxy/process/operator_steps.h"
 #include "proxy/process/reload_reader.h"
-#include "proxy/process/replica_upkeep.h"
-#include "proxy/process/script_keeper.h"
-#include "proxy/process/server_check.h"
 #include "proxy/process/service/service_manager.h"
-#include "proxy/process/shards/cache_following.h"
-#include "proxy/process/shards/following.h"
-#include "proxy/process/stray_job.h"
-#include "proxy/process/topology.h"
+#include "proxy/process/status/admin_pages.h"
+#include "proxy/process/upgrade/changeover.h"
 #include "proxy/process/upgrade/exodus.h"
 #include "proxy/process/upgrade/predecessor.h"
 #include "proxy/process/upgrade/script_copies.h"
 #include "proxy/process/upgrade/successor.h"
-#include "proxy/process/watch/shard_watch.h"
-#include "proxy/process/witness/drill_office.h"
-#include "proxy/process/worker_queries.h"
 
 namespace quorate::process {
 
@@ -96,7 +96,7 @@ class Process final : private admin::Commands {
   void start_signals();
   bool report_ready();
   std::string write_addresses() const;  ///< into the ready file; returns why that has failed
-  bool cannot_start(std::string_view event, std::initializer_list<io::LogField> fields);
+  bool cannot_start(std::string_view event, std::initializer_list<common::LogField> fields);
   void announce();
 
   // The map and the plan.
@@ -113,7 +113,7 @@ class Process final : private admin::Commands {
   std::pair<int, std::string> strays(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   /// Returns the command that `body` asks for, or why this proxy refuses it.
-  base::Result<OperatorCommand, std::string> command_of(const std::string& body);
+  base::Result<control::OperatorCommand, std::string> command_of(const std::string& body);
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
   admin::Drills& drills() override { return *drill_office_; }
   void reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) override;
@@ -133,9 +133,9 @@ class Process final : private admin::Commands {
   void answer_reload(const ReloadFiles& files, const ReloadOrder& order);
   admin::ReloadOutcome try_reload(const ReloadFiles& files, bool is_dry_run);
   std::string open_admin(const config::AdminSettings& next, bool is_dry_run,
-                         const io::ListeningSocket*& socket);
-  std::string objection_to_removal(const OperatorCommand& command) const;
-  void move_admin(const config::AdminSettings& former, const io::ListeningSocket* socket);
+                         const common::ListeningSocket*& socket);
+  std::string objection_to_removal(const control::OperatorCommand& command) const;
+  void move_admin(const config::AdminSettings& former, const common::ListeningSocket* socket);
   std::string cluster_warnings(const config::Settings& next) const;
   void forget_removed_pools(const relay::ServingPlan& former);
   void on_exit_finished(relay::FinishedExit exit);
@@ -174,59 +174,59 @@ class Process final : private admin::Commands {
   relay::ProcessFacts facts_;
   MemoryKeeper memory_keeper_{facts_};
   uint32_t worker_count_ = 1;
-  Phase phase_ = Phase::kServing;
+  control::Phase phase_ = control::Phase::kServing;
   int exit_code_ = 0;
   ServiceManager service_;
 
   uv_loop_t loop_{};
-  io::Mailbox mailbox_;
+  common::Mailbox mailbox_;
   io::ReadBuffer buffer_;
   std::vector<uv_signal_t> signals_;
   uv_timer_t facts_timer_{};
   uv_timer_t drain_timer_{};
 
-  Topology topology_;
+  control::Topology topology_;
   control::Timeline timeline_;
   std::unique_ptr<member::Timekeeper> timekeeper_;  ///< only in a cluster
   std::unique_ptr<member::Membership> membership_;
   member::Alone* alone_ = nullptr;           ///< membership_, if there is no cluster
   std::optional<member::LastMap> last_map_;  ///< only with a data directory
 
-  io::ListeningSockets sockets_;
-  const io::ListeningSocket* admin_socket_ = nullptr;
-  const io::ListeningSocket* peer_socket_ = nullptr;
+  common::ListeningSockets sockets_;
+  const common::ListeningSocket* admin_socket_ = nullptr;
+  const common::ListeningSocket* peer_socket_ = nullptr;
   Listeners listeners_{sockets_};
-  Workers workers_;
+  control::Workers workers_;
   uint32_t drained_workers_ = 0;
   bool workers_drain_ = false;
 
-  WorkerQueries queries_{workers_, mailbox_};
-  FigureKeeper figures_{topology_, queries_};
+  control::WorkerQueries queries_{workers_, mailbox_};
+  control::FigureKeeper figures_{topology_, queries_};
   std::optional<Changeover> changeover_;  ///< set with membership_
-  Forwarding forwarding_{workers_, mailbox_, facts_.memory};
+  control::Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
-  FaultKeeper faults_{&loop_, settings_, facts_};
-  Discoverer discoverer_;
-  Resolver resolver_{&loop_, settings_, topology_};
-  Accountant accountant_;
-  ScriptKeeper script_keeper_{topology_, facts_.busy_scripts};
-  Evidence evidence_;
-  ReplicaUpkeep upkeep_;
-  FilePools file_pools_;
-  ShardWatch shard_watch_;
-  std::optional<Following> following_;
-  CacheFollowing cache_following_{&loop_, buffer_, topology_};
-  Imitations imitations_{&loop_, faults_, topology_, workers_};
-  DrillWatch drills_{topology_, faults_, timeline_};
-  std::optional<DrillDesk> drill_desk_;
-  std::unique_ptr<DrillOffice> drill_office_;
+  control::FaultKeeper faults_{&loop_, settings_, facts_};
+  control::Discoverer discoverer_;
+  control::Resolver resolver_{&loop_, settings_, topology_};
+  control::Accountant accountant_;
+  control::ScriptKeeper script_keeper_{topology_, facts_.busy_scripts};
+  control::Evidence evidence_;
+  control::ReplicaUpkeep upkeep_;
+  control::FilePools file_pools_;
+  control::ShardWatch shard_watch_;
+  std::optional<control::Following> following_;
+  control::CacheFollowing cache_following_{&loop_, buffer_, topology_};
+  control::Imitations imitations_{&loop_, faults_, topology_, workers_};
+  drill::DrillWatch drills_{topology_, faults_, timeline_};
+  std::optional<drill::DrillDesk> drill_desk_;
+  std::unique_ptr<drill::DrillOffice> drill_office_;
 
   std::string admin_token_;
   admin::Gate admin_gate_{settings_.admin};
   AdminPages pages_;
-  std::optional<OperatorSteps> operator_steps_;
-  ServerCheck server_check_{&loop_};
-  StrayJob stray_job_;
+  std::optional<control::OperatorSteps> operator_steps_;
+  control::ServerCheck server_check_{&loop_};
+  control::StrayJob stray_job_;
   std::optional<admin::HttpServer> admin_;
 
   ReloadReader reload_reader_{mailbox_};

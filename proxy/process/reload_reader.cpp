@@ -11,7 +11,7 @@
 #include <system_error>
 #include <utility>
 
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 #include "proxy/process/listeners.h"
 
 namespace quorate::process {
@@ -42,12 +42,12 @@ std::string problem_with_log_file(const std::string& file) {
 }  // namespace
 
 void ReloadReader::read(std::string config_file, config::LogSettings log, bool reopens_log,
-                        std::vector<io::ListeningSockets::Entry> sockets,
+                        std::vector<common::ListeningSockets::Entry> sockets,
                         std::function<void(const ReloadFiles&)> done) {
   std::packaged_task<void()> task([this, shared = shared_, config_file = std::move(config_file),
                                    log = std::move(log), reopens_log, sockets = std::move(sockets),
                                    done = std::move(done)] {
-    if (reopens_log) io::open_log(log);
+    if (reopens_log) common::open_log(log);
     const auto files = std::make_shared<ReloadFiles>(
         ReloadFiles{config::load_file(config_file, config::process_environment()), {}});
     if (files->loaded.ok()) {

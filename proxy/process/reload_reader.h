@@ -11,21 +11,21 @@
 #include <thread>
 #include <vector>
 
+#include "proxy/common/listening_sockets.h"
+#include "proxy/common/mailbox.h"
 #include "proxy/config/load.h"
-#include "proxy/io/listening_sockets.h"
-#include "proxy/io/mailbox.h"
 
 namespace quorate::process {
 
 struct ReloadFiles {
   config::LoadResult loaded;
   std::string log_problem;  ///< why the new log file cannot be opened, or empty
-  base::Result<io::ResolvedHosts, std::string> listen_hosts = io::ResolvedHosts{};
+  base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
 };
 
 class ReloadReader {
  public:
-  explicit ReloadReader(io::Mailbox& mailbox) : shared_(std::make_shared<Shared>()) {
+  explicit ReloadReader(common::Mailbox& mailbox) : shared_(std::make_shared<Shared>()) {
     shared_->mailbox = &mailbox;
   }
 
@@ -33,7 +33,7 @@ class ReloadReader {
   /// Calls `done` through the mailbox. `log` is the running log, which `reopens_log` opens anew
   /// first. The names of `sockets` are not resolved again. REQUIRES: !is_reading().
   void read(std::string config_file, config::LogSettings log, bool reopens_log,
-            std::vector<io::ListeningSockets::Entry> sockets,
+            std::vector<common::ListeningSockets::Entry> sockets,
             std::function<void(const ReloadFiles&)> done);
   /// Leaves a blocked thread behind. No call comes afterwards.
   void close();
@@ -41,7 +41,7 @@ class ReloadReader {
  private:
   struct Shared {
     std::mutex mutex;
-    io::Mailbox* mailbox = nullptr;  ///< nullptr after close()
+    common::Mailbox* mailbox = nullptr;  ///< nullptr after close()
   };
 
   const std::shared_ptr<Shared> shared_;

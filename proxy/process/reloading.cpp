@@ -8,12 +8,12 @@
 
 #include "proxy/admin/tls_note.h"
 #include "proxy/admin/token.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
 #include "proxy/config/text_of.h"
-#include "proxy/control/seed.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/log.h"
+#include "proxy/control/plan/seed.h"
 #include "proxy/process/process.h"
 
 namespace quorate::process {
@@ -43,7 +43,8 @@ void Process::reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> 
 
 /// Runs at each tick, so no order waits for long behind a read that hangs.
 void Process::refuse_blocked_reloads() {
-  if (waiting_reloads_.empty() || io::monotonic_now() - reload_began_ < kLongestReloadRead) return;
+  if (waiting_reloads_.empty() || common::monotonic_now() - reload_began_ < kLongestReloadRead)
+    return;
   admin::ReloadOutcome refusal;
   refusal.diagnostics = "error: an earlier reload still waits for " + options_.config_file +
                         ", or for a file or a host that it names\n";
@@ -52,7 +53,7 @@ void Process::refuse_blocked_reloads() {
 
 void Process::reload_on_signal() {
   if (postpones_reload()) {
-    io::open_log(settings_.log);
+    common::open_log(settings_.log);
     return;
   }
   has_reload_signal_ = true;
@@ -62,7 +63,7 @@ void Process::reload_on_signal() {
 bool Process::postpones_reload() {
   if (!successor_.is_starting()) return false;
   has_postponed_reload_ = true;
-  io::log_info("the reload waits for the upgrade");
+  common::log_info("the reload waits for the upgrade");
   return true;
 }
 
@@ -73,12 +74,12 @@ void Process::read_for_reloads() {
   if (has_signal || !std::ranges::all_of(waiting_reloads_, &ReloadOrder::is_dry_run)) {
     reloading_.emplace(service_);
   }
-  reload_began_ = io::monotonic_now();
+  reload_began_ = common::monotonic_now();
   reload_reader_.read(
       options_.config_file, settings_.log, has_signal, sockets_.list(),
       [this, has_signal, orders = std::exchange(waiting_reloads_, {})](const ReloadFiles& files) {
         if (has_signal && !postpones_reload()) {
-          io::print_error_output(try_reload(files, false).diagnostics);
+          common::print_error_output(try_reload(files, false).diagnostics);
         }
         for (const ReloadOrder& order : orders) answer_reload(files, order);
         reloading_.reset();
@@ -100,10 +101,10 @@ admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_r
     outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
     if (is_dry_run) return outcome;
     for (const config::Diagnostic& one : loaded.error()) {
-      io::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
+      common::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
     }
-    io::log_error("reload refused, the old configuration stays",
-                  {{"file", options_.config_file}, {"errors", loaded.error().size()}});
+    common::log_error("reload refused, the old configuration stays",
+                      {{"file", options_.config_file}, {"errors", loaded.error().size()}});
     return outcome;
   }
   outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
@@ -115,12 +116,12 @@ admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_r
   const config::AdminSettings former_admin = settings_.admin;
   const bool moves_admin =
       config::text_of(next.admin.listen) != config::text_of(former_admin.listen);
-  const io::ListeningSocket* admin_socket = nullptr;
+  const common::ListeningSocket* admin_socket = nullptr;
 
   std::string why = control::objection_to_reload(settings_, wanted, topology_.map());
   if (std::string upgrading = objection_to_changes(); !upgrading.empty())
     why = std::move(upgrading);
-  if (phase_ != Phase::kServing) why = "this process is stopping";
+  if (phase_ != control::Phase::kServing) why = "this process is stopping";
   if (!topology_.roster().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
@@ -136,28 +137,30 @@ admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_r
     if (admin_socket != nullptr) sockets_.close(admin_spec(next.admin).key);
     outcome.diagnostics +=
         outcome.ok ? (alone_ == nullptr ? cluster_warnings(next) : "") : "error: " + why + "\n";
-    if (!is_dry_run) io::log_error("reload refused, the old configuration stays", {{"why", why}});
+    if (!is_dry_run)
+      common::log_error("reload refused, the old configuration stays", {{"why", why}});
     return outcome;
   }
 
-  for (const std::string& line : outcome.changes) io::log_info("reload", {{"change", line}});
+  for (const std::string& line : outcome.changes) common::log_info("reload", {{"change", line}});
   listeners_.commit();
   apply_settings(std::move(next));
   if (moves_admin) move_admin(former_admin, admin_socket);
   if (!moves_admin && admin_socket_ != nullptr) apply_admin_tls();
   outcome.diagnostics += cluster_warnings(settings_);
   if (const std::string problem = write_addresses(); !problem.empty()) {
-    io::log_warn("cannot write the ready file", {{"file", options_.ready_file}, {"why", problem}});
+    common::log_warn("cannot write the ready file",
+                     {{"file", options_.ready_file}, {"why", problem}});
   }
-  io::log_info("reloaded", {{"changes", outcome.changes.size()}});
+  common::log_info("reloaded", {{"changes", outcome.changes.size()}});
   return outcome;
 }
 
 /// Sets `socket` if it has opened one, also if a later step fails.
 std::string Process::open_admin(const config::AdminSettings& next, bool is_dry_run,
-                                const io::ListeningSocket*& socket) {
+                                const common::ListeningSocket*& socket) {
   if (!next.listen) return {};
-  io::ListenSpec spec = admin_spec(next);
+  common::ListenSpec spec = admin_spec(next);
   if (admin_socket_ != nullptr) spec.leaving = {admin_spec(settings_.admin).key};
   int error = EADDRINUSE;
   if (!sockets_.is_open(spec.key)) {
@@ -176,12 +179,13 @@ void Process::apply_admin_tls() {
   const std::string why =
       admin::leave_tls_note(admin_socket_->port(), settings_, options_.config_file);
   if (!why.empty()) {
-    io::log_warn("commands will need --cacert for the admin port", {{"why", why}});
+    common::log_warn("commands will need --cacert for the admin port", {{"why", why}});
   }
 }
 
 /// `socket` is nullptr if the admin port is turned off. Open connections stay in any case.
-void Process::move_admin(const config::AdminSettings& former, const io::ListeningSocket* socket) {
+void Process::move_admin(const config::AdminSettings& former,
+                         const common::ListeningSocket* socket) {
   if (admin_socket_ != nullptr) {
     admin_->stop_listening();
     admin::remove_token(admin_socket_->port());
@@ -191,8 +195,8 @@ void Process::move_admin(const config::AdminSettings& former, const io::Listenin
   accountant_.set_admin_port(socket != nullptr ? socket->port() : 0);
   if (socket == nullptr) return;
   if (const int status = serve_admin(); status != 0) {
-    io::log_error("cannot listen",
-                  {{"address", admin_spec(settings_.admin).text}, {"why", uv_strerror(status)}});
+    common::log_error("cannot listen", {{"address", admin_spec(settings_.admin).text},
+                                        {"why", uv_strerror(status)}});
   }
 }
 
@@ -227,7 +231,7 @@ std::string Process::cluster_warnings(const config::Settings& next) const {
 
 /// Returns why `command` must not remove a pool, or an empty text. A pool that is created anew
 /// cannot use the keys of its servers if they have versions.
-std::string Process::objection_to_removal(const OperatorCommand& command) const {
+std::string Process::objection_to_removal(const control::OperatorCommand& command) const {
   const std::string& name = command.removed_pool;
   if (name.empty()) return {};
   if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
@@ -249,16 +253,17 @@ void Process::forget_removed_pools(const relay::ServingPlan& former) {
     if (pool == nullptr || (pool->id < served.size() && served[pool->id] != nullptr)) continue;
     evidence_.forget(pool->id);
     figures_.forget(*pool);
-    io::log_info("pool closes",
-                 {{"pool", pool->name}, {"clients", facts_.pool_clients[pool->id].load()}});
+    common::log_info("pool closes",
+                     {{"pool", pool->name}, {"clients", facts_.pool_clients[pool->id].load()}});
   }
 }
 
 void Process::on_exit_finished(relay::FinishedExit exit) {
-  if (phase_ == Phase::kStopping ||
+  if (phase_ == control::Phase::kStopping ||
       !topology_.roster().on_exit_finished(exit.pool, exit.exit, worker_count_))
     return;
-  io::log_info("pool removed", {{"pool", topology_.plan_for_workers()->pools[exit.pool]->name}});
+  common::log_info("pool removed",
+                   {{"pool", topology_.plan_for_workers()->pools[exit.pool]->name}});
   facts_.scripts.flush(exit.pool);
   queries_.forget_pause(exit.pool);
   publish_plan();

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "proxy/relay/sample.h"
+#include "proxy/relay/shared/sample.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {

@@ -3,9 +3,9 @@
 #include <functional>
 #include <utility>
 
-#include "backends/redis/acceptor.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/identity.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_write.h"
@@ -13,7 +13,7 @@
 #include "consensus/base/release.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
-#include "proxy/redis/replication/versioned_links.h"
+#include "proxy/redis/quorum/versioned_links.h"
 
 namespace quorate::redis {
 

@@ -78,15 +78,15 @@
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
 #include "proxy/redis/pushes/subscriptions.h"
+#include "proxy/redis/quorum/replication.h"
+#include "proxy/redis/quorum/versioned_blocking.h"
+#include "proxy/redis/quorum/versioned_commands.h"
+#include "proxy/redis/quorum/versioned_router.h"
+#include "proxy/redis/quorum/versioned_scripts.h"
+#include "proxy/redis/quorum/versioned_transactions.h"
 #include "proxy/redis/redirects.h"
-#include "proxy/redis/replication/replication.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/shard_retries.h"
-#include "proxy/redis/versioned/versioned_blocking.h"
-#include "proxy/redis/versioned/versioned_commands.h"
-#include "proxy/redis/versioned/versioned_scripts.h"
-#include "proxy/redis/versioned/versioned_transactions.h"
-#include "proxy/redis/versioned_router.h"
 
 namespace quorate::redis {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "backends/redis/newer_forms.h"
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/learnt_call.h"
@@ -13,7 +13,7 @@
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/common/view_key.h"
-#include "proxy/redis/drills/canary_commands.h"
+#include "proxy/redis/drill/canary_commands.h"
 
 namespace quorate::redis {
 

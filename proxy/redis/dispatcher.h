@@ -27,8 +27,8 @@
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/replica_reads.h"
 #include "proxy/redis/prefixes/visits.h"
+#include "proxy/redis/quorum/versioned_router.h"
 #include "proxy/redis/router.h"
-#include "proxy/redis/versioned_router.h"
 
 namespace quorate::redis {
 

@@ -8,11 +8,11 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
-#include "proxy/redis/drills/hidden_canaries.h"
+#include "proxy/redis/drill/hidden_canaries.h"
 #include "proxy/redis/prefixes/commands_across.h"
 #include "proxy/redis/prefixes/listings_across.h"
-#include "proxy/redis/versioned/versioned_commands.h"
-#include "proxy/redis/versioned/versioned_transactions.h"
+#include "proxy/redis/quorum/versioned_commands.h"
+#include "proxy/redis/quorum/versioned_transactions.h"
 
 namespace quorate::redis {
 

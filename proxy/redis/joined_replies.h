@@ -1,4 +1,5 @@
-// JoinedReplies: makes the client's reply from the fragments of a join (proxy/relay/join.h).
+// JoinedReplies: makes the client's reply from the fragments of a join
+// (proxy/relay/clients/join.h).
 #pragma once
 
 #include <string>

@@ -4,11 +4,11 @@
 //   MOVED, ASK       The request goes to the named server, behind the client's other requests
 //                    there. After MOVED, the control thread reads the slot map again.
 //   TRYAGAIN, CLUSTERDOWN, READONLY; MOVED to an unknown server; a second MOVED
-//                    The request is held and retried (proxy/relay/held_requests.h).
+//                    The request is held and retried (proxy/relay/backends/held_requests.h).
 //
 // These requests were certainly not executed, so writes may be repeated. A script's own error can
 // look like a redirection; it is followed only if the script's probe has got it, too
-// (relay/script_errors.h).
+// (relay/backends/script_errors.h).
 //
 // State on a pinned link cannot move. A transaction there is refused with -TRYAGAIN, and begins on
 // the right server when the client tries again. ReadTransactions and the polls of BlockingSteps

@@ -1,10 +1,12 @@
 // ShardRetries: the errors with which a shard's server says that it does not lead, or cannot serve
-// now. The request was not executed, so it is held for the shard's primary (relay/held_requests.h).
+// now. The request was not executed, so it is held for the shard's primary
+// (relay/backends/held_requests.h).
 //
 //   READONLY, NOREPLICAS, MASTERDOWN, LOADING; UNBLOCKED for a blocking command
 //   EXECABORT for one of these      The whole transaction is held. After WATCH, EXEC answers nil.
 //   one of these from a script      A script can write and then return any error. So the script is
-//                                   held only if its probe was refused (relay/script_errors.h).
+//                                   held only if its probe was refused
+//                                   (relay/backends/script_errors.h).
 //
 // A transaction is one request: its bytes run from MULTI to EXEC, and belong to the Pending of
 // EXEC. The replies before that have Pendings without bytes. So no part of it can be sent again

@@ -7,13 +7,13 @@
 
 #include <cstdint>
 
-#include "proxy/relay/delivery.h"
-#include "proxy/relay/leads.h"
-#include "proxy/relay/logins.h"
+#include "proxy/relay/backends/delivery.h"
+#include "proxy/relay/clients/logins.h"
+#include "proxy/relay/clients/pauses.h"
+#include "proxy/relay/clients/unfinished.h"
+#include "proxy/relay/clients/uploads.h"
 #include "proxy/relay/memory.h"
-#include "proxy/relay/pauses.h"
-#include "proxy/relay/unfinished.h"
-#include "proxy/relay/uploads.h"
+#include "proxy/relay/shards/leads.h"
 
 namespace quorate::relay {
 

@@ -14,11 +14,11 @@
 
 #include "backends/link/backend.h"
 #include "backends/link/greeting.h"
-#include "proxy/relay/join.h"
-#include "proxy/relay/pick.h"
+#include "proxy/relay/backends/pick.h"
+#include "proxy/relay/clients/join.h"
 #include "proxy/relay/progress.h"
-#include "proxy/relay/sample.h"
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/sample.h"
+#include "proxy/relay/shared/serving_plan.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {

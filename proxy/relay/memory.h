@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "consensus/base/reservation.h"
-#include "proxy/relay/clients.h"
-#include "proxy/relay/process_facts.h"
+#include "proxy/relay/clients/clients.h"
+#include "proxy/relay/shared/process_facts.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {

@@ -24,7 +24,7 @@
 #include "consensus/base/slab.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/pools.h"
-#include "proxy/relay/sample.h"
+#include "proxy/relay/shared/sample.h"
 #include "proxy/relay/turn.h"
 #include "proxy/relay/witness_counts.h"
 

@@ -14,8 +14,8 @@
 #include <map>
 #include <vector>
 
+#include "proxy/relay/clients/departures.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/departures.h"
 
 namespace quorate::relay {
 

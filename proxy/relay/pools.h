@@ -10,7 +10,7 @@
 #include "backends/link/counters.h"
 #include "backends/wire/resp_request.h"
 #include "proxy/relay/sampler.h"
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "backends/link/backend.h"
-#include "proxy/relay/join.h"
+#include "proxy/relay/clients/join.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {

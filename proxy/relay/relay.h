@@ -3,7 +3,8 @@
 // relay has no socket, no clock and no thread.
 //
 //   client bytes --> ClientReader --> Dialect --> Links, Requests ---------+
-//                                                                          | proxy/io, the backend
+//                                                                          | proxy/worker, the
+//                                                                          backend
 //   client bytes <-- Output <----------------- Delivery <-- LinkReader <---+
 //                       ^                         |
 //                       +-- a Receiver (Joins) <--+        no reply: Timeouts, Failover --> Losses
@@ -15,14 +16,14 @@
 #include <memory>
 #include <vector>
 
-#include "proxy/relay/client_reader.h"
+#include "proxy/relay/backends/link_reader.h"
+#include "proxy/relay/backends/script_errors.h"
+#include "proxy/relay/backends/timeouts.h"
+#include "proxy/relay/clients/client_reader.h"
+#include "proxy/relay/clients/shedding.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/echoes.h"
-#include "proxy/relay/link_reader.h"
 #include "proxy/relay/pool_exits.h"
-#include "proxy/relay/script_errors.h"
-#include "proxy/relay/shedding.h"
-#include "proxy/relay/timeouts.h"
+#include "proxy/relay/shards/echoes.h"
 
 namespace quorate::relay {
 

@@ -11,11 +11,11 @@
 #include <vector>
 
 #include "backends/link/link.h"
-#include "proxy/relay/forward.h"
-#include "proxy/relay/limit_report.h"
-#include "proxy/relay/link_event.h"
-#include "proxy/relay/notice.h"
-#include "proxy/replicate/output.h"
+#include "proxy/quorum/output.h"
+#include "proxy/relay/shared/forward.h"
+#include "proxy/relay/shared/limit_report.h"
+#include "proxy/relay/shared/link_event.h"
+#include "proxy/relay/shared/notice.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -43,7 +43,7 @@ struct Gathering {
 /// A change that a pool's coordinator requests from the Raft group.
 struct PoolWish {
   cluster::PoolSerial pool{};
-  replicate::Output::Wish wish;
+  quorum::Output::Wish wish;
 };
 
 class Turn {

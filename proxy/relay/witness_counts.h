@@ -11,7 +11,7 @@
 #include <string>
 #include <utility>
 
-#include "proxy/relay/witnessed.h"
+#include "proxy/relay/shared/witnessed.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "consensus/base/time.h"
 
 namespace quorate::session {

@@ -16,10 +16,10 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/byte_chain.h"
 #include "consensus/base/reservation.h"
@@ -49,13 +49,13 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
-  kLead,      ///< until the shard's primary takes commands (relay/leads.h), or a drill lets it
-  kPaused,    ///< until CLIENT PAUSE is over
-  kLogin,     ///< until the delay for wrong passwords is over (relay/logins.h)
+  kLead,    ///< until the shard's primary takes commands (relay/shards/leads.h), or a drill lets it
+  kPaused,  ///< until CLIENT PAUSE is over
+  kLogin,   ///< until the delay for wrong passwords is over (relay/clients/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
   kMemory,    ///< until the worker has measured the process' memory (relay/memory.h)
   kBlocked,   ///< until the previous, blocking command is answered; the client is still read
-  kHandOver,  ///< until the client moves to the process of an upgrade (relay/emigration.h)
+  kHandOver,  ///< until the client moves to the process of an upgrade (relay/clients/emigration.h)
 };
 
 /// The proxy's share of the state of MULTI and WATCH. The backend has the rest.

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/watched.h"
+#include "backends/redis/quorum/watched.h"
 
 namespace quorate::session {
 

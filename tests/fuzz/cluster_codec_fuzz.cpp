@@ -59,7 +59,7 @@ void try_map(std::string_view bytes) {
   ASSERT(encode(map.value()) == bytes);
   for (const auto& [serial, pool] : map.value().pools) {
     const PoolView view = view_of(map.value(), pool);
-    std::vector<PlacementMember> members;
+    std::vector<ring::PlacementMember> members;
     for (const BackendView& member : view.members) members.push_back(member.member);
     ASSERT(!problem_with(view.rules, members));
   }

@@ -13,11 +13,11 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/assert.h"
-#include "proxy/control/discovery.h"
+#include "proxy/control/discovery/discovery.h"
 #include "proxy/memcached/stats_sum.h"
 #include "proxy/redis/connection/info_text.h"
 #include "proxy/redis/data/config_secrets.h"
-#include "proxy/relay/join.h"
+#include "proxy/relay/clients/join.h"
 
 using namespace quorate;
 using relay::JoinKind;

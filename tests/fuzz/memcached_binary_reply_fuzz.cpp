@@ -1,5 +1,5 @@
 // Fuzzes memcached binary replies. Reply boundaries must not depend on how the input is split.
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 #include "tests/fuzz/stream.h"
 
 using namespace quorate;

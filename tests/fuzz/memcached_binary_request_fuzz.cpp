@@ -1,6 +1,6 @@
 // Fuzzes memcached binary requests. The parsed requests must not depend on how the input is split,
 // and the non-quiet form of a request must parse back unchanged.
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 #include "tests/fuzz/stream.h"
 
 using namespace quorate;

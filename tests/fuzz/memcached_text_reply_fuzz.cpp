@@ -1,7 +1,7 @@
 // Fuzzes memcached text and meta replies. Reply boundaries must not depend on how the input is
 // split, and the hits of a retrieval must be safe to iterate.
-#include "backends/wire/memcached_match.h"
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_match.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "tests/fuzz/stream.h"
 
 using namespace quorate;

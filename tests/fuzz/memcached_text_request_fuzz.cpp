@@ -1,6 +1,6 @@
 // Fuzzes memcached text and meta requests. The parsed requests must not depend on how the input is
 // split. A forwarded request must be one plain line that parses back with the same meaning.
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "tests/fuzz/stream.h"
 
 using namespace quorate;

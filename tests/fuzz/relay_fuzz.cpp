@@ -16,7 +16,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 #include "tests/simulation/relay/plans.h"
 #include "tests/simulation/relay/relay_loop.h"
 

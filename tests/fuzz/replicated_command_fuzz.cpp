@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/replicated_command.h"
-#include "backends/redis/transactions/transaction_plan.h"
+#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/transaction_plan.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/assert.h"
 

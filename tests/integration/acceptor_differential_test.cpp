@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/random.h"

@@ -17,9 +17,9 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_reply.h"
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_reply.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/random.h"
 #include "tests/integration/memcached_server.h"
 

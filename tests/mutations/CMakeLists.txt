@@ -19,7 +19,8 @@ foreach(program simulation_mutant raft_conversations_mutant raft_unit_tests_muta
   target_link_libraries(${program} PRIVATE raft_mutant)
 endforeach()
 
-file(GLOB group_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/cluster/*.cpp
+file(GLOB_RECURSE group_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/ring/*.cpp
+     ${PROJECT_SOURCE_DIR}/consensus/cluster/*.cpp
      ${PROJECT_SOURCE_DIR}/consensus/group/*.cpp)
 file(GLOB group_simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/group/*.cpp)
 file(GLOB group_unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/cluster/cluster_*.cpp

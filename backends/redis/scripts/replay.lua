@@ -3,7 +3,7 @@
 -- number of words and the words.
 if measure() ~= ARGV[9] then return {'NEED', current} end
 -- The value is now neither the base nor the result. A meta without its value is nobody's base, and
--- still tells which version this replica has accepted (proxy/replicate/reconciler.h).
+-- still tells which version this replica has accepted (proxy/quorum/repair/reconciler.h).
 local function drop_value()
   redis.call('UNLINK', key)
   return {'TORN', current}

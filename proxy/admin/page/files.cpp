@@ -2,8 +2,6 @@
 
 #include <string>
 
-#include "proxy/drill/html/report_page.h"
-
 namespace quorate::admin {
 
 namespace {
@@ -52,9 +50,8 @@ std::optional<HttpResponse> page_file(std::string_view path) {
   return std::nullopt;
 }
 
-HttpResponse report_file(std::string_view report_json) {
-  return {
-      .content_type = kHtmlType, .body = drill::report_page(report_json), .policy = kReportPolicy};
+HttpResponse report_file(std::string html) {
+  return {.content_type = kHtmlType, .body = std::move(html), .policy = kReportPolicy};
 }
 
 }  // namespace quorate::admin

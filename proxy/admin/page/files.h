@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 #include <string_view>
 
 #include "proxy/admin/http_server.h"
@@ -11,7 +12,7 @@ namespace quorate::admin {
 /// Returns the response for the path of a file, such as "/" or "/page/main.js".
 std::optional<HttpResponse> page_file(std::string_view path);
 
-/// Returns the response that shows the JSON of a drill's report as a page.
-HttpResponse report_file(std::string_view report_json);
+/// Returns the response that shows the page of a drill's report.
+HttpResponse report_file(std::string html);
 
 }  // namespace quorate::admin

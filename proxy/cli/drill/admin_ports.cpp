@@ -6,7 +6,7 @@
 #include <sstream>
 #include <thread>
 
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 
 namespace quorate::cli {
 
@@ -77,14 +77,14 @@ DrillResult<AdminPorts::Json> AdminPorts::post(const std::string& path, const st
 }
 
 DrillResult<AdminPorts::Json> AdminPorts::order(const Json& body) {
-  const base::Instant deadline = io::monotonic_now() + kElectionPatience;
+  const base::Instant deadline = common::monotonic_now() + kElectionPatience;
   bool may_have_acted = false;
   while (true) {
     auto answer = post("/api/v1/drill", json_text(body));
     if (answer.ok()) return answer;
     DrillProblem problem = answer.error();
     may_have_acted = problem.may_have_acted = may_have_acted || problem.may_have_acted;
-    if (problem.exit_code != kExitNoQuorum || io::monotonic_now() >= deadline) {
+    if (problem.exit_code != kExitNoQuorum || common::monotonic_now() >= deadline) {
       return base::Failure{std::move(problem)};
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));

@@ -69,7 +69,7 @@ CanaryOptions canary_options(CanaryOptions options, const std::string& pool, con
   // A member that is off the ring gets no key, so only the others are numbered.
   std::vector<uint32_t> numbers;
   options.members = 0;
-  for (const cluster::PlacementMember& member : ring->members) {
+  for (const ring::PlacementMember& member : ring->members) {
     numbers.push_back(member.on_ring ? options.members++ : 0);
   }
   options.member_of = [&placed = *ring, numbers = std::move(numbers)](const std::string& key) {

@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "proxy/cli/canaries/canaries.h"
+#include "proxy/cli/drill/canary/canaries.h"
 #include "proxy/cli/drill/fleet_reader.h"
-#include "proxy/drill/conduct/abort_condition.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/abort_condition.h"
+#include "proxy/drill/plan/scenario.h"
 #include "proxy/drill/report/record.h"
 
 namespace quorate::cli {

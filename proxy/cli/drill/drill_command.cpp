@@ -10,14 +10,14 @@
 #include <utility>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/canaries/endpoint_url.h"
+#include "proxy/cli/drill/canary/endpoint_url.h"
 #include "proxy/cli/drill/drill_run.h"
 #include "proxy/cli/drill/drill_targets.h"
 #include "proxy/cli/drill/kept_drills.h"
 #include "proxy/cli/drill/report_files.h"
 #include "proxy/cli/drill/scenario_file.h"
 #include "proxy/cli/drill/scenario_options.h"
-#include "proxy/config/document.h"
+#include "proxy/config/parser/document.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"

@@ -8,9 +8,9 @@
 #include <utility>
 
 #include "proxy/cli/drill/operator_name.h"
+#include "proxy/common/clock.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/report.h"
-#include "proxy/io/clock.h"
 
 namespace quorate::cli {
 
@@ -72,10 +72,10 @@ DrillResult<DrillOutcome> DrillRun::run() {
     if (pool.without_canaries.empty()) continue;
     screen_.event(fmt::format("pool {} has no canaries: {}", pool.name, pool.without_canaries));
   }
-  conductor_.start(io::monotonic_now());
+  conductor_.start(common::monotonic_now());
   while (true) {
     observe();
-    switch (conductor_.next(io::monotonic_now())) {
+    switch (conductor_.next(common::monotonic_now())) {
       case Order::kWait: std::this_thread::sleep_for(std::chrono::milliseconds(10)); break;
       case Order::kBeginStep: begin_step(); break;
       case Order::kEndStep: end_step(); break;
@@ -91,15 +91,15 @@ void DrillRun::begin_step() {
     fail_step({checked.error().exit_code, "refused: " + checked.error().text});
   }
   observe();
-  if (conductor_.stopped() != Stop::kNone) return conductor_.began(io::monotonic_now(), false);
+  if (conductor_.stopped() != Stop::kNone) return conductor_.began(common::monotonic_now(), false);
   const drill::Step& step = checked.value().step;
   if (step.kind == drill::Step::Kind::kPause) {
     screen_.event("pause for " + drill::written_time(step.fault.length));
-    return conductor_.began(io::monotonic_now());
+    return conductor_.began(common::monotonic_now());
   }
   record_.whole_ms.reset();
   record_.windows.push_back({.what = describe(step),
-                             .began_ms = site_ms(io::monotonic_now()),
+                             .began_ms = site_ms(common::monotonic_now()),
                              .ended_ms = INT64_MAX,
                              .backends = checked.value().backends,
                              .proxies = checked.value().proxies});
@@ -113,10 +113,10 @@ void DrillRun::begin_step() {
   } else {
     fail_step({.text = problem});
   }
-  conductor_.began(io::monotonic_now());
+  conductor_.began(common::monotonic_now());
 }
 
-void DrillRun::begin_fault(const drill::Fault& fault) {
+void DrillRun::begin_fault(const control::Fault& fault) {
   const auto times = site_.imitate(fault);
   drill::Window& window = record_.windows.back();
   if (times.ok()) {
@@ -128,12 +128,12 @@ void DrillRun::begin_fault(const drill::Fault& fault) {
   }
   const bool touched = times.ok() || times.error().may_have_acted;
   if (!touched) record_.windows.pop_back();
-  conductor_.began(io::monotonic_now(), touched);
+  conductor_.began(common::monotonic_now(), touched);
 }
 
 void DrillRun::end_step() {
   const drill::Step& step = scenario_.steps[conductor_.step()];
-  if (step.kind == drill::Step::Kind::kPause) return conductor_.ended(io::monotonic_now());
+  if (step.kind == drill::Step::Kind::kPause) return conductor_.ended(common::monotonic_now());
   std::string problem;
   if (shell_) {
     problem = shell_->undo([this] {
@@ -149,7 +149,7 @@ void DrillRun::end_step() {
   }
   drill::Window& window = record_.windows.back();
   window.ended_ms =
-      std::max(window.began_ms, std::min(window.ended_ms, site_ms(io::monotonic_now())));
+      std::max(window.began_ms, std::min(window.ended_ms, site_ms(common::monotonic_now())));
   if (problem.empty()) {
     screen_.event("fault ended: " + window.what);
   } else if (conductor_.stopped() == Stop::kNone) {
@@ -158,13 +158,13 @@ void DrillRun::end_step() {
     screen_.event(problem);
     record_.aborted += "; " + problem;
   }
-  conductor_.ended(io::monotonic_now());
+  conductor_.ended(common::monotonic_now());
 }
 
 void DrillRun::observe() {
   if (interruptions_.count() > 0) stop(Stop::kRequest, "stopped by " + interruptions_.last());
   if (interruptions_.count() > 1) conductor_.hurry();
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   if (now < next_observation_) return;
   next_observation_ = now + kObservationInterval;
 
@@ -191,13 +191,13 @@ void DrillRun::observe() {
 }
 
 void DrillRun::judge(const std::string& traffic, const drill::TrafficReading& reading) {
-  const std::string reason = judge_.judge(traffic, reading, io::monotonic_now());
+  const std::string reason = judge_.judge(traffic, reading, common::monotonic_now());
   if (!reason.empty()) stop(Stop::kLimit, "aborted by " + reason);
 }
 
 void DrillRun::stop(Stop kind, const std::string& reason) {
   if (conductor_.stopped() == Stop::kNone) screen_.event(reason);
-  conductor_.stop(kind, reason, io::monotonic_now());
+  conductor_.stop(kind, reason, common::monotonic_now());
 }
 
 void DrillRun::fail_step(const DrillProblem& problem) {
@@ -213,7 +213,7 @@ void DrillRun::note_recovery() {
 
 DrillOutcome DrillRun::finish() {
   note_recovery();
-  record_.watched_until_ms = site_ms(io::monotonic_now());
+  record_.watched_until_ms = site_ms(common::monotonic_now());
   if (!record_.whole_ms && !record_.windows.empty()) {
     const std::string missing = site_.sighting(false, flock_).missing;
     screen_.event("not seen to be whole again" + (missing.empty() ? "" : ": " + missing));
@@ -223,7 +223,7 @@ DrillOutcome DrillRun::finish() {
   screen_.event("looking for every acknowledged write");
   flock_.finish(record_.pools, interruptions_.count() > 0 ? kHurriedCheckPatience : kCheckPatience,
                 site_.shift_ms());
-  record_.ended_ms = site_ms(io::monotonic_now());
+  record_.ended_ms = site_ms(common::monotonic_now());
   std::string warning;
   DrillOutcome outcome{.number = record_.number, .report = site_.end(record_, warning)};
   if (!warning.empty()) screen_.event(warning);
@@ -238,7 +238,7 @@ DrillOutcome DrillRun::finish() {
 
 std::string DrillRun::phase_text(const Sighting& sighting) const {
   const auto left =
-      std::chrono::ceil<std::chrono::seconds>(conductor_.deadline() - io::monotonic_now());
+      std::chrono::ceil<std::chrono::seconds>(conductor_.deadline() - common::monotonic_now());
   const bool is_pause = scenario_.steps[conductor_.step()].kind == drill::Step::Kind::kPause;
   switch (conductor_.phase()) {
     case Phase::kWarmUp: return "warming up";
@@ -254,7 +254,7 @@ std::string DrillRun::phase_text(const Sighting& sighting) const {
 }
 
 int64_t DrillRun::site_ms(base::Instant time) const {
-  return (io::wall_now() - (io::monotonic_now() - time)) / std::chrono::milliseconds(1) +
+  return (common::wall_now() - (common::monotonic_now() - time)) / std::chrono::milliseconds(1) +
          site_.shift_ms();
 }
 

@@ -11,8 +11,8 @@
 #include "proxy/cli/drill/drill_site.h"
 #include "proxy/cli/drill/interruptions.h"
 #include "proxy/cli/drill/shell_step.h"
-#include "proxy/drill/conduct/conductor.h"
-#include "proxy/drill/conduct/drill_plan.h"
+#include "proxy/drill/plan/conductor.h"
+#include "proxy/drill/plan/drill_plan.h"
 
 namespace quorate::cli {
 
@@ -35,7 +35,7 @@ class DrillRun {
   using Stop = drill::Conductor::Stop;
 
   void begin_step();
-  void begin_fault(const drill::Fault& fault);
+  void begin_fault(const control::Fault& fault);
   void end_step();
   void observe();
   void judge(const std::string& traffic, const drill::TrafficReading& reading);

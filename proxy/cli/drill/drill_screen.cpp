@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/common/clock.h"
 #include "proxy/config/utf8.h"
-#include "proxy/io/clock.h"
 
 namespace quorate::cli {
 
@@ -34,12 +34,12 @@ std::string traffic_text(const drill::TrafficReading& traffic) {
 DrillScreen::DrillScreen(std::ostream& err, bool is_terminal)
     : err_(err),
       is_terminal_(is_terminal),
-      began_(io::monotonic_now()),
+      began_(common::monotonic_now()),
       next_line_(began_ + kPlainLineInterval) {}
 
 std::string DrillScreen::stamp() const {
   return fmt::format("{:6.1f} s  ",
-                     std::chrono::duration<double>(io::monotonic_now() - began_).count());
+                     std::chrono::duration<double>(common::monotonic_now() - began_).count());
 }
 
 std::string DrillScreen::take_eraser() {
@@ -66,8 +66,8 @@ void DrillScreen::progress(const std::string& phase, const drill::TrafficReading
     }
     drawn_lines_ = parts.size();
     err_ << text << std::flush;
-  } else if (io::monotonic_now() >= next_line_) {
-    next_line_ = io::monotonic_now() + kPlainLineInterval;
+  } else if (common::monotonic_now() >= next_line_) {
+    next_line_ = common::monotonic_now() + kPlainLineInterval;
     event(fmt::format("{}", fmt::join(parts, " | ")));
   }
 }

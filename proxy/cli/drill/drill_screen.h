@@ -7,7 +7,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
-#include "proxy/drill/conduct/abort_condition.h"
+#include "proxy/drill/plan/abort_condition.h"
 
 namespace quorate::cli {
 

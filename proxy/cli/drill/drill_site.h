@@ -11,7 +11,7 @@
 #include "proxy/cli/drill/canary_flock.h"
 #include "proxy/cli/drill/fleet_reader.h"
 #include "proxy/cli/drill/lookout.h"
-#include "proxy/drill/conduct/drill_plan.h"
+#include "proxy/drill/plan/drill_plan.h"
 #include "proxy/drill/report/record.h"
 
 namespace quorate::cli {
@@ -29,7 +29,7 @@ class DrillSite {
   /// Returns the plan of `step` for the site as it is now, or why the step must not begin.
   virtual DrillResult<drill::StepPlan> check(const drill::Step& step) = 0;
   /// Starts an imitated fault. Returns the time that the fault is to have.
-  virtual DrillResult<drill::Window> imitate(const drill::Fault& fault) = 0;
+  virtual DrillResult<drill::Window> imitate(const control::Fault& fault) = 0;
   /// Ends the imitated fault early. Returns why that failed, or an empty string.
   virtual std::string lift() = 0;
   /// Never waits. The sighting tells whether all is whole only with `watches_recovery`.

@@ -8,9 +8,9 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/config/nearest.h"
-#include "proxy/drill/faults/active_faults.h"
-#include "proxy/drill/faults/objections.h"
+#include "proxy/config/parser/nearest.h"
+#include "proxy/control/faults/active_faults.h"
+#include "proxy/control/faults/objections.h"
 
 namespace quorate::cli {
 
@@ -58,19 +58,19 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
 }
 
 /// Returns why the backends of the fault cannot have it, or an empty string.
-std::string objection_of_backends(const drill::Fault& fault, const drill::Fleet& fleet) {
+std::string objection_of_backends(const control::Fault& fault, const drill::Fleet& fleet) {
   bool hits_any = false;
   for (const drill::FleetPool& pool : fleet.pools) {
     const bool is_hit = std::ranges::any_of(pool.backends, [&](const drill::FleetBackend& one) {
-      return drill::hits_backend(fault, one.address, one.zone);
+      return control::hits_backend(fault, one.address, one.zone);
     });
     if (is_hit && pool.consistency == "quorum") {
-      return drill::objection_to_share(fault, pool.name, cluster::Consistency::kQuorum);
+      return control::objection_to_share(fault, pool.name, cluster::Consistency::kQuorum);
     }
     hits_any = hits_any || is_hit;
   }
-  if (hits_any || fault.kind == drill::FaultKind::kDead ||
-      fault.kind == drill::FaultKind::kFrozen) {
+  if (hits_any || fault.kind == control::FaultKind::kDead ||
+      fault.kind == control::FaultKind::kFrozen) {
     return {};
   }
   return fmt::format("zone {} has no backend, and only backends can be slow or flaky", fault.zone);
@@ -79,7 +79,7 @@ std::string objection_of_backends(const drill::Fault& fault, const drill::Fleet&
 }  // namespace
 
 std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet) {
-  drill::Fault& fault = step.fault;
+  control::Fault& fault = step.fault;
   if (fleet.proxies.empty() &&
       (step.hits_leader || !fault.proxies.empty() || !fault.side_a.empty())) {
     return "this proxy has no [cluster], so only its backends and their zones can be drilled";

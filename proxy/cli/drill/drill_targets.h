@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "proxy/drill/conduct/fleet.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/fleet.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

@@ -7,7 +7,7 @@
 #include <chrono>
 #include <vector>
 
-#include "proxy/config/nearest.h"
+#include "proxy/config/parser/nearest.h"
 #include "proxy/config/units.h"
 
 namespace quorate::cli {
@@ -112,9 +112,9 @@ Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text) {
 }
 
 std::string step_problem(const drill::Step& step) {
-  const drill::Fault& fault = step.fault;
+  const control::Fault& fault = step.fault;
   const bool is_partial =
-      fault.kind == drill::FaultKind::kSlow || fault.kind == drill::FaultKind::kFlaky;
+      fault.kind == control::FaultKind::kSlow || fault.kind == control::FaultKind::kFlaky;
   if (is_partial && fault.backends.empty() && fault.zone.empty()) {
     return "slow and flaky need a backend or a zone";
   }

@@ -8,7 +8,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/base/time.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

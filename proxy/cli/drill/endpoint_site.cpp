@@ -5,8 +5,8 @@
 
 #include "proxy/cli/drill/drill_site.h"
 #include "proxy/cli/drill/report_files.h"
+#include "proxy/common/clock.h"
 #include "proxy/drill/report/report.h"
-#include "proxy/io/clock.h"
 
 namespace quorate::cli {
 
@@ -22,7 +22,7 @@ class EndpointSite final : public DrillSite {
   std::optional<DrillProblem> begin(drill::Record& record, base::Duration /*length*/,
                                     const CanaryOptions& common, CanaryFlock& flock) override {
     record.number = highest_report_in(folder_) + 1;
-    record.began_ms = io::wall_now() / std::chrono::milliseconds(1);
+    record.began_ms = common::wall_now() / std::chrono::milliseconds(1);
     CanaryOptions options = common;
     options.pool = record.pools.front().name;
     options.endpoint = url_;
@@ -38,14 +38,14 @@ class EndpointSite final : public DrillSite {
     return drill::StepPlan{.step = step, .backends = step.fault.backends};
   }
 
-  DrillResult<drill::Window> imitate(const drill::Fault& /*fault*/) override {
+  DrillResult<drill::Window> imitate(const control::Fault& /*fault*/) override {
     return base::Failure{DrillProblem{kExitUsage, "only quorate can imitate a fault"}};
   }
 
   std::string lift() override { return {}; }
 
   Sighting sighting(bool /*watches_recovery*/, const CanaryFlock& flock) override {
-    const base::Instant now = io::monotonic_now();
+    const base::Instant now = common::monotonic_now();
     const drill::TrafficReading reading = flock.readings().begin()->second;
     // At a low rate an interval may have no command.
     if (now - last_look_ >= kEndpointLookInterval && reading.commands > last_.commands) {

@@ -10,9 +10,9 @@
 
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/cli/admin_access.h"
+#include "proxy/client/blocking_socket.h"
+#include "proxy/common/clock.h"
 #include "proxy/config/address.h"
-#include "proxy/io/blocking_socket.h"
-#include "proxy/io/clock.h"
 
 namespace quorate::cli {
 
@@ -152,7 +152,7 @@ bool is_on_this_host(const std::string& admin) {
   const auto address = admin_endpoint(admin);
   if (!address.ok()) return false;
   const auto socket =
-      io::BlockingSocket::connect(address.value(), kShortPatience, tls::Party::kAdmin);
+      client::BlockingSocket::connect(address.value(), kShortPatience, tls::Party::kAdmin);
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
@@ -197,10 +197,10 @@ DrillResult<Survey> survey_fleet(const AdminPorts& ports) {
   std::string source;
   Reply status;
   auto fleet = first_fleet(ports, kLongPatience, source, status);
-  const base::Instant deadline = io::monotonic_now() + kElectionPatience;
+  const base::Instant deadline = common::monotonic_now() + kElectionPatience;
   // A new cluster raises its rules a moment after its first election.
   while ((fleet.ok() ? !lack_of_rules(status).empty() : fleet.error().exit_code == kExitNoQuorum) &&
-         io::monotonic_now() < deadline) {
+         common::monotonic_now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
     fleet = first_fleet(ports, kLongPatience, source, status);
   }

@@ -8,7 +8,7 @@
 #include "proxy/cli/drill/admin_ports.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/cli/pool_ring.h"
-#include "proxy/drill/conduct/fleet.h"
+#include "proxy/drill/plan/fleet.h"
 
 namespace quorate::cli {
 

@@ -8,8 +8,8 @@
 
 #include "proxy/cli/drill/drill_site.h"
 #include "proxy/cli/drill/drill_targets.h"
+#include "proxy/common/clock.h"
 #include "proxy/drill/report/report.h"
-#include "proxy/io/clock.h"
 
 namespace quorate::cli {
 
@@ -29,7 +29,7 @@ class FleetSite final : public DrillSite {
   std::optional<DrillProblem> begin(drill::Record& record, base::Duration length,
                                     const CanaryOptions& common, CanaryFlock& flock) override {
     using std::chrono::milliseconds;
-    const int64_t asked_ms = io::wall_now() / milliseconds(1);
+    const int64_t asked_ms = common::wall_now() / milliseconds(1);
     const auto answer = ports_.order({{"do", "begin"},
                                       {"id", random_drill_id()},
                                       {"title", record.title},
@@ -39,7 +39,7 @@ class FleetSite final : public DrillSite {
     number_ = record.number = field<uint64_t>(answer.value(), "number");
     record.began_ms = field<int64_t>(answer.value(), "began_ms");
     // A time between the question and the answer shows no difference between the clocks.
-    const int64_t answered_ms = std::max<int64_t>(asked_ms, io::wall_now() / milliseconds(1));
+    const int64_t answered_ms = std::max<int64_t>(asked_ms, common::wall_now() / milliseconds(1));
     shift_ms_ = record.began_ms - std::clamp(record.began_ms, asked_ms, answered_ms);
     lookout_.emplace(ports_, number_, survey_.fleet);
     for (drill::PoolRecord& pool : record.pools) {
@@ -67,12 +67,13 @@ class FleetSite final : public DrillSite {
     return base::Failure{DrillProblem{.text = fmt::format("{}", fmt::join(plan.refusals, "; "))}};
   }
 
-  DrillResult<drill::Window> imitate(const drill::Fault& fault) override {
-    drill::Fault numbered = fault;
+  DrillResult<drill::Window> imitate(const control::Fault& fault) override {
+    control::Fault numbered = fault;
     numbered.drill = number_;
-    const auto answer = ports_.order({{"do", "fault"},
-                                      {"number", number_},
-                                      {"fault", AdminPorts::Json::parse(drill::encode(numbered))}});
+    const auto answer =
+        ports_.order({{"do", "fault"},
+                      {"number", number_},
+                      {"fault", AdminPorts::Json::parse(control::encode(numbered))}});
     if (!answer.ok()) return base::Failure{answer.error()};
     return drill::Window{.began_ms = field<int64_t>(answer.value(), "began_ms"),
                          .ended_ms = field<int64_t>(answer.value(), "ends_ms")};

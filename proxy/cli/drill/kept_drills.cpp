@@ -15,8 +15,8 @@
 #include "proxy/cli/drill/scenario_file.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
-#include "proxy/drill/html/report_page.h"
 #include "proxy/drill/report/report.h"
+#include "proxy/drill/report/report_page.h"
 
 namespace quorate::cli {
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "proxy/cli/drill/admin_ports.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "proxy/cli/drill/fleet_reader.h"
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 
 namespace quorate::cli {
 
@@ -20,7 +20,7 @@ Lookout::Lookout(AdminPorts& ports, uint64_t number, drill::Fleet before)
     : ports_(ports),
       number_(number),
       before_(std::move(before)),
-      last_contact_(io::monotonic_now()) {
+      last_contact_(common::monotonic_now()) {
   using namespace std::chrono_literals;
   threads_.emplace_back([this] { repeat(500ms, &Lookout::send_alive); });
   threads_.emplace_back([this] { repeat(500ms, &Lookout::read_clients); });
@@ -52,7 +52,7 @@ void Lookout::repeat(base::Duration pause, void (Lookout::*task)()) {
 void Lookout::send_alive() {
   const auto answer = ports_.post(
       "/api/v1/drill", json_text({{"do", "alive"}, {"number", number_}}), kShortPatience);
-  const base::Instant now = io::monotonic_now();
+  const base::Instant now = common::monotonic_now();
   const std::scoped_lock lock(mutex_);
   if (!answer.ok()) {
     if (now - last_contact_ > kDeskSilence) sighting_.out_of_reach = answer.error().text;
@@ -85,7 +85,7 @@ void Lookout::look_at_fleet() {
   std::string missing =
       fleet.ok() ? drill::still_missing(before_, fleet.value()) : fleet.error().text;
   const std::scoped_lock lock(mutex_);
-  sighting_.looked = io::monotonic_now();
+  sighting_.looked = common::monotonic_now();
   sighting_.missing = std::move(missing);
 }
 

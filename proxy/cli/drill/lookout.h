@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "proxy/cli/drill/admin_ports.h"
-#include "proxy/drill/conduct/abort_condition.h"
-#include "proxy/drill/conduct/fleet.h"
+#include "proxy/drill/plan/abort_condition.h"
+#include "proxy/drill/plan/fleet.h"
 
 namespace quorate::cli {
 

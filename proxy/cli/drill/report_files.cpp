@@ -12,9 +12,10 @@
 #include <ostream>
 #include <set>
 
+#include "consensus/base/limits.h"
 #include "proxy/config/substitution.h"
-#include "proxy/drill/html/report_page.h"
 #include "proxy/drill/report/report.h"
+#include "proxy/drill/report/report_page.h"
 
 namespace quorate::cli {
 
@@ -97,7 +98,7 @@ uint64_t highest_report_in(const std::string& folder) {
 std::string last_report_in(const std::string& folder, const std::string& kind) {
   for (const uint32_t number : report_numbers(folder)) {
     const auto text =
-        config::read_file(report_stem(folder, number) + ".json", drill::kMaxReportBytes);
+        config::read_file(report_stem(folder, number) + ".json", limits::kMaxReportBytes);
     const auto heading = text.ok() ? drill::read_heading(text.value()) : std::nullopt;
     if (heading && heading->kind == kind && (heading->passed() || heading->verdict == "failed")) {
       return text.value();

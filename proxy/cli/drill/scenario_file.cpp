@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "proxy/cli/drill/drill_values.h"
-#include "proxy/config/document.h"
-#include "proxy/config/nearest.h"
+#include "proxy/config/parser/document.h"
+#include "proxy/config/parser/nearest.h"
 
 namespace quorate::cli {
 
@@ -152,7 +152,7 @@ void read_limits(FileTable&& keys, drill::Scenario& scenario) {
 
 /// Returns the number of targets that the step names.
 int read_targets(FileTable& keys, drill::Step& step) {
-  drill::Fault& fault = step.fault;
+  control::Fault& fault = step.fault;
   fault.backends = keys.names(keys.find("backend"));
   fault.zone = keys.text(keys.find("zone"), kLongestName);
   fault.proxies = keys.names(keys.find("proxy"));
@@ -169,17 +169,17 @@ int read_targets(FileTable& keys, drill::Step& step) {
 }
 
 /// Returns the number of kinds that the step names.
-int read_fault_kind(FileTable& keys, drill::Fault& fault) {
+int read_fault_kind(FileTable& keys, control::Fault& fault) {
   const bool dead = keys.flag("dead");
   const bool frozen = keys.flag("frozen");
   const bool slow = keys.parse(keys.find("slow"), parse_drill_length, R"("200ms")", fault.delay);
   const bool flaky =
       keys.parse(keys.find("flaky"), parse_some_percentage, R"("10%")", fault.failing);
   keys.parse(keys.find("clients"), parse_some_percentage, R"("5%")", fault.clients);
-  fault.kind = frozen  ? drill::FaultKind::kFrozen
-               : slow  ? drill::FaultKind::kSlow
-               : flaky ? drill::FaultKind::kFlaky
-                       : drill::FaultKind::kDead;
+  fault.kind = frozen  ? control::FaultKind::kFrozen
+               : slow  ? control::FaultKind::kSlow
+               : flaky ? control::FaultKind::kFlaky
+                       : control::FaultKind::kDead;
   return dead + frozen + slow + flaky;
 }
 

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "consensus/base/result.h"
-#include "proxy/config/diagnostic.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/config/parser/diagnostic.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

@@ -43,7 +43,7 @@ std::vector<std::string> split_at_commas(const std::vector<std::string>& words) 
 
 drill::Step step_of(const DrillOptions& options, OptionParser& parse) {
   drill::Step step{.hits_leader = options.verb == "leader"};
-  drill::Fault& fault = step.fault;
+  control::Fault& fault = step.fault;
   if (options.verb == "backend") fault.backends = split_at_commas(options.targets);
   if (options.verb == "zone") fault.zone = options.targets.front();
   if (options.verb == "proxy") fault.proxies = split_at_commas(options.targets);
@@ -51,10 +51,10 @@ drill::Step step_of(const DrillOptions& options, OptionParser& parse) {
     fault.side_a = split_at_commas({options.targets.front()});
     fault.side_b = split_at_commas({options.targets.back()});
   }
-  fault.kind = options.frozen  ? drill::FaultKind::kFrozen
-               : options.slow  ? drill::FaultKind::kSlow
-               : options.flaky ? drill::FaultKind::kFlaky
-                               : drill::FaultKind::kDead;
+  fault.kind = options.frozen  ? control::FaultKind::kFrozen
+               : options.slow  ? control::FaultKind::kSlow
+               : options.flaky ? control::FaultKind::kFlaky
+                               : control::FaultKind::kDead;
   fault.length = drill::kDefaultFaultLength;
   parse("--slow", options.slow, parse_drill_length, fault.delay);
   parse("--flaky", options.flaky, parse_some_percentage, fault.failing);

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "proxy/cli/drill/drill_command.h"
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 
 namespace quorate::cli {
 
@@ -121,10 +121,10 @@ void ShellStep::tell_guard(const std::string& line) const {
 }
 
 std::string ShellStep::wait_for(pid_t pid, const char* what, const Waiting& waiting) const {
-  const base::Instant deadline = io::monotonic_now() + step_.timeout;
+  const base::Instant deadline = common::monotonic_now() + step_.timeout;
   int status = 0;
   while (::waitpid(pid, &status, WNOHANG) == 0) {
-    const bool is_late = io::monotonic_now() >= deadline;
+    const bool is_late = common::monotonic_now() >= deadline;
     if (is_late || !waiting()) {
       ::kill(-pid, SIGKILL);
       ::waitpid(pid, nullptr, 0);

@@ -16,7 +16,7 @@
 #include <memory>
 #include <string>
 
-#include "proxy/drill/conduct/scenario.h"
+#include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
 

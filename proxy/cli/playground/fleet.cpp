@@ -12,7 +12,7 @@
 #include <thread>
 #include <utility>
 
-#include "proxy/io/blocking_socket.h"
+#include "proxy/client/blocking_socket.h"
 
 namespace quorate::cli::playground {
 
@@ -23,7 +23,7 @@ constexpr size_t kShownLogLines = 15;
 bool begins_to_listen(uint16_t port) {
   using namespace std::chrono_literals;
   const auto until = std::chrono::steady_clock::now() + 30s;
-  while (!io::BlockingSocket::connect({"127.0.0.1", port, ""}, 1s).ok()) {
+  while (!client::BlockingSocket::connect({"127.0.0.1", port, ""}, 1s).ok()) {
     if (std::chrono::steady_clock::now() > until) return false;
     std::this_thread::sleep_for(10ms);
   }

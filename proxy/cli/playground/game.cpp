@@ -11,13 +11,13 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/playground/keys.h"
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 
 namespace quorate::cli::playground {
 
 namespace {
 
-int64_t unix_ms() { return io::wall_now().count() / 1000; }
+int64_t unix_ms() { return common::wall_now().count() / 1000; }
 
 std::map<std::string, std::string> server_names(const Fleet& fleet) {
   std::map<std::string, std::string> names;

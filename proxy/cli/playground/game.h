@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/cli/canaries/canaries.h"
 #include "proxy/cli/child.h"
+#include "proxy/cli/drill/canary/canaries.h"
 #include "proxy/cli/playground/fleet.h"
 #include "proxy/cli/playground/narrator.h"
 #include "proxy/cli/playground/onlooker.h"

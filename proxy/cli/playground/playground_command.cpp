@@ -15,8 +15,8 @@
 #include "proxy/cli/playground/game.h"
 #include "proxy/cli/playground/terminal.h"
 #include "proxy/cli/playground/tour.h"
+#include "proxy/common/clock.h"
 #include "proxy/exit_code.h"
-#include "proxy/io/clock.h"
 #include "proxy/process/ready_file.h"
 
 namespace quorate::cli {
@@ -36,13 +36,13 @@ volatile std::sig_atomic_t asked_to_stop = 0;
 
 /// Returns an error message, or "". Also returns "" after a signal.
 std::string wait_until_ready(Fleet& fleet, Onlooker& onlooker) {
-  const base::Instant until = io::monotonic_now() + kStartPatience;
+  const base::Instant until = common::monotonic_now() + kStartPatience;
   while (asked_to_stop == 0 && !(onlooker.are_all_ready() && onlooker.look({}).is_whole)) {
     for (size_t index = 0; index < fleet.processes().size(); ++index) {
       if (!fleet.runs(index))
         return "a process has ended; its log ends with:\n" + fleet.log_of(index);
     }
-    if (io::monotonic_now() > until) {
+    if (common::monotonic_now() > until) {
       return "the proxies did not become ready; the log of a ends with:\n" +
              fleet.log_of(Fleet::kServers);
     }
@@ -124,10 +124,10 @@ std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Onl
     const std::string why = process::write_ready_file(options.ready_file, addresses_json(fleet));
     if (!why.empty()) return "cannot write the ready file " + options.ready_file + ": " + why;
   }
-  base::Instant now = io::monotonic_now();
+  base::Instant now = common::monotonic_now();
   const base::Instant end = options.length ? now + *options.length : base::kNever;
   Tour tour(now);
-  for (; asked_to_stop == 0 && now < end; now = io::monotonic_now()) {
+  for (; asked_to_stop == 0 && now < end; now = common::monotonic_now()) {
     display.show(game, onlooker.source(), now);
     std::optional<char> key = terminal.wait_for_key(kLookInterval);
     if (!key && options.tour) key = tour.next_key(game.scene(), now);

@@ -8,7 +8,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include "proxy/control/account/wording.h"
+#include "proxy/control/incidents/wording.h"
 
 namespace quorate::cli {
 

@@ -15,7 +15,7 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/status/account_text.h"
-#include "proxy/control/account/wording.h"
+#include "proxy/control/incidents/wording.h"
 
 namespace quorate::cli {
 

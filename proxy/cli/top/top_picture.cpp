@@ -13,7 +13,7 @@
 
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
-#include "proxy/control/account/wording.h"
+#include "proxy/control/incidents/wording.h"
 
 namespace quorate::cli {
 

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
+#include "proxy/drill/record/testimony.h"
 #include "proxy/drill/report/record.h"
-#include "proxy/drill/witness/testimony.h"
 
 namespace quorate::drill {
 

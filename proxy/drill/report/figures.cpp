@@ -14,15 +14,15 @@ namespace {
 
 constexpr size_t kWordBytes = 200;
 
-loose::Json first_words(const std::vector<std::string>& words, size_t most) {
-  loose::Json json = loose::Json::array();
+common::loose::Json first_words(const std::vector<std::string>& words, size_t most) {
+  common::loose::Json json = common::loose::Json::array();
   for (size_t i = 0; i < words.size() && i < most; ++i) {
     json.push_back(wording::harmless(words[i], kWordBytes));
   }
   return json;
 }
 
-loose::Json tally_json(const Tally& tally) {
+common::loose::Json tally_json(const Tally& tally) {
   return {{"commands", tally.commands},
           {"errors", tally.errors},
           {"unknown", tally.unknown},
@@ -30,8 +30,8 @@ loose::Json tally_json(const Tally& tally) {
           {"p99_us", tally.percentile_us(0.99)}};
 }
 
-loose::Json client_series(Traffic traffic, size_t points) {
-  loose::Json series = loose::Json::array();
+common::loose::Json client_series(Traffic traffic, size_t points) {
+  common::loose::Json series = common::loose::Json::array();
   if (points == 0) return series;
   traffic.shorten(points);
   for (const TrafficSample& sample : traffic.samples) {
@@ -43,8 +43,8 @@ loose::Json client_series(Traffic traffic, size_t points) {
 }
 
 /// A point that joins several samples has the highest of their percentiles.
-loose::Json canary_series(const std::vector<CanarySample>& samples, size_t points) {
-  loose::Json series = loose::Json::array();
+common::loose::Json canary_series(const std::vector<CanarySample>& samples, size_t points) {
+  common::loose::Json series = common::loose::Json::array();
   if (points == 0 || samples.empty()) return series;
   int64_t interval_ms = samples.size() == 1 ? kSampleMs : INT64_MAX;
   for (size_t i = 1; i < samples.size(); ++i) {
@@ -75,18 +75,18 @@ loose::Json canary_series(const std::vector<CanarySample>& samples, size_t point
 
 }  // namespace
 
-loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail) {
+common::loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail) {
   if (evidence.traffic == nullptr) return nullptr;
   const auto phase = [](const Tally& tally) {
-    return tally == Tally{} ? loose::Json() : tally_json(tally);
+    return tally == Tally{} ? common::loose::Json() : tally_json(tally);
   };
-  loose::Json json = tally_json(evidence.clients);
+  common::loose::Json json = tally_json(evidence.clients);
   json["errors_by_kind"] = evidence.traffic->errors_by_kind;
   json["longest_pause_us"] = evidence.clients.longest_us;
   json["before"] = phase(evidence.before);
   json["during"] = phase(evidence.during);
   json["after"] = phase(evidence.after);
-  json["worst"] = loose::Json::array();
+  json["worst"] = common::loose::Json::array();
   for (const HitClient& client : evidence.traffic->worst) {
     if (json["worst"].size() == detail.items) break;
     json["worst"].push_back({{"name", client.name},
@@ -101,10 +101,10 @@ loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail) {
   return json;
 }
 
-loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
+common::loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
   if (!pool.canaries) return nullptr;
   const Findings& found = *pool.canaries;
-  loose::Json lost_writes = loose::Json::array();
+  common::loose::Json lost_writes = common::loose::Json::array();
   for (const LostWrite& write : found.lost_writes) {
     if (lost_writes.size() == detail.items) break;
     lost_writes.push_back({{"key", wording::harmless(write.key, kWordBytes)},
@@ -121,7 +121,8 @@ loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
           {"errors_by_kind", found.errors_by_kind},
           {"stale_reads", found.stale_reads},
           {"unexpected", found.unexpected},
-          {"linearizable", found.linearizable ? loose::Json(*found.linearizable) : loose::Json()},
+          {"linearizable",
+           found.linearizable ? common::loose::Json(*found.linearizable) : common::loose::Json()},
           {"violation", found.violation.substr(0, detail.items * kWordBytes)},
           {"longest_pause_us", found.longest_pause / std::chrono::microseconds(1)},
           {"longest_pause_began_ms", found.longest_pause_began_ms},
@@ -129,8 +130,8 @@ loose::Json canaries_json(const PoolRecord& pool, const Detail& detail) {
           {"series", canary_series(found.samples, detail.points)}};
 }
 
-loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail) {
-  loose::Json json = loose::Json::array();
+common::loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail) {
+  common::loose::Json json = common::loose::Json::array();
   for (const SeenEvent* loss : evidence.losses) {
     if (json.size() == detail.items) break;
     if (loss->is_exact && loss->count == 0) continue;
@@ -144,8 +145,8 @@ loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail) {
   return json;
 }
 
-loose::Json windows_json(const Record& record, const Detail& detail) {
-  loose::Json json = loose::Json::array();
+common::loose::Json windows_json(const Record& record, const Detail& detail) {
+  common::loose::Json json = common::loose::Json::array();
   for (const Window& window : record.windows) {
     json.push_back({{"what", wording::harmless(window.what, kWordBytes)},
                     {"began_ms", window.began_ms},
@@ -156,10 +157,10 @@ loose::Json windows_json(const Record& record, const Detail& detail) {
   return json;
 }
 
-loose::Json events_json(const Testimony& testimony) {
-  loose::Json json = loose::Json::array();
+common::loose::Json events_json(const Testimony& testimony) {
+  common::loose::Json json = common::loose::Json::array();
   for (const SeenEvent& event : testimony.events) {
-    loose::Json seen = loose::Json::array();
+    common::loose::Json seen = common::loose::Json::array();
     for (const Sighting& one : event.seen) {
       seen.push_back({{"proxy", one.proxy}, {"time_ms", one.time_ms}});
     }

@@ -3,8 +3,8 @@
 
 #include <cstddef>
 
+#include "proxy/common/loose_json.h"
 #include "proxy/drill/report/evidence.h"
-#include "proxy/drill/witness/loose_json.h"
 
 namespace quorate::drill {
 
@@ -15,11 +15,11 @@ struct Detail {
 };
 
 /// These two return null if there is nothing to say.
-loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail);
-loose::Json canaries_json(const PoolRecord& pool, const Detail& detail);
+common::loose::Json clients_json(const PoolEvidence& evidence, const Detail& detail);
+common::loose::Json canaries_json(const PoolRecord& pool, const Detail& detail);
 
-loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail);
-loose::Json windows_json(const Record& record, const Detail& detail);
-loose::Json events_json(const Testimony& testimony);
+common::loose::Json losses_json(const PoolEvidence& evidence, const Detail& detail);
+common::loose::Json windows_json(const Record& record, const Detail& detail);
+common::loose::Json events_json(const Testimony& testimony);
 
 }  // namespace quorate::drill

@@ -8,11 +8,11 @@
 #include <vector>
 
 #include "consensus/base/text.h"
+#include "proxy/common/loose_json.h"
 #include "proxy/config/utf8.h"
 #include "proxy/drill/report/evidence.h"
 #include "proxy/drill/report/report.h"
 #include "proxy/drill/report/wording.h"
-#include "proxy/drill/witness/loose_json.h"
 
 namespace quorate::drill {
 
@@ -22,8 +22,8 @@ constexpr size_t kColumns = 120;
 constexpr size_t kLabelColumns = 13;
 constexpr std::string_view kDamaged = "This is not a drill's report, or it is damaged.";
 
-std::string words_of(const loose::Json& object, const char* name) {
-  return wording::harmless(loose::text(object, name));
+std::string words_of(const common::loose::Json& object, const char* name) {
+  return wording::harmless(common::loose::text(object, name));
 }
 
 std::string capitals(std::string text) {
@@ -38,14 +38,15 @@ struct Section {
   std::vector<ReportLine> lines;
 };
 
-void add_lines(const loose::Json& json, Section& section) {
-  for (const loose::Json& line : loose::list(json, "lines")) {
+void add_lines(const common::loose::Json& json, Section& section) {
+  for (const common::loose::Json& line : common::loose::list(json, "lines")) {
     section.lines.push_back(
-        {wording::harmless(loose::text(line, "label"), kLabelColumns - 4), words_of(line, "text")});
+        {wording::harmless(common::loose::text(line, "label"), kLabelColumns - 4),
+         words_of(line, "text")});
   }
 }
 
-Section pool_section(const loose::Json& pool) {
+Section pool_section(const common::loose::Json& pool) {
   const std::string consistency = words_of(pool, "consistency");
   Section section{consistency.empty()
                       ? words_of(pool, "name")
@@ -55,8 +56,8 @@ Section pool_section(const loose::Json& pool) {
   if (std::string plan = words_of(pool, "plan"); !plan.empty()) {
     section.lines.push_back({"plan", std::move(plan)});
   }
-  for (const loose::Json& one : loose::list(pool, "expectations")) {
-    const std::string outcome = loose::text(one, "outcome");
+  for (const common::loose::Json& one : common::loose::list(pool, "expectations")) {
+    const std::string outcome = common::loose::text(one, "outcome");
     section.lines.push_back({outcome == "held"     ? "held"
                              : outcome == "failed" ? "FAILED"
                                                    : "UNPROVEN",
@@ -67,20 +68,21 @@ Section pool_section(const loose::Json& pool) {
 }
 
 /// Returns no section if `json` is not a report.
-std::vector<Section> sections_of(const loose::Json& json) {
-  if (loose::text(json, "verdict").empty()) return {};
-  const uint64_t number = loose::count(json, "number");
+std::vector<Section> sections_of(const common::loose::Json& json) {
+  if (common::loose::text(json, "verdict").empty()) return {};
+  const uint64_t number = common::loose::count(json, "number");
   Section drill{
       fmt::format("Drill{}: {}", number == 0 ? "" : fmt::format(" {}", number),
                   words_of(json, "title")),
       words_of(json, "verdict"),
-      {{"by", words_of(json, "by") + ", " + wording::date(loose::time(json, "began_ms"))}}};
-  for (const std::string& reason : loose::texts(json, "reasons")) {
+      {{"by", words_of(json, "by") + ", " + wording::date(common::loose::time(json, "began_ms"))}}};
+  for (const std::string& reason : common::loose::texts(json, "reasons")) {
     drill.lines.push_back({"because", wording::harmless(reason)});
   }
   add_lines(json, drill);
   std::vector<Section> sections = {std::move(drill)};
-  for (const loose::Json& pool : loose::list(json, "pools")) sections.push_back(pool_section(pool));
+  for (const common::loose::Json& pool : common::loose::list(json, "pools"))
+    sections.push_back(pool_section(pool));
   return sections;
 }
 
@@ -195,28 +197,28 @@ std::string markdown(std::string_view text) {
 
 std::string render_text(std::string_view report, bool colour) {
   std::string text;
-  for (const Section& section : sections_of(loose::parse(report))) {
+  for (const Section& section : sections_of(common::loose::parse(report))) {
     text += (text.empty() ? "" : "\n") + section_text(section, colour);
   }
   return text.empty() ? std::string(kDamaged) + "\n" : text;
 }
 
 std::string render_junit(std::string_view report) {
-  const loose::Json json = loose::parse(report);
+  const common::loose::Json json = common::loose::parse(report);
   const std::vector<Section> sections = sections_of(json);
-  std::vector<std::string> reasons = loose::texts(json, "reasons");
+  std::vector<std::string> reasons = common::loose::texts(json, "reasons");
   if (sections.empty()) reasons = {std::string(kDamaged)};
   JunitSuite suite;
   suite.add("drill", "the drill passes", sections.empty() ? "damaged" : sections[0].verdict,
             wording::harmless(fmt::format("{}", fmt::join(reasons, ". "))));
-  for (const loose::Json& pool : loose::list(json, "pools")) {
-    for (const loose::Json& one : loose::list(pool, "expectations")) {
+  for (const common::loose::Json& pool : common::loose::list(json, "pools")) {
+    for (const common::loose::Json& one : common::loose::list(pool, "expectations")) {
       suite.add("drill." + words_of(pool, "name"), words_of(one, "wanted"),
                 words_of(one, "outcome"), words_of(one, "found"));
     }
   }
-  const int64_t length_ms =
-      std::max<int64_t>(loose::time(json, "ended_ms") - loose::time(json, "began_ms"), 0);
+  const int64_t length_ms = std::max<int64_t>(
+      common::loose::time(json, "ended_ms") - common::loose::time(json, "began_ms"), 0);
   const std::string sums =
       fmt::format(R"(tests="{}" failures="{}" errors="{}" time="{:.3f}")", suite.tests,
                   suite.failures, suite.errors, static_cast<double>(length_ms) / 1000);
@@ -230,7 +232,7 @@ std::string render_junit(std::string_view report) {
 
 std::string render_markdown(std::string_view report) {
   std::string text;
-  for (const Section& section : sections_of(loose::parse(report))) {
+  for (const Section& section : sections_of(common::loose::parse(report))) {
     text += fmt::format("{} {}: {}\n\n| | |\n|---|---|\n", text.empty() ? "#" : "\n##",
                         markdown(section.heading), markdown(capitals(section.verdict)));
     for (const ReportLine& line : section.lines) {

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/limits.h"
 #include "proxy/drill/report/figures.h"
 #include "proxy/drill/report/story.h"
 #include "proxy/drill/report/verdict.h"
@@ -23,8 +24,8 @@ constexpr size_t kMostReasons = 50;
 constexpr const char* kOutcomes[] = {"held", "unproven", "failed"};
 constexpr const char* kVerdicts[] = {"passed", "inconclusive", "failed"};
 
-loose::Json lines_json(const std::vector<ReportLine>& lines) {
-  loose::Json json = loose::Json::array();
+common::loose::Json lines_json(const std::vector<ReportLine>& lines) {
+  common::loose::Json json = common::loose::Json::array();
   for (const ReportLine& line : lines) {
     json.push_back({{"label", line.label}, {"text", wording::harmless(line.text)}});
   }
@@ -32,37 +33,39 @@ loose::Json lines_json(const std::vector<ReportLine>& lines) {
 }
 
 /// Returns what has changed between the same pool in two reports, or an empty string.
-std::string comparison(const loose::Json& then, const loose::Json& now) {
+std::string comparison(const common::loose::Json& then, const common::loose::Json& now) {
   std::vector<std::string> parts;
-  const auto compare = [&](const char* words, const loose::Json& was, const loose::Json& is,
-                           std::string (*written)(uint64_t)) {
+  const auto compare = [&](const char* words, const common::loose::Json& was,
+                           const common::loose::Json& is, std::string (*written)(uint64_t)) {
     if (!was.is_number() || !is.is_number()) return;
-    parts.push_back(
-        fmt::format("{} {} → {}", words, written(loose::count(was)), written(loose::count(is))));
+    parts.push_back(fmt::format("{} {} → {}", words, written(common::loose::count(was)),
+                                written(common::loose::count(is))));
   };
-  const auto clients = [](const loose::Json& pool) -> auto& {
-    return loose::field(pool, "clients");
+  const auto clients = [](const common::loose::Json& pool) -> auto& {
+    return common::loose::field(pool, "clients");
   };
-  compare("longest pause", loose::field(then, "longest_pause_us"),
-          loose::field(now, "longest_pause_us"), wording::time_us);
-  compare("lost writes", loose::field(then, "lost_writes"), loose::field(now, "lost_writes"),
-          wording::number);
-  compare("errors of real clients", loose::field(clients(then), "errors"),
-          loose::field(clients(now), "errors"), wording::number);
-  compare("their p99", loose::field(loose::field(clients(then), "during"), "p99_us"),
-          loose::field(loose::field(clients(now), "during"), "p99_us"), wording::time_us);
+  compare("longest pause", common::loose::field(then, "longest_pause_us"),
+          common::loose::field(now, "longest_pause_us"), wording::time_us);
+  compare("lost writes", common::loose::field(then, "lost_writes"),
+          common::loose::field(now, "lost_writes"), wording::number);
+  compare("errors of real clients", common::loose::field(clients(then), "errors"),
+          common::loose::field(clients(now), "errors"), wording::number);
+  compare("their p99",
+          common::loose::field(common::loose::field(clients(then), "during"), "p99_us"),
+          common::loose::field(common::loose::field(clients(now), "during"), "p99_us"),
+          wording::time_us);
   return fmt::format("{}", fmt::join(parts, "; "));
 }
 
 /// Makes the JSON of one report.
 class ReportMaker {
  public:
-  ReportMaker(const Record& record, const Testimony& testimony, const loose::Json& earlier)
+  ReportMaker(const Record& record, const Testimony& testimony, const common::loose::Json& earlier)
       : record_(record), testimony_(testimony), earlier_(earlier) {}
 
   /// With `detail.items` 0, a pool keeps only its verdict and its main figures.
   std::string make(const Detail& detail, size_t most_events) && {
-    loose::Json pools = loose::Json::array();
+    common::loose::Json pools = common::loose::Json::array();
     for (const PoolRecord& pool : record_.pools) pools.push_back(pool_json(pool, detail));
     if (record_.windows.empty()) object(Judgement::kUnproven, "no fault began");
     if (record_.pools.empty()) object(Judgement::kUnproven, "no pool was checked");
@@ -82,31 +85,32 @@ class ReportMaker {
     Testimony shown{.events = testimony_.events};
     shown.shorten(0, most_events);
     const auto after_ms = whole_after_ms(record_);
-    loose::Json witnesses = loose::Json::array();
+    common::loose::Json witnesses = common::loose::Json::array();
     for (const auto& [name, since_ms] : testimony_.witnesses) witnesses.push_back(name);
-    return loose::dump({{"format", kFormat},
-                        {"number", record_.number},
-                        {"title", wording::harmless(record_.title, kHeadingBytes)},
-                        {"kind", record_.kind},
-                        {"by", wording::harmless(record_.by, kHeadingBytes)},
-                        {"verdict", verdict},
-                        {"reasons", reasons_},
-                        {"began_ms", record_.began_ms},
-                        {"ended_ms", record_.ended_ms},
-                        {"whole_after_ms", after_ms ? loose::Json(*after_ms) : loose::Json()},
-                        {"aborted", wording::harmless(record_.aborted)},
-                        {"scenario", record_.scenario},
-                        {"windows", windows_json(record_, detail)},
-                        {"witnesses", std::move(witnesses)},
-                        {"silent", testimony_.silent},
-                        {"lines", lines_json(lines())},
-                        {"pools", std::move(pools)},
-                        {"events", events_json(shown)},
-                        {"earlier", earlier_json()}});
+    return common::loose::dump(
+        {{"format", kFormat},
+         {"number", record_.number},
+         {"title", wording::harmless(record_.title, kHeadingBytes)},
+         {"kind", record_.kind},
+         {"by", wording::harmless(record_.by, kHeadingBytes)},
+         {"verdict", verdict},
+         {"reasons", reasons_},
+         {"began_ms", record_.began_ms},
+         {"ended_ms", record_.ended_ms},
+         {"whole_after_ms", after_ms ? common::loose::Json(*after_ms) : common::loose::Json()},
+         {"aborted", wording::harmless(record_.aborted)},
+         {"scenario", record_.scenario},
+         {"windows", windows_json(record_, detail)},
+         {"witnesses", std::move(witnesses)},
+         {"silent", testimony_.silent},
+         {"lines", lines_json(lines())},
+         {"pools", std::move(pools)},
+         {"events", events_json(shown)},
+         {"earlier", earlier_json()}});
   }
 
  private:
-  bool has_earlier() const { return loose::field(earlier_, "verdict").is_string(); }
+  bool has_earlier() const { return common::loose::field(earlier_, "verdict").is_string(); }
 
   bool is_quorate() const {
     return std::ranges::any_of(record_.pools,
@@ -122,10 +126,10 @@ class ReportMaker {
     reasons_.insert(place, wording::harmless(reason));
   }
 
-  loose::Json pool_json(const PoolRecord& pool, const Detail& detail) {
+  common::loose::Json pool_json(const PoolRecord& pool, const Detail& detail) {
     const PoolEvidence evidence = evidence_of(record_, pool, testimony_);
     Judgement worst = Judgement::kHeld;
-    loose::Json expectations = loose::Json::array();
+    common::loose::Json expectations = common::loose::Json::array();
     for (const Expectation& one : judge(record_, evidence)) {
       worst = std::max(worst, one.judgement);
       object(one.judgement,
@@ -145,7 +149,7 @@ class ReportMaker {
                               pool.canaries->unchecked == 0 && !evidence.has_uncounted_loss();
     const uint64_t lost = evidence.lost_writes();
     const auto pause_us = evidence.longest_pause_us();
-    loose::Json json = {
+    common::loose::Json json = {
         {"name", pool.name},
         {"consistency", pool.consistency},
         {"on_eject", pool.on_eject},
@@ -153,20 +157,21 @@ class ReportMaker {
         {"plan", wording::harmless(pool.expected, kHeadingBytes)},
         {"verdict", kVerdicts[static_cast<size_t>(worst)]},
         {"expectations", std::move(expectations)},
-        {"longest_pause_us", pause_us ? loose::Json(*pause_us) : loose::Json()},
-        {"lost_writes", lost > 0 || knows_losses ? loose::Json(lost) : loose::Json()}};
+        {"longest_pause_us", pause_us ? common::loose::Json(*pause_us) : common::loose::Json()},
+        {"lost_writes",
+         lost > 0 || knows_losses ? common::loose::Json(lost) : common::loose::Json()}};
     if (detail.items == 0) return json;
     json["clients"] = clients_json(evidence, detail);
     json["canaries"] = canaries_json(pool, detail);
     json["without_canaries"] = wording::harmless(pool.without_canaries, kHeadingBytes);
     json["writes_lost"] = losses_json(evidence, detail);
     std::vector<ReportLine> told = tell_pool(record_, evidence, !testimony_.witnesses.empty());
-    for (const loose::Json& then : loose::list(earlier_, "pools")) {
-      if (!has_earlier() || loose::text(then, "name") != pool.name) continue;
+    for (const common::loose::Json& then : common::loose::list(earlier_, "pools")) {
+      if (!has_earlier() || common::loose::text(then, "name") != pool.name) continue;
       const std::string text = comparison(then, json);
       if (text.empty()) break;
       told.push_back(
-          {"compare", fmt::format("drill {}: {}", loose::count(earlier_, "number"), text)});
+          {"compare", fmt::format("drill {}: {}", common::loose::count(earlier_, "number"), text)});
       break;
     }
     json["lines"] = lines_json(told);
@@ -179,27 +184,27 @@ class ReportMaker {
     std::ranges::move(tell_other_pools(record_, testimony_), std::back_inserter(told));
     if (is_quorate()) told.push_back(tell_witnesses(record_, testimony_));
     if (!has_earlier()) return told;
-    std::string text =
-        fmt::format("drill {} of {} ({}): {}", loose::count(earlier_, "number"),
-                    wording::date(loose::time(earlier_, "began_ms")),
-                    loose::text(earlier_, "title"), loose::text(earlier_, "verdict"));
-    if (loose::field(earlier_, "whole_after_ms").is_number()) {
-      text += ", whole after " + wording::time_ms(loose::time(earlier_, "whole_after_ms"));
+    std::string text = fmt::format(
+        "drill {} of {} ({}): {}", common::loose::count(earlier_, "number"),
+        wording::date(common::loose::time(earlier_, "began_ms")),
+        common::loose::text(earlier_, "title"), common::loose::text(earlier_, "verdict"));
+    if (common::loose::field(earlier_, "whole_after_ms").is_number()) {
+      text += ", whole after " + wording::time_ms(common::loose::time(earlier_, "whole_after_ms"));
     }
     told.push_back({"compare", std::move(text)});
     return told;
   }
 
-  loose::Json earlier_json() const {
+  common::loose::Json earlier_json() const {
     if (!has_earlier()) return nullptr;
-    return {{"number", loose::count(earlier_, "number")},
-            {"began_ms", loose::time(earlier_, "began_ms")},
-            {"verdict", loose::text(earlier_, "verdict", kHeadingBytes)}};
+    return {{"number", common::loose::count(earlier_, "number")},
+            {"began_ms", common::loose::time(earlier_, "began_ms")},
+            {"verdict", common::loose::text(earlier_, "verdict", kHeadingBytes)}};
   }
 
   const Record& record_;
   const Testimony& testimony_;
-  const loose::Json& earlier_;
+  const common::loose::Json& earlier_;
   Judgement worst_ = Judgement::kHeld;
   std::vector<std::string> reasons_;
   std::vector<ReportLine> allowed_harm_;
@@ -212,7 +217,7 @@ std::string make_report(const Record& record, std::string_view earlier) {
   constexpr size_t kPointsInAll = 2400;
   constexpr size_t kPointsOfAPool = 320;
   const Testimony testimony = decode_testimony(record.testimony).value_or(Testimony{});
-  const loose::Json then = loose::parse(earlier);
+  const common::loose::Json then = common::loose::parse(earlier);
   const size_t points =
       std::min(kPointsOfAPool, kPointsInAll / std::max<size_t>(record.pools.size(), 1));
   const std::pair<Detail, size_t> attempts[] = {
@@ -220,38 +225,39 @@ std::string make_report(const Record& record, std::string_view earlier) {
   std::string report;
   for (const auto& [detail, most_events] : attempts) {
     report = ReportMaker(record, testimony, then).make(detail, most_events);
-    if (report.size() <= kMaxReportBytes) break;
+    if (report.size() <= limits::kMaxReportBytes) break;
   }
   return report;
 }
 
 std::string abandoned_report(const Heading& drill) {
-  return loose::dump(
+  return common::loose::dump(
       {{"format", kFormat},
        {"number", drill.number},
        {"title", wording::harmless(drill.title, kHeadingBytes)},
        {"kind", ""},
        {"by", wording::harmless(drill.by, kHeadingBytes)},
        {"verdict", "abandoned"},
-       {"reasons", loose::Json::array({"the drill has ended, and no report has reached this proxy. "
-                                       "The command that ran the drill may have died"})},
+       {"reasons",
+        common::loose::Json::array({"the drill has ended, and no report has reached this proxy. "
+                                    "The command that ran the drill may have died"})},
        {"began_ms", drill.began_ms},
-       {"pools", loose::Json::array()}});
+       {"pools", common::loose::Json::array()}});
 }
 
 std::optional<Heading> read_heading(std::string_view report) {
-  const loose::Json json = loose::parse(report);
+  const common::loose::Json json = common::loose::parse(report);
   const auto words = [&](const char* name) {
-    return wording::harmless(loose::text(json, name), kHeadingBytes + 3);
+    return wording::harmless(common::loose::text(json, name), kHeadingBytes + 3);
   };
-  Heading heading{.number = loose::count(json, "number"),
+  Heading heading{.number = common::loose::count(json, "number"),
                   .title = words("title"),
                   .kind = words("kind"),
                   .by = words("by"),
                   .verdict = words("verdict"),
-                  .began_ms = loose::time(json, "began_ms"),
-                  .scenario = loose::text(json, "scenario")};
-  if (loose::count(json, "format") == 0 || heading.verdict.empty()) return std::nullopt;
+                  .began_ms = common::loose::time(json, "began_ms"),
+                  .scenario = common::loose::text(json, "scenario")};
+  if (common::loose::count(json, "format") == 0 || heading.verdict.empty()) return std::nullopt;
   return heading;
 }
 

@@ -15,10 +15,8 @@
 
 namespace quorate::drill {
 
-/// The largest report that make_report() returns and that a proxy keeps.
-inline constexpr size_t kMaxReportBytes = size_t{1} << 20;
-
-/// Returns the report as JSON. `earlier` is the last report of the same kind, or is empty.
+/// Returns the report as JSON, of at most limits::kMaxReportBytes. `earlier` is the last report of
+/// the same kind, or is empty.
 std::string make_report(const Record& record, std::string_view earlier = {});
 
 /// What `drill list` and `drill repeat` need from a report.

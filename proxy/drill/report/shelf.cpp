@@ -2,13 +2,14 @@
 
 #include <utility>
 
-#include "proxy/drill/witness/loose_json.h"
+#include "consensus/base/limits.h"
+#include "proxy/common/loose_json.h"
 
 namespace quorate::drill {
 
 base::Result<Shelf::Change, std::string> Shelf::keep(std::string report) {
   const auto refuse = [](const char* why) { return base::Failure{std::string(why)}; };
-  if (report.size() > kMaxReportBytes) return refuse("the report is larger than 1 MiB");
+  if (report.size() > limits::kMaxReportBytes) return refuse("the report is larger than 1 MiB");
   std::optional<Heading> heading = read_heading(report);
   if (!heading) return refuse("this is not a drill's report");
   const uint64_t number = heading->number;
@@ -34,7 +35,7 @@ const std::string* Shelf::find(uint64_t number) const {
 }
 
 std::string Shelf::list() const {
-  loose::Json drills = loose::Json::array();
+  common::loose::Json drills = common::loose::Json::array();
   for (auto kept = reports_.rbegin(); kept != reports_.rend(); ++kept) {
     const Heading& heading = kept->second.heading;
     drills.push_back({{"number", heading.number},
@@ -44,7 +45,7 @@ std::string Shelf::list() const {
                       {"began_ms", heading.began_ms},
                       {"kind", heading.kind}});
   }
-  return loose::dump({{"drills", std::move(drills)}}) + "\n";
+  return common::loose::dump({{"drills", std::move(drills)}}) + "\n";
 }
 
 std::vector<uint64_t> Shelf::offer() const {

@@ -14,8 +14,8 @@
 #include <string>
 
 #include "consensus/base/text.h"
+#include "proxy/common/log.h"
 #include "proxy/config/settings.h"
-#include "proxy/io/log.h"
 
 namespace quorate::process {
 
@@ -60,20 +60,20 @@ std::optional<config::Address> listening_address_of(int descriptor) {
 
 }  // namespace
 
-std::vector<io::ListeningSockets::Entry> activated_sockets() {
-  std::vector<io::ListeningSockets::Entry> sockets;
+std::vector<common::ListeningSockets::Entry> activated_sockets() {
+  std::vector<common::ListeningSockets::Entry> sockets;
   if (number_in_environment("LISTEN_PID") != ::getpid()) return sockets;
   const int count = number_in_environment("LISTEN_FDS");
   for (int descriptor = kFirstActivatedSocket; descriptor - kFirstActivatedSocket < count;
        ++descriptor) {
     const auto address = listening_address_of(descriptor);
     if (!address) {
-      io::log_warn("LISTEN_FDS names a descriptor that is no listening stream socket",
-                   {{"descriptor", std::to_string(descriptor)}});
+      common::log_warn("LISTEN_FDS names a descriptor that is no listening stream socket",
+                       {{"descriptor", std::to_string(descriptor)}});
       break;
     }
     ::fcntl(descriptor, F_SETFD, FD_CLOEXEC);
-    io::log_info("socket from the service manager", {{"address", address->text()}});
+    common::log_info("socket from the service manager", {{"address", address->text()}});
     sockets.push_back({.key = address->text(), .descriptor = descriptor, .is_lent = true});
   }
   return sockets;

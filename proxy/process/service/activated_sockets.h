@@ -3,11 +3,11 @@
 
 #include <vector>
 
-#include "proxy/io/listening_sockets.h"
+#include "proxy/common/listening_sockets.h"
 
 namespace quorate::process {
 
 /// Returns the sockets, each under its address as the configuration would write it.
-std::vector<io::ListeningSockets::Entry> activated_sockets();
+std::vector<common::ListeningSockets::Entry> activated_sockets();
 
 }  // namespace quorate::process

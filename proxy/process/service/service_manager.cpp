@@ -11,7 +11,7 @@
 #include <cstdlib>
 #include <utility>
 
-#include "proxy/io/clock.h"
+#include "proxy/common/clock.h"
 
 namespace quorate::process {
 
@@ -26,7 +26,7 @@ constexpr int kFeedingsPerLimit = 4;
 
 ServiceManager::Reloading::Reloading(ServiceManager& manager) : manager_(manager) {
   if (manager_.state_ != State::kServing) return;
-  const auto now = io::monotonic_now().time_since_epoch() / std::chrono::microseconds(1);
+  const auto now = common::monotonic_now().time_since_epoch() / std::chrono::microseconds(1);
   manager_.say("RELOADING=1\nMONOTONIC_USEC=" + std::to_string(now));
 }
 
@@ -66,8 +66,8 @@ void ServiceManager::hand_over(pid_t successor) {
   say("MAINPID=" + std::to_string(successor));
 }
 
-void ServiceManager::on_tick(base::Instant now, const Workers& workers,
-                             const Accountant& accountant) {
+void ServiceManager::on_tick(base::Instant now, const control::Workers& workers,
+                             const control::Accountant& accountant) {
   if (socket_.empty() || state_ != State::kServing) return;
   feed_watchdog(now, workers);
   if (now < next_status_) return;
@@ -80,13 +80,13 @@ void ServiceManager::on_tick(base::Instant now, const Workers& workers,
   if (status != status_ && say("STATUS=" + status)) status_ = std::move(status);
 }
 
-void ServiceManager::feed_watchdog(base::Instant now, const Workers& workers) {
+void ServiceManager::feed_watchdog(base::Instant now, const control::Workers& workers) {
   if (feeding_interval_ == base::Duration{} || now < next_feeding_ || !question_.expired()) return;
   if (!say("WATCHDOG=1")) return;
   next_feeding_ = now + feeding_interval_;
   const auto question = std::make_shared<bool>();
   question_ = question;
-  for (const auto& worker : workers) worker->report(false, [question](control::WorkerReport) {});
+  for (const auto& worker : workers) worker->report(false, [question](relay::WorkerReport) {});
 }
 
 bool ServiceManager::say(std::string_view message) const {

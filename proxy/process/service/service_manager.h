@@ -13,8 +13,8 @@
 #include <string_view>
 
 #include "consensus/base/time.h"
-#include "proxy/process/account/accountant.h"
-#include "proxy/process/worker_queries.h"
+#include "proxy/control/incidents/io/accountant.h"
+#include "proxy/control/io/worker_queries.h"
 
 namespace quorate::process {
 
@@ -45,12 +45,13 @@ class ServiceManager {
   void hand_over(pid_t successor);
   /// Keeps the line in `systemctl status` true. Feeds the watchdog, but only while every worker
   /// answers: systemd restarts a process in which one thread hangs.
-  void on_tick(base::Instant now, const Workers& workers, const Accountant& accountant);
+  void on_tick(base::Instant now, const control::Workers& workers,
+               const control::Accountant& accountant);
 
  private:
   enum class State { kStarting, kServing, kStopping, kHandedOver };
 
-  void feed_watchdog(base::Instant now, const Workers& workers);
+  void feed_watchdog(base::Instant now, const control::Workers& workers);
   /// Returns false if the message was not sent.
   bool say(std::string_view message) const;
 

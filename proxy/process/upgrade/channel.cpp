@@ -10,7 +10,7 @@
 #include <utility>
 
 #include "consensus/base/bytes.h"
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::process::upgrade {
 
@@ -37,7 +37,7 @@ struct Parcel {
 
 }  // namespace
 
-bool Channel::open(io::Descriptor socket, Listener& listener) {
+bool Channel::open(common::Descriptor socket, Listener& listener) {
   auto* poll = new uv_poll_t;
   if (uv_poll_init(loop_, poll, socket.number()) != 0) {
     delete poll;
@@ -80,7 +80,7 @@ void Channel::watch() {
   });
 }
 
-void Channel::send(const Message& message, io::Descriptor descriptor) {
+void Channel::send(const Message& message, common::Descriptor descriptor) {
   if (!is_open()) return;
   const std::string encoded = encode(message);
   std::string frame;
@@ -119,7 +119,8 @@ void Channel::write() {
 void Channel::pause(int error) {
   // read() reports that the other process has gone.
   if (error != EPIPE && std::exchange(logged_error_, error) != error) {
-    io::log_warn("cannot send to the other process; trying again", {{"why", std::strerror(error)}});
+    common::log_warn("cannot send to the other process; trying again",
+                     {{"why", std::strerror(error)}});
   }
   pause_ = new uv_timer_t;
   uv_timer_init(loop_, pause_);
@@ -173,7 +174,7 @@ void Channel::deliver() {
     if (!message.ok())
       return end(std::string("a message is unreadable: ") + to_string(message.error()));
     incoming_.erase(0, kFrameHeadBytes + size);
-    io::Descriptor descriptor;
+    common::Descriptor descriptor;
     if (count == 1) {
       descriptor = std::move(descriptors_.front());
       descriptors_.pop_front();

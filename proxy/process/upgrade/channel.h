@@ -14,7 +14,7 @@
 #include <deque>
 #include <string>
 
-#include "proxy/io/descriptor.h"
+#include "proxy/common/descriptor.h"
 #include "proxy/process/upgrade/protocol.h"
 
 namespace quorate::process::upgrade {
@@ -26,7 +26,7 @@ class Channel {
    public:
     virtual ~Listener() = default;
     /// `descriptor` is not open if the message has none, or if this process had no room for it.
-    virtual void on_message(Message message, io::Descriptor descriptor) = 0;
+    virtual void on_message(Message message, common::Descriptor descriptor) = 0;
     /// The channel has closed itself. `problem` is empty if the other process has closed its end.
     virtual void on_closed(const std::string& problem) = 0;
   };
@@ -36,18 +36,18 @@ class Channel {
   Channel& operator=(const Channel&) = delete;
 
   /// Returns false if `socket` is no socket. A closed channel may be opened again.
-  bool open(io::Descriptor socket, Listener& listener);
+  bool open(common::Descriptor socket, Listener& listener);
   void set_listener(Listener& listener) { listener_ = &listener; }
   bool is_open() const { return poll_ != nullptr; }
   /// Does nothing if the channel is closed.
-  void send(const Message& message, io::Descriptor descriptor = {});
+  void send(const Message& message, common::Descriptor descriptor = {});
   /// Drops the unsent messages. The loop must run once more.
   void close();
 
  private:
   struct Outgoing {
     std::string bytes;
-    io::Descriptor descriptor;
+    common::Descriptor descriptor;
     size_t sent = 0;
   };
 
@@ -66,10 +66,10 @@ class Channel {
   uv_timer_t* pause_ = nullptr;  // set during a pause
   int logged_error_ = 0;
   int watched_ = 0;
-  io::Descriptor socket_;
+  common::Descriptor socket_;
   std::deque<Outgoing> outgoing_;
   std::string incoming_;
-  std::deque<io::Descriptor> descriptors_;  // of the frames in incoming_
+  std::deque<common::Descriptor> descriptors_;  // of the frames in incoming_
 };
 
 }  // namespace quorate::process::upgrade

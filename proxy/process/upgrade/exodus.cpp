@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 
 namespace quorate::process::upgrade {
 
@@ -14,7 +14,7 @@ constexpr uint32_t kTravellersOfWorker = 32;
 
 }  // namespace
 
-Exodus::Exodus(Channel& channel, const Workers& workers, io::Mailbox& mailbox,
+Exodus::Exodus(Channel& channel, const control::Workers& workers, common::Mailbox& mailbox,
                std::function<void()> before_clients)
     : channel_(channel),
       workers_(workers),
@@ -22,31 +22,32 @@ Exodus::Exodus(Channel& channel, const Workers& workers, io::Mailbox& mailbox,
       staying_(workers.size()) {
   channel_.set_listener(*this);
   for (uint32_t worker = 0; worker < workers_.size(); ++worker) {
-    workers_[worker]->give_clients([this, worker, &mailbox](io::Travellers travellers) {
-      mailbox.post([this, worker, held = std::make_shared<io::Travellers>(std::move(travellers))] {
-        on_travellers(worker, *held);
-      });
+    workers_[worker]->give_clients([this, worker, &mailbox](worker::Travellers travellers) {
+      mailbox.post(
+          [this, worker, held = std::make_shared<worker::Travellers>(std::move(travellers))] {
+            on_travellers(worker, *held);
+          });
     });
     workers_[worker]->allow_departures(kTravellersOfWorker);
   }
 }
 
-void Exodus::on_travellers(uint32_t worker, io::Travellers& travellers) {
+void Exodus::on_travellers(uint32_t worker, worker::Travellers& travellers) {
   staying_[worker] = travellers.staying;
   before_clients_();
-  for (io::Traveller& traveller : travellers.leaving) {
+  for (worker::Traveller& traveller : travellers.leaving) {
     channel_.send(std::move(traveller.client), std::move(traveller.socket));
     senders_.push_back(workers_[worker].get());
   }
 }
 
-void Exodus::pass_on(io::Traveller traveller) {
+void Exodus::pass_on(worker::Traveller traveller) {
   before_clients_();
   channel_.send(std::move(traveller.client), std::move(traveller.socket));
   senders_.push_back(nullptr);
 }
 
-void Exodus::on_message(Message message, io::Descriptor /*descriptor*/) {
+void Exodus::on_message(Message message, common::Descriptor /*descriptor*/) {
   if (!std::holds_alternative<Received>(message) || senders_.empty()) {
     channel_.close();
     return on_closed("a message is out of order");
@@ -57,8 +58,8 @@ void Exodus::on_message(Message message, io::Descriptor /*descriptor*/) {
 }
 
 void Exodus::on_closed(const std::string& problem) {
-  io::log_warn("lost the new process", {{"why", problem.empty() ? "it has ended" : problem},
-                                        {"clients_on_their_way", senders_.size()}});
+  common::log_warn("lost the new process", {{"why", problem.empty() ? "it has ended" : problem},
+                                            {"clients_on_their_way", senders_.size()}});
 }
 
 uint64_t Exodus::staying() const {

@@ -1,5 +1,6 @@
 // Exodus: the old process's side of an upgrade, once the new process serves. Passes the clients
-// that the workers give up (relay/emigration.h) through the channel, and knows when none is left.
+// that the workers give up (relay/clients/emigration.h) through the channel, and knows when none is
+// left.
 //
 // Only a few clients of each worker are on their way at a time. That bounds the channel's queue,
 // and a client with a command does not wait behind thousands of idle ones. Runs on the control
@@ -13,22 +14,22 @@
 #include <string>
 #include <vector>
 
-#include "proxy/io/mailbox.h"
-#include "proxy/io/travellers.h"
+#include "proxy/common/mailbox.h"
+#include "proxy/control/io/worker_queries.h"
 #include "proxy/process/upgrade/channel.h"
-#include "proxy/process/worker_queries.h"
+#include "proxy/worker/travellers.h"
 
 namespace quorate::process::upgrade {
 
 class Exodus final : private Channel::Listener {
  public:
   /// Makes the workers stop accepting. `before_clients` sends what the clients may depend on.
-  Exodus(Channel& channel, const Workers& workers, io::Mailbox& mailbox,
+  Exodus(Channel& channel, const control::Workers& workers, common::Mailbox& mailbox,
          std::function<void()> before_clients);
 
   /// Passes on a client that has just come from an even older process. That process has had the
   /// client's memory and descriptor, so its clients bound these.
-  void pass_on(io::Traveller traveller);
+  void pass_on(worker::Traveller traveller);
 
   uint64_t moved() const { return moved_; }
   uint64_t staying() const;
@@ -38,15 +39,15 @@ class Exodus final : private Channel::Listener {
   bool is_complete() const;
 
  private:
-  void on_travellers(uint32_t worker, io::Travellers& travellers);
-  void on_message(Message message, io::Descriptor descriptor) override;
+  void on_travellers(uint32_t worker, worker::Travellers& travellers);
+  void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
 
   Channel& channel_;
-  const Workers& workers_;
+  const control::Workers& workers_;
   std::function<void()> before_clients_;
   std::vector<std::optional<uint32_t>> staying_;  // by worker; nullopt before its first report
-  std::deque<io::Worker*> senders_;               // of the clients on their way; see pass_on()
+  std::deque<worker::Worker*> senders_;           // of the clients on their way; see pass_on()
   uint64_t moved_ = 0;
 };
 

@@ -55,11 +55,12 @@ std::vector<std::string> own_command(const std::vector<std::string>& arguments) 
   return command;
 }
 
-NewProgram::NewProgram(pid_t pid, io::Descriptor output) : pid_(pid), output_(std::move(output)) {}
+NewProgram::NewProgram(pid_t pid, common::Descriptor output)
+    : pid_(pid), output_(std::move(output)) {}
 
 base::Result<NewProgram, std::string> NewProgram::start(std::vector<std::string> command,
-                                                        const io::Descriptor& channel) {
-  io::Descriptor output(::memfd_create("quorate-upgrade", MFD_CLOEXEC));
+                                                        const common::Descriptor& channel) {
+  common::Descriptor output(::memfd_create("quorate-upgrade", MFD_CLOEXEC));
   if (!output.is_open()) return base::Failure{std::string(std::strerror(errno))};
   command.emplace_back(kTakeOverOption);
   command.push_back(std::to_string(kChannelDescriptor));

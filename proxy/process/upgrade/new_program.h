@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "consensus/base/result.h"
-#include "proxy/io/descriptor.h"
+#include "proxy/common/descriptor.h"
 
 namespace quorate::process::upgrade {
 
@@ -26,7 +26,7 @@ class NewProgram {
  public:
   /// Returns an error text for the operator on failure.
   static base::Result<NewProgram, std::string> start(std::vector<std::string> command,
-                                                     const io::Descriptor& channel);
+                                                     const common::Descriptor& channel);
 
   /// Returns how the program has ended, such as "exited with 3", or nullopt while it runs.
   std::optional<std::string> end();
@@ -35,10 +35,10 @@ class NewProgram {
   std::string output() const;
 
  private:
-  NewProgram(pid_t pid, io::Descriptor output);
+  NewProgram(pid_t pid, common::Descriptor output);
 
   pid_t pid_;
-  io::Descriptor output_;
+  common::Descriptor output_;
   std::optional<std::string> end_;
 };
 

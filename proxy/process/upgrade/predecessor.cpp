@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <utility>
 
-#include "proxy/io/log.h"
+#include "proxy/common/log.h"
 #include "proxy/version.h"
 
 namespace quorate::process::upgrade {
@@ -14,7 +14,8 @@ namespace quorate::process::upgrade {
 Predecessor::Predecessor(uv_loop_t* loop, Upcalls upcalls)
     : loop_(loop), upcalls_(std::move(upcalls)), channel_(loop) {}
 
-std::string Predecessor::await_offer(io::Descriptor channel, io::ListeningSockets& sockets) {
+std::string Predecessor::await_offer(common::Descriptor channel,
+                                     common::ListeningSockets& sockets) {
   stage_ = Stage::kGreeted;
   ::fcntl(channel.number(), F_SETFD, FD_CLOEXEC);
   if (!channel_.open(std::move(channel), *this)) return "only a running proxy may pass --take-over";
@@ -26,7 +27,7 @@ std::string Predecessor::await_offer(io::Descriptor channel, io::ListeningSocket
 }
 
 void Predecessor::warn(std::string warning) {
-  io::log_warn("upgrade", {{"warning", warning}});
+  common::log_warn("upgrade", {{"warning", warning}});
   warnings_.push_back(std::move(warning));
 }
 
@@ -46,7 +47,7 @@ void Predecessor::report(const std::string& obstacle) {
   if (std::exchange(obstacle_, reason) != reason) channel_.send(Waiting{reason});
 }
 
-void Predecessor::on_message(Message message, io::Descriptor descriptor) {
+void Predecessor::on_message(Message message, common::Descriptor descriptor) {
   if (stage_ == Stage::kGreeted) return on_greeting_answered(message, std::move(descriptor));
   auto* client = std::get_if<session::MovedClient>(&message);
   if (const auto* script = std::get_if<Script>(&message)) {
@@ -57,14 +58,14 @@ void Predecessor::on_message(Message message, io::Descriptor descriptor) {
     channel_.send(Received{});
     if (descriptor.is_open())
       return upcalls_.on_client({std::move(descriptor), std::move(*client)});
-    io::log_warn("client lost in the upgrade",
-                 {{"pool", client->pool}, {"why", "too many open files"}});
+    common::log_warn("client lost in the upgrade",
+                     {{"pool", client->pool}, {"why", "too many open files"}});
   } else {
     refuse("a message is out of order");
   }
 }
 
-void Predecessor::on_greeting_answered(Message& message, io::Descriptor descriptor) {
+void Predecessor::on_greeting_answered(Message& message, common::Descriptor descriptor) {
   if (auto* offer = std::get_if<Offer>(&message)) {
     offer_ = std::move(*offer);
     has_offer_ = true;
@@ -98,7 +99,7 @@ void Predecessor::on_closed(const std::string& problem) {
     problem_ = problem.empty() ? "the old process has gone" : problem;
     return;
   }
-  if (!problem.empty()) io::log_error("cannot talk with the old process", {{"why", problem}});
+  if (!problem.empty()) common::log_error("cannot talk with the old process", {{"why", problem}});
   if (stage_ != Stage::kServing) upcalls_.on_abandoned();
 }
 

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "proxy/io/listening_sockets.h"
-#include "proxy/io/travellers.h"
+#include "proxy/common/listening_sockets.h"
 #include "proxy/process/upgrade/channel.h"
+#include "proxy/worker/travellers.h"
 
 namespace quorate::process::upgrade {
 
@@ -25,7 +25,7 @@ class Predecessor final : private Channel::Listener {
     std::function<bool(const Commit&)> on_commit;
     /// The old process has been told, and stops accepting.
     std::function<void()> on_serving;
-    std::function<void(io::Traveller)> on_client;
+    std::function<void(worker::Traveller)> on_client;
     /// The old process has gone before its Commit.
     std::function<void()> on_abandoned;
   };
@@ -34,7 +34,7 @@ class Predecessor final : private Channel::Listener {
 
   /// Returns a problem, or an empty text. Runs the loop until the offer is there, and gives the
   /// sockets to `sockets`.
-  std::string await_offer(io::Descriptor channel, io::ListeningSockets& sockets);
+  std::string await_offer(common::Descriptor channel, common::ListeningSockets& sockets);
   /// Returns an empty offer if no upgrade has started this process.
   const Offer& offer() const { return offer_; }
   /// Returns true between the offer and the commit. The old process still owns everything.
@@ -54,9 +54,9 @@ class Predecessor final : private Channel::Listener {
  private:
   enum class Stage { kNone, kGreeted, kOffered, kSeated, kReady, kServing };
 
-  void on_message(Message message, io::Descriptor descriptor) override;
+  void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
-  void on_greeting_answered(Message& message, io::Descriptor descriptor);
+  void on_greeting_answered(Message& message, common::Descriptor descriptor);
   void commit(const Commit& terms);
   void refuse(const std::string& problem);
 
@@ -65,8 +65,8 @@ class Predecessor final : private Channel::Listener {
   Channel channel_;
   Stage stage_ = Stage::kNone;
   std::string problem_;
-  std::vector<io::ListeningSockets::Entry> sockets_;
-  io::Descriptor error_output_;
+  std::vector<common::ListeningSockets::Entry> sockets_;
+  common::Descriptor error_output_;
   Offer offer_;
   bool has_offer_ = false;
   std::vector<std::string> warnings_;

@@ -38,7 +38,7 @@ struct Hello {
   uint32_t pid = 0;
   std::string release;
 };
-/// Comes with a listening socket; see io::ListeningSockets::Entry.
+/// Comes with a listening socket; see common::ListeningSockets::Entry.
 struct Socket {
   std::string key;
   bool is_lent = false;  ///< the service manager owns the socket's file

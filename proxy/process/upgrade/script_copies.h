@@ -7,8 +7,8 @@
 #include <string>
 
 #include "proxy/process/upgrade/channel.h"
-#include "proxy/relay/script_shelf.h"
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/script_shelf.h"
+#include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::process::upgrade {
 

@@ -9,10 +9,10 @@
 #include <cstring>
 #include <utility>
 
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
-#include "proxy/io/clock.h"
-#include "proxy/io/log.h"
 
 namespace quorate::process::upgrade {
 
@@ -40,8 +40,8 @@ void Successor::start(const std::vector<std::string>& command, base::Duration pa
   if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
     return give_up("cannot start " + path_ + ": " + std::strerror(errno));
   }
-  const io::Descriptor far_end(ends[1]);
-  if (!channel_.open(io::Descriptor(ends[0]), *this)) return give_up("cannot watch a socket");
+  const common::Descriptor far_end(ends[1]);
+  if (!channel_.open(common::Descriptor(ends[0]), *this)) return give_up("cannot watch a socket");
   auto started = NewProgram::start(command, far_end);
   if (!started.ok()) return give_up("cannot start " + path_ + ": " + started.error());
   program_.emplace(std::move(started).value());
@@ -76,7 +76,7 @@ void Successor::on_closed(const std::string& problem) {
   if (!problem.empty()) give_up("cannot talk with " + path_ + ": " + problem);
 }
 
-void Successor::on_message(Message message, io::Descriptor /*descriptor*/) {
+void Successor::on_message(Message message, common::Descriptor /*descriptor*/) {
   if (const auto* hello = std::get_if<Hello>(&message);
       hello != nullptr && stage_ == Stage::kHello) {
     on_hello(*hello);
@@ -89,12 +89,12 @@ void Successor::on_message(Message message, io::Descriptor /*descriptor*/) {
              ready != nullptr && stage_ == Stage::kReady) {
     stage_ = Stage::kServing;
     waits_for_.clear();
-    deadline_ = std::max(deadline_, io::monotonic_now() + kTimeToCommit);
+    deadline_ = std::max(deadline_, common::monotonic_now() + kTimeToCommit);
     outcome_.warnings = std::move(ready->warnings);
     upcalls_.send_commit();
   } else if (std::holds_alternative<Serving>(message) && stage_ == Stage::kServing) {
     stage_ = Stage::kNone;
-    io::print_error_output(std::string(program_->output()));
+    common::print_error_output(std::string(program_->output()));
     // The child is never reaped: if it ends, the service manager must inherit its exit status.
     program_.reset();
     upcalls_.on_end(std::move(outcome_));

@@ -38,7 +38,7 @@ class Successor final : private Channel::Listener {
   /// The message that comes next.
   enum class Stage { kNone, kHello, kFollowing, kReady, kServing };
 
-  void on_message(Message message, io::Descriptor descriptor) override;
+  void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
   void on_hello(const Hello& hello);
 

@@ -4,7 +4,7 @@
 #include <memory>
 #include <utility>
 
-#include "backends/redis/waiting_command.h"
+#include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/text.h"

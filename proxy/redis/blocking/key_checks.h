@@ -14,10 +14,10 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/replication/client_operations.h"
+#include "proxy/redis/quorum/client_operations.h"
 
 namespace quorate::redis {
 

@@ -8,8 +8,8 @@
 #include "consensus/base/fields.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_map.h"
-#include "consensus/cluster/hash.h"
-#include "proxy/relay/script_shelf.h"
+#include "consensus/ring/hash.h"
+#include "proxy/relay/shared/script_shelf.h"
 
 namespace quorate::redis {
 
@@ -24,7 +24,7 @@ constexpr std::string_view kNameComment = "\n--quorate:";
 uint64_t hash_words(uint64_t hash, Arguments words) {
   constexpr uint64_t kOddFactor = 0x9E3779B97F4A7C15;
   for (const std::string_view word : words) {
-    hash = hash * kOddFactor + cluster::hash_of(cluster::HashKind::kXxh3, word);
+    hash = hash * kOddFactor + ring::hash_of(ring::HashKind::kXxh3, word);
   }
   return 1 + hash % base::kMaxFieldNumber;
 }

@@ -10,7 +10,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/script_call.h"
 #include "proxy/redis/common/command.h"
 

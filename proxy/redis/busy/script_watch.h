@@ -1,5 +1,6 @@
 // ScriptWatch: finds the script that keeps a server busy, and puts it on the process's list
-// (relay/busy_script_list.h). ScriptGate then keeps the script from the pool's other servers.
+// (relay/shared/busy_script_list.h). ScriptGate then keeps the script from the pool's other
+// servers.
 //
 //   a link with scripts is silent --> PING on the urgent link --> -BUSY, twice --> refused
 //                  |                        '--> any other end, or input on the link --> nothing

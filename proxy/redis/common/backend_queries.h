@@ -28,7 +28,8 @@ bool seems_busy(Core& relay, const Session& session, link::Backend& backend);
 link::Backend* named_backend(Core& relay, const link::Link& link, const Redirection& to);
 
 /// Returns true if only some keys of the pool have consistency "all", and the command has keys, but
-/// none of those. For requests whose keys the relay cannot find in their bytes (relay/echoes.h).
+/// none of those. For requests whose keys the relay cannot find in their bytes
+/// (relay/shards/echoes.h).
 bool is_exempt_from_echo(const PoolPlan& pool, const Command& command);
 bool is_exempt_from_echo(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments);
 

@@ -13,7 +13,7 @@
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/relay/join.h"
+#include "proxy/relay/clients/join.h"
 #include "proxy/relay/progress.h"
 #include "proxy/session/session.h"
 

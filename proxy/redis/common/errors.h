@@ -7,7 +7,7 @@
 #include "backends/link/backend.h"
 #include "backends/wire/redis_commands.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/relay/join.h"
+#include "proxy/relay/clients/join.h"
 
 namespace quorate::redis {
 

@@ -1,5 +1,6 @@
 // The probes that precede scripts in pools that retry refused requests. A server refuses a probe
-// for the same reasons as its script, and no script can write that reply (relay/script_errors.h).
+// for the same reasons as its script, and no script can write that reply
+// (relay/backends/script_errors.h).
 //
 //   a Redis Cluster        EXISTS with the script's keys: MOVED, ASK, TRYAGAIN, CLUSTERDOWN
 //   shards and Sentinel    a write that changes nothing: READONLY, NOREPLICAS, MASTERDOWN, LOADING

@@ -12,7 +12,7 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr int64_t kLastSlot = cluster::kRedisClusterSlots - 1;
+constexpr int64_t kLastSlot = ring::kRedisClusterSlots - 1;
 constexpr int kBusOffset = 10000;
 
 /// The address at which the client can connect to this proxy again.
@@ -111,7 +111,7 @@ Progress ClusterEmulation::run(const Command& command) {
       break;
     case RedisCommand::kClusterMyid: wire::append_bulk(text_, id); break;
     case RedisCommand::kClusterKeyslot:
-      wire::append_integer(text_, cluster::redis_cluster_slot(command.arguments[2]));
+      wire::append_integer(text_, ring::redis_cluster_slot(command.arguments[2]));
       break;
     case RedisCommand::kClusterSlots: append_slots(text_, id, own); break;
     case RedisCommand::kClusterShards: append_shards(text_, id, own, is_resp3(session)); break;

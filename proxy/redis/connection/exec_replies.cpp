@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/redis/waiting_command.h"
+#include "backends/redis/quorum/waiting_command.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"

@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/connection/info_text.h"
-#include "proxy/redis/drills/hidden_canaries.h"
+#include "proxy/redis/drill/hidden_canaries.h"
 
 namespace quorate::redis {
 

@@ -17,7 +17,7 @@
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/replication/replication.h"
+#include "proxy/redis/quorum/replication.h"
 
 namespace quorate::redis {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "proxy/redis/common/backend_queries.h"
-#include "proxy/redis/drills/hidden_canaries.h"
+#include "proxy/redis/drill/hidden_canaries.h"
 
 namespace quorate::redis {
 

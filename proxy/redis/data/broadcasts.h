@@ -27,7 +27,7 @@ class Broadcasts {
     link::Link* link;
   };
 
-  /// Sends so many requests to each part; see proxy/redis/drills/hidden_canaries.h.
+  /// Sends so many requests to each part; see proxy/redis/drill/hidden_canaries.h.
   Progress send_without_canaries(const Command& command, uint32_t requests);
   /// Returns nothing if every part has a link.
   Stop pick_links(Session& session);

@@ -6,9 +6,9 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/hash.h"
+#include "consensus/ring/hash.h"
 #include "proxy/redis/common/view_key.h"
-#include "proxy/redis/drills/hidden_canaries.h"
+#include "proxy/redis/drill/hidden_canaries.h"
 
 namespace quorate::redis {
 
@@ -33,7 +33,7 @@ uint64_t cursor_of(uint64_t number, uint64_t place) { return (number + 1) * kPla
 /// Returns the cursor's backend number for a primary that a failover may replace.
 uint64_t number_of(const link::Backend& primary) {
   constexpr uint64_t kNumbers = 1022;  // the number plus 1 must fit in ten bits
-  return hash_of(cluster::HashKind::kXxh3, primary.label()) % kNumbers;
+  return hash_of(ring::HashKind::kXxh3, primary.label()) % kNumbers;
 }
 
 constexpr uint64_t kShardPlaces = kPlaces >> 10;
@@ -41,7 +41,7 @@ constexpr uint64_t kShardPlaces = kPlaces >> 10;
 /// Returns a number from 1 to 1023 that changes with the shard's primary.
 uint32_t tag_of(const relay::ShardPlan& shard) {
   constexpr uint64_t kTags = 1023;
-  const uint64_t of_name = hash_of(cluster::HashKind::kXxh3, shard.name) % kTags;
+  const uint64_t of_name = hash_of(ring::HashKind::kXxh3, shard.name) % kTags;
   return static_cast<uint32_t>(1 + (of_name + shard.since) % kTags);
 }
 

@@ -5,7 +5,7 @@
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/hash.h"
+#include "consensus/ring/hash.h"
 #include "proxy/redis/common/script_probes.h"
 
 namespace quorate::redis {
@@ -160,7 +160,7 @@ void Scripts::update_shelf(const Command& command) {
 void Scripts::shelve(const Session& session, std::string_view body) {
   if (!guards_.of(session).empty()) return;  // GuardedScripts has shelved the original
   drop_stale_notes();
-  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, body) ^ session.home;
+  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, body) ^ session.home;
   if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.home, body);
 }
 

@@ -49,7 +49,7 @@ template <class Keys>
   const PoolPlan& plan = *pool.plan;
   constexpr uint32_t kNone = UINT32_MAX;
   const size_t groups =
-      plan.by_slot ? cluster::kRedisClusterSlots : relay_.pools.plan().backends.size();
+      plan.by_slot ? ring::kRedisClusterSlots : relay_.pools.plan().backends.size();
   if (fragment_of_.size() < groups) fragment_of_.resize(groups, kNone);
   owners_.resize(keys.count);
   parts_.clear();

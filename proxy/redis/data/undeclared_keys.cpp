@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
-#include "consensus/cluster/hash.h"
+#include "consensus/ring/hash.h"
 
 namespace quorate::redis {
 
@@ -28,7 +28,7 @@ void UndeclaredKeys::count(const Command& command) {
     const size_t star = key.is_pattern ? key_.find('*') : std::string::npos;
     if (key.is_pattern && key.is_whole && star == std::string::npos) return false;  // "nosort", "#"
     if (declared.empty()) return true;
-    const cluster::Placement& placement = pool.plan->placement;
+    const ring::Placement& placement = pool.plan->placement;
     if (star != std::string::npos) {
       return !placement.keeps_with(std::string_view(key_).substr(0, star), declared.front());
     }
@@ -45,7 +45,7 @@ void UndeclaredKeys::count(const Command& command) {
 const std::vector<ScriptKey>& UndeclaredKeys::keys_of(const Command& command) {
   const std::string_view word = command.arguments[1];
   const bool by_name = is_evalsha(command.spec.id);
-  const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, word) +
+  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, word) +
                         2 * uint64_t{command.session.pool} + (by_name ? 1 : 0);
   const uint64_t puts = relay_.facts.scripts.puts();
   const auto known = scripts_.find(hash);

@@ -14,7 +14,7 @@
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/databases.h"
-#include "proxy/redis/replication/replication.h"
+#include "proxy/redis/quorum/replication.h"
 
 namespace quorate::redis {
 

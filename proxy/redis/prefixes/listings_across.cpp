@@ -10,8 +10,8 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
-#include "consensus/cluster/hash.h"
 #include "consensus/cluster/shard.h"
+#include "consensus/ring/hash.h"
 #include "proxy/redis/prefixes/commands_across.h"
 
 namespace quorate::redis {
@@ -33,8 +33,8 @@ uint16_t tag_of_server(const Core& relay, const link::Backend& backend) {
   const auto& shards = relay.pools[backend.pool()].plan->shards;
   const auto shard = std::ranges::find(shards, backend.number(), &relay::ShardPlan::primary);
   const uint64_t tag = shard != shards.end()
-                           ? hash_of(cluster::HashKind::kXxh3, shard->name) + shard->since
-                           : hash_of(cluster::HashKind::kXxh3, backend.label());
+                           ? hash_of(ring::HashKind::kXxh3, shard->name) + shard->since
+                           : hash_of(ring::HashKind::kXxh3, backend.label());
   return static_cast<uint16_t>(tag % kServerTags);
 }
 
@@ -155,9 +155,9 @@ Progress ListingsAcross::scan(const Command& command, std::vector<Source> source
 Progress ListingsAcross::ask(const Command& command, Arguments words, std::vector<Source>& sources,
                              uint64_t end_cursor) {
   Session& session = command.session;
-  replicate::Listing::Wanted wanted;
+  quorum::Listing::Wanted wanted;
   if (const auto count = std::ranges::count(sources, true, &Source::is_versioned); count != 0) {
-    if (const auto error = replicate::Listing::parse(words, wanted)) {
+    if (const auto error = quorum::Listing::parse(words, wanted)) {
       return replies_.refuse(session, *error);
     }
     if (!replication_.listings().has_room(session, static_cast<size_t>(count)))

@@ -22,7 +22,7 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/prefixes/holders.h"
-#include "proxy/redis/replication/replication.h"
+#include "proxy/redis/quorum/replication.h"
 
 namespace quorate::redis {
 

@@ -8,7 +8,7 @@
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/common/view_key.h"
-#include "proxy/relay/process_facts.h"
+#include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::redis {
 

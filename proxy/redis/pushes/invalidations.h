@@ -16,7 +16,7 @@
 // invalidated again when it is ready.
 //
 // In a replicated pool, only BCAST takes connections, and they carry no commands
-// (replica_broadcasts.h). The reads are tracked by replication/replica_tracking.h.
+// (replica_broadcasts.h). The reads are tracked by redis/quorum/replica_tracking.h.
 //
 // pinned_connections limits the connections.
 #pragma once

@@ -5,7 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/common/view_key.h"
-#include "proxy/relay/process_facts.h"
+#include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::redis {
 

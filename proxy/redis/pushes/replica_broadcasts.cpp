@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
-#include "consensus/cluster/hash.h"
+#include "consensus/ring/hash.h"
 #include "proxy/redis/common/command.h"
 
 namespace quorate::redis {
@@ -16,9 +16,7 @@ namespace {
 constexpr size_t kOwnWrites = 1024;
 constexpr size_t kOwnValueBytes = 16 * limits::kKiB;
 
-uint64_t hash_of_text(std::string_view text) {
-  return cluster::hash_of(cluster::HashKind::kXxh3, text);
-}
+uint64_t hash_of_text(std::string_view text) { return ring::hash_of(ring::HashKind::kXxh3, text); }
 
 }  // namespace
 

@@ -42,7 +42,7 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/fan_out.h"
 #include "proxy/redis/pushes/feed_moves.h"
-#include "proxy/relay/subscriber_counts.h"
+#include "proxy/relay/shared/subscriber_counts.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {

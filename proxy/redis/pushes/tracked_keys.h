@@ -1,8 +1,8 @@
 // TrackedKeys: the keys of replicated pools that one worker's clients have cached. A reader gets
 // one invalidation for a key; then the table forgets that the reader had the key.
 //
-// The table decides nothing about replicas (replication/replica_tracking.h). It is bounded for each
-// reader and in sum. Above a bound, the reader that holds most loses its oldest key.
+// The table decides nothing about replicas (redis/quorum/replica_tracking.h). It is bounded for
+// each reader and in sum. Above a bound, the reader that holds most loses its oldest key.
 //
 // No call works on all keys of a reader, because that would delay the worker's other clients. A
 // forgotten reader is only marked, and catch_up() frees its keys in steps.

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::conversation {
 

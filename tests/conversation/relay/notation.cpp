@@ -3,8 +3,8 @@
 #include <array>
 #include <cstdio>
 
-#include "backends/wire/memcached_binary.h"
-#include "backends/wire/memcached_reply.h"
+#include "backends/wire/memcached/memcached_binary.h"
+#include "backends/wire/memcached/memcached_reply.h"
 #include "backends/wire/resp_reply.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"

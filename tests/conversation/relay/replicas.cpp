@@ -1,6 +1,6 @@
 #include "tests/conversation/relay/replicas.h"
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"

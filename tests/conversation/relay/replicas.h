@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::conversation {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::conversation {
 

@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 #include "tests/simulation/relay/plans.h"
 
 namespace quorate::conversation {

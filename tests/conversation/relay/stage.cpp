@@ -4,7 +4,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/replication/versioned_links.h"
+#include "proxy/redis/quorum/versioned_links.h"
 #include "tests/conversation/relay/exit_words.h"
 #include "tests/conversation/relay/figure_words.h"
 

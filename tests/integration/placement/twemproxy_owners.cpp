@@ -17,9 +17,9 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "consensus/cluster/placement.h"
-#include "proxy/config/twemproxy_import.h"
-#include "proxy/config/twemproxy_pool.h"
+#include "consensus/ring/placement.h"
+#include "proxy/config/twemproxy/twemproxy_import.h"
+#include "proxy/config/twemproxy/twemproxy_pool.h"
 
 namespace {
 
@@ -47,14 +47,14 @@ std::string bytes_of(std::string_view hexadecimal) {
 int print_owners(const config::TwemproxyPool& pool, std::span<char*> off_the_ring) {
   auto members = pool.members();
   for (const std::string_view name : off_the_ring) {
-    const auto found = std::ranges::find(members, name, &cluster::PlacementMember::name);
+    const auto found = std::ranges::find(members, name, &ring::PlacementMember::name);
     if (found == members.end()) {
       std::cerr << "no server is called " << name << "\n";
       return 2;
     }
     found->on_ring = false;
   }
-  const auto placement = cluster::Placement::build(pool.rules(), members);
+  const auto placement = ring::Placement::build(pool.rules(), members);
   base::Random random(1);
   for (std::string line; std::getline(std::cin, line);) {
     std::cout << pool.servers[placement.owner(bytes_of(line), random)].address << "\n";

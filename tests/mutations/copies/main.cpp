@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/memcached/copies/mutation.h"
+#include "proxy/memcached/shards/mutation.h"
 #include "tests/mutations/trial.h"
 
 namespace {

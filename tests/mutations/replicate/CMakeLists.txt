@@ -1,9 +1,9 @@
 # A second build of the replication code, its simulation and its unit tests, with planted faults
 # that can be switched on. `make mutations` tries them thoroughly; ctest runs the quick checks.
 set(tests ${PROJECT_SOURCE_DIR}/tests)
-file(GLOB_RECURSE replicate_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/proxy/replicate/*.cpp)
+file(GLOB_RECURSE replicate_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/proxy/quorum/*.cpp)
 file(GLOB simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/replicate/*.cpp)
-set(cases ${tests}/unit/proxy/replicate)
+set(cases ${tests}/unit/proxy/quorum)
 list(REMOVE_ITEM simulation_sources ${tests}/simulation/replicate/acceptor_model.cpp
   ${tests}/simulation/replicate/keyspace.cpp)
 

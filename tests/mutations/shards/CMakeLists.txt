@@ -2,8 +2,9 @@
 # switched on.
 set(root ${PROJECT_SOURCE_DIR})
 file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${root}/consensus/base/*.cpp
-     ${root}/consensus/cluster/*.cpp ${root}/consensus/raft/*.cpp ${root}/tests/simulation/shards/*.cpp)
-quorate_test_program(shards_simulation_mutant ${sources} ${root}/proxy/relay/echo_ledger.cpp)
+     ${root}/consensus/ring/*.cpp ${root}/consensus/cluster/*.cpp ${root}/consensus/failover/*.cpp
+     ${root}/consensus/raft/*.cpp ${root}/tests/simulation/shards/*.cpp)
+quorate_test_program(shards_simulation_mutant ${sources} ${root}/proxy/relay/shards/echo_ledger.cpp)
 target_compile_definitions(shards_simulation_mutant PRIVATE QUORATE_MUTATIONS)
 
 quorate_test_program(shards_mutations main.cpp)

@@ -5,8 +5,8 @@
 #include <array>
 #include <string_view>
 
-#include "consensus/cluster/succession/mutation.h"
-#include "proxy/relay/mutation.h"
+#include "consensus/cluster/failover_mutation.h"
+#include "proxy/relay/shards/mutation.h"
 
 namespace quorate::mutations {
 

@@ -7,7 +7,7 @@ else()
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(copies_simulation ${sources})
-target_link_libraries(copies_simulation PRIVATE quorate_decides)
+target_link_libraries(copies_simulation PRIVATE quorate_control)
 add_test(NAME simulation/copies COMMAND copies_simulation --seeds ${seeds})
 # A proxy got the new map while it still waited for the view mark, and then reported nothing.
 add_test(NAME simulation/copies/late_map COMMAND copies_simulation --seed 143087)

@@ -4,7 +4,7 @@
 #include <optional>
 #include <span>
 
-#include "backends/wire/memcached_text.h"
+#include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/text.h"
 

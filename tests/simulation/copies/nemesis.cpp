@@ -1,7 +1,7 @@
 // The faults of a World. Each fault tells the oracle what it may excuse.
 #include <algorithm>
 
-#include "proxy/memcached/copies/marks.h"
+#include "proxy/memcached/shards/marks.h"
 #include "tests/simulation/copies/world.h"
 
 namespace quorate::copies_simulation {

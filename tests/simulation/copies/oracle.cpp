@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "proxy/memcached/copies/copier.h"
+#include "proxy/memcached/shards/copier.h"
 
 namespace quorate::copies_simulation {
 

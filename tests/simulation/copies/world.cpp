@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <tuple>
 
-#include "proxy/memcached/copies/marks.h"
+#include "proxy/memcached/shards/marks.h"
 
 namespace quorate::copies_simulation {
 
@@ -352,14 +352,14 @@ void World::tick() {
 
 void World::step() {
   if (!succession_) return;
-  memcached::CacheSuccession::Output output = succession_->step(map_, now_);
+  control::CacheSuccession::Output output = succession_->step(map_, now_);
   for (cluster::SetShard& change : output.changes) {
     at(now_ + within(2 * latency_), [this, next = std::move(change.next)] { commit(next); });
   }
-  for (const memcached::CacheOrder& order : output.orders) {
+  for (const control::CacheOrder& order : output.orders) {
     at(now_ + within(latency_), [this, order, term = term_] {
       Server& server = servers_[server_of(order.server)];
-      memcached::CacheSight sight{.failure = "down"};
+      control::CacheSight sight{.failure = "down"};
       if (server.is_up) {
         std::string requests;
         const size_t count = append_order(requests, memcached::Speech::kMeta, order);

@@ -18,8 +18,8 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "proxy/memcached/copies/cache_succession.h"
-#include "proxy/memcached/copies/shard_copies.h"
+#include "proxy/control/shards/cache_succession.h"
+#include "proxy/memcached/shards/shard_copies.h"
 #include "tests/simulation/copies/cache_model.h"
 #include "tests/simulation/copies/oracle.h"
 
@@ -134,7 +134,7 @@ class World {
   std::vector<Server> servers_;
   std::vector<Proxy> proxies_;
   cluster::ClusterMap map_;
-  std::optional<memcached::CacheSuccession> succession_;
+  std::optional<control::CacheSuccession> succession_;
   uint32_t term_ = 0;
 };
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
-#include "consensus/cluster/hash.h"
 #include "consensus/raft/quorum.h"
+#include "consensus/ring/hash.h"
 
 namespace quorate::group_simulation {
 namespace {
@@ -56,7 +56,7 @@ bool is_unique(const std::string& bytes) {
 
 void Oracle::saw_map(const std::string& who, const ClusterMap* before, const ClusterMap& map) {
   if (!setting_.crowd) {
-    const uint64_t hash = cluster::hash_of(cluster::HashKind::kXxh3, cluster::encode(map));
+    const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, cluster::encode(map));
     const auto [place, is_new] = maps_.try_emplace(map.index, hash);
     const auto problem = is_new ? cluster::problem_with(map) : std::nullopt;
     if (problem) throw Violation{who + " has a map that cannot be: " + *problem};

@@ -13,7 +13,7 @@
 #include <deque>
 #include <string>
 
-#include "proxy/control/seed.h"
+#include "proxy/control/plan/seed.h"
 #include "tests/simulation/partitions/truth.h"
 #include "tests/simulation/seeds.h"
 

@@ -132,7 +132,7 @@ void Proxy::pump_group() {
   if (group_->leader() != id_of(node_)) {
     succession_ = nullptr;
   } else if (succession_ == nullptr) {
-    succession_ = std::make_shared<cluster::Succession>([this] {
+    succession_ = std::make_shared<failover::Succession>([this] {
       return cluster::Nonce{network_.agenda.draw(), 1};
     });
     after({}, [this] { control_shard(); });
@@ -205,9 +205,9 @@ void Proxy::probe_periodically() {
 void Proxy::control_shard() {
   if (succession_ == nullptr) return;
   succession_->set_answering_others(connectivity()->answering_others(*map_, id_of(node_)));
-  const cluster::Succession::Output output = succession_->step(*map_, now());
-  for (const cluster::Errand& errand : output.errands) run(errand);
-  for (const cluster::ShardProposal& proposal : output.proposals) {
+  const failover::Succession::Output output = succession_->step(*map_, now());
+  for (const failover::Errand& errand : output.errands) run(errand);
+  for (const failover::ShardProposal& proposal : output.proposals) {
     request(cluster::Change(proposal.change),
             [this, controller = succession_, ticket = proposal.ticket](bool is_done) {
               controller->settled(ticket, is_done, now());
@@ -220,17 +220,17 @@ void Proxy::control_shard() {
   after(output.wake - now(), [this] { control_shard(); });
 }
 
-void Proxy::run(const cluster::Errand& errand) {
+void Proxy::run(const failover::Errand& errand) {
   const bool is_cut = !network_.is_linked(node_, Network::node_of(errand.backend));
   const base::Duration delay = is_cut ? kServerCommandTimeout : network_.agenda.latency();
   after(delay, [=, this, controller = succession_] {
-    using cluster::OrderEnd;
+    using failover::OrderEnd;
     Server& server = network_.server(errand.backend);
-    const auto* look = std::get_if<cluster::Look>(&errand.what);
-    const auto* order = std::get_if<cluster::Order>(&errand.what);
+    const auto* look = std::get_if<failover::Look>(&errand.what);
+    const auto* order = std::get_if<failover::Order>(&errand.what);
     if (controller != succession_) return;
     if (is_cut || server.process() == 0) {
-      const auto miss = is_cut ? cluster::Miss::kSilent : cluster::Miss::kRefused;
+      const auto miss = is_cut ? failover::Miss::kSilent : failover::Miss::kRefused;
       look != nullptr ? controller->missed(errand.ticket, miss, "no answer", now())
                       : controller->ordered(errand.ticket, OrderEnd::kUnknown, {}, now());
     } else if (look != nullptr) {
@@ -240,7 +240,7 @@ void Proxy::run(const cluster::Errand& errand) {
     } else if (watched_[errand.backend] != server.touches() && is_conditional(order->deed)) {
       controller->ordered(errand.ticket, OrderEnd::kOvertaken, {}, now());
     } else {
-      const auto* follow = std::get_if<cluster::Follow>(&order->deed);
+      const auto* follow = std::get_if<failover::Follow>(&order->deed);
       const std::string error =
           server.obey(*order, follow != nullptr ? &network_.server(follow->primary) : nullptr);
       controller->ordered(errand.ticket, error.empty() ? OrderEnd::kDone : OrderEnd::kRefused,

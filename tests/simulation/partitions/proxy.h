@@ -6,13 +6,13 @@
 #include <memory>
 #include <optional>
 
-#include "consensus/cluster/succession/succession.h"
+#include "consensus/failover/succession.h"
 #include "consensus/group/follower.h"
 #include "consensus/group/group.h"
-#include "proxy/control/account/fleet.h"
-#include "proxy/control/account/ledger.h"
-#include "proxy/control/outage.h"
-#include "proxy/control/plan_builder.h"
+#include "proxy/control/health/outage.h"
+#include "proxy/control/incidents/fleet.h"
+#include "proxy/control/incidents/ledger.h"
+#include "proxy/control/plan/plan_builder.h"
 #include "tests/simulation/partitions/scenario.h"
 #include "tests/simulation/shards/server.h"
 
@@ -70,7 +70,7 @@ class Proxy {
   void probe(cluster::BackendSerial backend, uint64_t order);
   void probe_periodically();
   void control_shard();
-  void run(const cluster::Errand& errand);
+  void run(const failover::Errand& errand);
   void assess();
   std::map<std::string, std::string> unreached_members() const;
   std::shared_ptr<const group::Connectivity> connectivity() const;
@@ -89,7 +89,7 @@ class Proxy {
   uint64_t last_request_ = 0;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<cluster::ClusterMap>();
 
-  std::shared_ptr<cluster::Succession> succession_;
+  std::shared_ptr<failover::Succession> succession_;
   base::Instant controller_wake_ = base::kNever;
   std::map<cluster::BackendSerial, uint64_t> watched_;  ///< Server::touches() at the last WATCH
 

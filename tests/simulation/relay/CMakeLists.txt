@@ -3,4 +3,4 @@
 add_library(relay_loop STATIC relay_loop.cpp plans.cpp)
 quorate_by_folder(relay_loop)
 target_compile_options(relay_loop PRIVATE ${COMPILE_QUICKLY})
-target_link_libraries(relay_loop PUBLIC quorate_decides)
+target_link_libraries(relay_loop PUBLIC quorate_relay)

@@ -21,7 +21,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
   auto pool = std::make_shared<relay::PoolPlan>(settings);
   plan->epoch = ++version;
   if (pool->epoch == 0) pool->epoch = 1;
-  std::vector<cluster::PlacementMember> members;
+  std::vector<ring::PlacementMember> members;
   const auto member_count = std::ranges::count(backends, true, &BackendSpec::is_member);
   for (const BackendSpec& spec : backends) {
     auto backend = std::make_shared<relay::BackendPlan>();
@@ -46,11 +46,11 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
                        .on_ring = spec.on_ring,
                        .zone = {}});
   }
-  const cluster::PlacementRules rules{.hash = cluster::HashKind::kFnv1a_64,
-                                      .distribution = cluster::Distribution::kModula,
-                                      .hash_tag = "{}"};
-  ASSERT(!cluster::problem_with(rules, members));
-  pool->placement = cluster::Placement::build(rules, members);
+  const ring::PlacementRules rules{.hash = ring::HashKind::kFnv1a_64,
+                                   .distribution = ring::Distribution::kModula,
+                                   .hash_tag = "{}"};
+  ASSERT(!ring::problem_with(rules, members));
+  pool->placement = ring::Placement::build(rules, members);
   plan->pools.push_back(std::move(pool));
   return plan;
 }

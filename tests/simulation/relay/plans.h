@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/relay/serving_plan.h"
+#include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::simulation {
 

@@ -1,7 +1,7 @@
-// RelayLoop: drives one Relay in tests exactly as proxy/io's Worker does, but without libuv. The
-// loop has one read buffer with room for carried bytes in front, and writes once per channel and
-// turn. Bytes that a socket does not accept are queued and counted as in the worker. A socket is
-// two strings and a count of free bytes.
+// RelayLoop: drives one Relay in tests exactly as proxy/worker's Worker does, but without libuv.
+// The loop has one read buffer with room for carried bytes in front, and writes once per channel
+// and turn. Bytes that a socket does not accept are queued and counted as in the worker. A socket
+// is two strings and a count of free bytes.
 //
 // The loop makes no decisions and no random draws. The caller chooses which socket has bytes, how
 // many bytes are read and written, and when a turn ends (flush()). A turn may have several events.

@@ -32,7 +32,7 @@ foreach(library acceptor_model keyspace scripted_server serial_history single_se
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
 endforeach()
 quorate_test_program(replicate_simulation ${sources})
-target_link_libraries(replicate_simulation PRIVATE quorate_replicate scripted_server
+target_link_libraries(replicate_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
 add_test(NAME simulation/replicate COMMAND replicate_simulation --seeds ${seeds})
 add_test(NAME simulation/replicate/twice

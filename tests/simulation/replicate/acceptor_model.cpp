@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/text.h"
-#include "proxy/replicate/mutation.h"
+#include "proxy/quorum/mutation.h"
 
 namespace quorate::test {
 
@@ -76,7 +76,7 @@ Answer AcceptorModel::handle(const Request& request) {
   if (std::holds_alternative<Admit>(request.what)) {
     return on(target, std::get<Admit>(request.what));
   }
-  const bool known = mutated(replicate::Mutation::kNoIncarnationCheck) ||
+  const bool known = mutated(quorum::Mutation::kNoIncarnationCheck) ||
                      (fenced_ && incarnation_ == target.incarnation && target.incarnation);
   if (!known) {
     return of(AnswerKind::kNoFence);
@@ -145,14 +145,14 @@ Answer AcceptorModel::on(const Target& target, const Install& it) {
 Answer AcceptorModel::may_write(const Target& target, const Version& version) {
   const Slot& slot = slots_[target.slot];
   Answer answer = of(AnswerKind::kOk);
-  if (slot.floor != version.term && !mutated(replicate::Mutation::kNoFloorCheck)) {
+  if (slot.floor != version.term && !mutated(quorum::Mutation::kNoFloorCheck)) {
     answer.kind = AnswerKind::kStale;
     answer.floor = slot.floor;
     return answer;
   }
   const auto found = metas_.find(std::string(target.key));
   if (found == metas_.end()) {
-    if (mutated(replicate::Mutation::kNoHighWater)) return answer;
+    if (mutated(quorum::Mutation::kNoHighWater)) return answer;
     if (version.counter <= slot.high_water) {
       answer.kind = AnswerKind::kOldSequence;
       answer.high_water = slot.high_water;
@@ -218,7 +218,7 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
     slots_[target.slot].locked_names.erase(key);  // a confirm does not look at the old meta
   }
   commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
-         is_put || mutated(replicate::Mutation::kCopyWithoutName));
+         is_put || mutated(quorum::Mutation::kCopyWithoutName));
   return of(AnswerKind::kOk);
 }
 
@@ -229,8 +229,8 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   if (refusal.kind != AnswerKind::kOk) return refusal;
   const Meta before = meta_of(target.key);
   const bool takes_any_base =
-      mutated(replicate::Mutation::kNoBaseCheck) ||
-      (it.body == Body::kEffects && mutated(replicate::Mutation::kEffectsOnAnyBase));
+      mutated(quorum::Mutation::kNoBaseCheck) ||
+      (it.body == Body::kEffects && mutated(quorum::Mutation::kEffectsOnAnyBase));
   const bool has_base = before.version == it.base && (!is_lock || before.type == it.base_type);
   if (!has_base && !takes_any_base) {
     Answer answer = of(AnswerKind::kNeedState);
@@ -356,7 +356,7 @@ Answer AcceptorModel::replay(const Target& target, const Delta& it) {
   refusal.version = meta_of(target.key).version;
   if (measure(target.key) != args[1]) return refusal;
   const auto drop_value = [&] {
-    if (!mutated(replicate::Mutation::kKeepHalfOfEffects)) evict_data(target.key);
+    if (!mutated(quorum::Mutation::kKeepHalfOfEffects)) evict_data(target.key);
     refusal.kind = AnswerKind::kTorn;
     return refusal;
   };
@@ -469,7 +469,7 @@ Answer AcceptorModel::on(const Target& target, const Adopt& it) {
   Slot& slot = slots_[target.slot];
   const bool is_whole = slot.copy == Version{it.version.term, it.copy} && slot.staged &&
                         element_count(*slot.staged) == it.elements;
-  const bool takes_any = slot.staged && mutated(replicate::Mutation::kAdoptAnything);
+  const bool takes_any = slot.staged && mutated(quorum::Mutation::kAdoptAnything);
   if (!is_whole && !takes_any) {
     Answer answer = of(AnswerKind::kTorn);
     answer.version = meta_of(target.key).version;
@@ -485,13 +485,13 @@ Answer AcceptorModel::on(const Target& target, const Adopt& it) {
   slot.staged.reset();
   slot.copy = {};
   commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
-         mutated(replicate::Mutation::kCopyWithoutName));
+         mutated(quorum::Mutation::kCopyWithoutName));
   return of(AnswerKind::kOk);
 }
 
 Answer AcceptorModel::on(const Target& target, const Part& it) {
   const bool takes_any =
-      mutated(replicate::Mutation::kPartOfAnyVersion) && metas_.contains(std::string(target.key));
+      mutated(quorum::Mutation::kPartOfAnyVersion) && metas_.contains(std::string(target.key));
   Answer answer = find_state(target, takes_any ? meta_of(target.key).version : it.version);
   if (answer.kind != AnswerKind::kOk) return answer;
   if (!answer.meta.present()) {
@@ -619,8 +619,8 @@ Answer AcceptorModel::on(const Target& target, const Forget& it) {
   if (!metas_.contains(key)) return answer;
   const Meta meta = meta_of(key);
   const bool is_above =
-      slot.gc_floor < meta.version && !mutated(replicate::Mutation::kForgetWithoutFloor);
-  const bool holds_lock = is_locked(key) && !mutated(replicate::Mutation::kForgetLock);
+      slot.gc_floor < meta.version && !mutated(quorum::Mutation::kForgetWithoutFloor);
+  const bool holds_lock = is_locked(key) && !mutated(quorum::Mutation::kForgetLock);
   if (meta.present() || holds_lock || is_above) {
     answer.kind = AnswerKind::kNeedState;
     answer.version = meta.version;

@@ -17,7 +17,7 @@
 #include <utility>
 #include <vector>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "tests/simulation/replicate/keyspace.h"
 
 namespace quorate::test {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/redis/script_effects.h"
+#include "backends/redis/quorum/script_effects.h"
 #include "consensus/base/assert.h"
 #include "tests/simulation/replicate/world.h"
 
@@ -85,7 +85,7 @@ void World::submit_call(uint32_t client, Call call) {
   ++me.under_way;
   proxies_[me.proxy].pending[id] = {.event = calls_.add(std::move(call)), .client = client};
   on_proxy(me.proxy, [this, id, command](Proxy& proxy) {
-    proxy.coordinator->submit(replicate::OperationId{id}, command, now_of(proxy));
+    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy));
   });
 }
 

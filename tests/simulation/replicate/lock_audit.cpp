@@ -4,7 +4,7 @@
 #include <variant>
 
 #include "consensus/cluster/record_keys.h"
-#include "proxy/replicate/transactions/record.h"
+#include "proxy/quorum/transactions/record.h"
 #include "tests/simulation/replicate/keyspace.h"
 #include "tests/simulation/replicate/simulated_server.h"
 
@@ -16,7 +16,7 @@ using redis::ReplicatedCommand;
 
 std::vector<ReplicatedCommand> steps_in_record(const std::string& dump) {
   if (dump.empty()) return {};
-  auto steps = replicate::decode_record(std::get<std::string>(test::restored(dump)));
+  auto steps = quorum::decode_record(std::get<std::string>(test::restored(dump)));
   if (!steps) throw Violation{"a record cannot be read"};
   return *std::move(steps);
 }

@@ -17,8 +17,8 @@
 #include <utility>
 #include <vector>
 
-#include "backends/redis/lock_mark.h"
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/lock_mark.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
 #include "tests/simulation/replicate/counts.h"

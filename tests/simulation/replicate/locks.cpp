@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/redis/lock_mark.h"
+#include "backends/redis/quorum/lock_mark.h"
 #include "consensus/cluster/record_keys.h"
 #include "tests/simulation/replicate/world.h"
 

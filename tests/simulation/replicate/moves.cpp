@@ -2,7 +2,7 @@
 // final check is here, too: after the faults, all replicas of a slot must hold the same keys.
 #include <algorithm>
 
-#include "proxy/replicate/mutation.h"
+#include "proxy/quorum/mutation.h"
 #include "tests/simulation/replicate/world.h"
 
 namespace quorate::replicate_simulation {
@@ -135,7 +135,7 @@ void World::swap_addresses(uint32_t index) {
   ++counts_[Count::kSwaps];
   swap();
   if (!is_foreign(map_, in_map(pair[0]), origin_of(map_, in_map(pair[1])), 1) ||
-      replicate::mutated(replicate::Mutation::kAdmitForeign)) {
+      quorum::mutated(quorum::Mutation::kAdmitForeign)) {
     are_swapped_ = false;
     for (const uint32_t one : pair) readmit(one);
     return;
@@ -168,7 +168,7 @@ bool World::is_expected_process(const Proxy& proxy, uint32_t backend) const {
   const cluster::ReplicaBackend* known =
       proxy.told->find_backend(cluster::BackendSerial{backend + 1});
   return (known != nullptr && known->run_id == run_id_of(backend, backends_[backend].process)) ||
-         replicate::mutated(replicate::Mutation::kNoProcessCheck);
+         quorum::mutated(quorum::Mutation::kNoProcessCheck);
 }
 
 /// Silently drops one key on one server. Admission exists to exclude such servers.

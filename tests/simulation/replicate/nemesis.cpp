@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/pool_access.h"
-#include "proxy/replicate/mutation.h"
+#include "proxy/quorum/mutation.h"
 #include "tests/simulation/replicate/world.h"
 
 namespace quorate::replicate_simulation {
@@ -27,7 +27,7 @@ void World::start_proxy(uint32_t index) {
     between.up = true;
     ++between.epoch;
   }
-  replicate::Options options;
+  quorum::Options options;
   options.request_timeout = 400ms;
   options.seed = random_.next();
   options.pool = cluster::PoolSerial{1};
@@ -37,7 +37,7 @@ void World::start_proxy(uint32_t index) {
   if (profile_.part_size == 2) options.value_bytes = 1;
   if (workload_) options.lanes = static_cast<uint16_t>(profile_.lanes);
   if (profile_.forgets_idle_keys) options.cache_bytes = 100;
-  proxy.coordinator = std::make_unique<replicate::Coordinator>(options);
+  proxy.coordinator = std::make_unique<quorum::Coordinator>(options);
   proxy.coordinator->adopt(table_, proxy.session, now_of(proxy));
   proxy.coordinator->carried_out();
   cluster::Session session;
@@ -152,9 +152,9 @@ void World::tell(uint32_t index) {
   });
 }
 
-void World::wish(uint32_t proxy, const replicate::Output::Wish& wish) {
+void World::wish(uint32_t proxy, const quorum::Output::Wish& wish) {
   const bool is_slow =
-      profile_.has_slow_wishes && wish.kind == replicate::Output::Wish::Kind::kRecordOwner;
+      profile_.has_slow_wishes && wish.kind == quorum::Output::Wish::Kind::kRecordOwner;
   after((is_slow ? 1000ms : 5ms) + delay(), [this, proxy, wish] {
     if (verbose_) {
       note("proxy " + std::to_string(proxy) + " wishes " +
@@ -163,12 +163,12 @@ void World::wish(uint32_t proxy, const replicate::Output::Wish& wish) {
            (group_down_ ? ", in vain" : ""));
     }
     if (group_down_) return;
-    if (wish.kind == replicate::Output::Wish::Kind::kEndMove) {
+    if (wish.kind == quorum::Output::Wish::Kind::kEndMove) {
       return end_move(wish.slot, wish.configuration);
     }
     for (cluster::SlotRun& run : pool().slots) {
       if (run.first != wish.slot) continue;
-      if (wish.kind == replicate::Output::Wish::Kind::kRaiseConfiguration) {
+      if (wish.kind == quorum::Output::Wish::Kind::kRaiseConfiguration) {
         ++run.configuration;
       } else if (may_own(wish.owner)) {
         if (run.owner == wish.owner) return;
@@ -195,7 +195,7 @@ void World::fault() {
     if (random_.below(5) == 0) return swap_addresses(backend);
     return random_.below(2) == 0 ? lose_memory(backend) : lose_what_another_lacks(backend);
   }
-  if (replicate::mutated(replicate::Mutation::kAdmitEvicting) && random_.below(4) == 0) {
+  if (quorum::mutated(quorum::Mutation::kAdmitEvicting) && random_.below(4) == 0) {
     return evict(backend);
   }
   switch (random_.below(14)) {
@@ -260,27 +260,27 @@ void World::hand_over(uint32_t proxy) {
   ++counts_[Count::kHandOvers];
   note("proxy " + std::to_string(proxy) + " hands over");
   it.is_leaving = true;
-  give_up(proxy, replicate::Work::kHome);
+  give_up(proxy, quorum::Work::kHome);
   after(600ms, [this, proxy, life = it.life] {
     if (proxies_[proxy].life == life) kill_proxy(proxy);
   });
 }
 
-void World::give_up(uint32_t proxy, replicate::Work work) {
+void World::give_up(uint32_t proxy, quorum::Work work) {
   on_proxy(proxy, [this, proxy, work](Proxy& one) {
-    const bool is_home = work == replicate::Work::kHome;
-    one.coordinator->set_duty(is_home ? replicate::Duty::kWithoutHome : replicate::Duty::kNone,
+    const bool is_home = work == quorum::Work::kHome;
+    one.coordinator->set_duty(is_home ? quorum::Duty::kWithoutHome : quorum::Duty::kNone,
                               now_of(one));
     wait_for_rest(proxy, work);
   });
 }
 
-void World::wait_for_rest(uint32_t proxy, replicate::Work work) {
+void World::wait_for_rest(uint32_t proxy, quorum::Work work) {
   on_proxy_later(proxy, proxies_[proxy].life, now_ + 5ms, [this, proxy, work](Proxy& one) {
     if (!one.coordinator->is_at_rest(work)) return wait_for_rest(proxy, work);
     after(delay(), [this, proxy, work, life = one.life, session = one.session] {
-      if (work == replicate::Work::kSlots) return end_session(session);
-      if (proxies_[proxy].life == life) give_up(proxy, replicate::Work::kSlots);
+      if (work == quorum::Work::kSlots) return end_session(session);
+      if (proxies_[proxy].life == life) give_up(proxy, quorum::Work::kSlots);
     });
   });
 }

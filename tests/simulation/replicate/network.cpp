@@ -24,7 +24,7 @@ static_assert(kRequestNames.size() ==
 
 }  // namespace
 
-replicate::Now World::now_of(const Proxy& proxy) const {
+quorum::Now World::now_of(const Proxy& proxy) const {
   const auto since_start = std::chrono::duration_cast<base::WallTime>(now_.time_since_epoch());
   return {now_, since_start + kWallEpoch + base::WallTime(proxy.skew_us)};
 }
@@ -65,7 +65,7 @@ void World::run_deferred(uint32_t proxy, uint64_t life) {
 
 void World::carry_out(uint32_t index) {
   Proxy& proxy = proxies_[index];
-  const replicate::Output& output = proxy.coordinator->output();
+  const quorum::Output& output = proxy.coordinator->output();
   for (const auto& asked : output.asked) send(index, asked.id, asked.backend, asked.request);
   for (const auto& ended : output.ended) {
     end_of(proxy, static_cast<uint64_t>(ended.id), ended.end, ended.reply);
@@ -86,7 +86,7 @@ void World::carry_out(uint32_t index) {
   });
 }
 
-void World::send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial serial,
+void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial serial,
                  const acceptor::Request& request) {
   Proxy& from = proxies_[proxy];
   const uint32_t backend = cluster::number(serial) - 1;
@@ -183,9 +183,9 @@ void World::cut(uint32_t index, uint32_t backend) {
   Connection& connection = proxy.connections[backend];
   connection.up = false;
   ++connection.epoch;
-  const std::deque<replicate::RequestId> lost = std::exchange(connection.unanswered, {});
+  const std::deque<quorum::RequestId> lost = std::exchange(connection.unanswered, {});
   on_proxy(index, [this, index, lost](Proxy& it) {
-    for (const replicate::RequestId id : lost) {
+    for (const quorum::RequestId id : lost) {
       it.coordinator->on_request_lost(id, false, now_of(it));
       carry_out(index);
     }
@@ -199,9 +199,9 @@ void World::cut(uint32_t index, uint32_t backend) {
 
 // ---- Between proxies.
 
-void World::forward(uint32_t index, const replicate::Output::Forwarded& forwarded) {
+void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) {
   Proxy& from = proxies_[index];
-  const replicate::ForwardId id = forwarded.id;
+  const quorum::ForwardId id = forwarded.id;
   uint32_t to = 0;
   while (to < proxies_.size() &&
          (proxies_[to].coordinator == nullptr || proxies_[to].session != forwarded.to)) {
@@ -209,7 +209,7 @@ void World::forward(uint32_t index, const replicate::Output::Forwarded& forwarde
   }
   if (to == proxies_.size() || to == index || !link(index, to).up) {
     on_proxy_later(index, from.life, now_, [this, id](Proxy& it) {
-      it.coordinator->on_forward_reply(id, replicate::End::kNotDelivered, {}, now_of(it));
+      it.coordinator->on_forward_reply(id, quorum::End::kNotDelivered, {}, now_of(it));
     });
     return;
   }
@@ -227,13 +227,12 @@ void World::forward(uint32_t index, const replicate::Output::Forwarded& forwarde
     if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
     if (is_late) ++counts_[Count::kLateForwards];
     on_proxy_later(to, to_life, now_, [this, guest, seen, command](Proxy& it) {
-      it.coordinator->on_forward(replicate::GuestId{guest}, command, seen, now_of(it));
+      it.coordinator->on_forward(quorum::GuestId{guest}, command, seen, now_of(it));
     });
   });
 }
 
-void World::guest_ended(uint32_t proxy, replicate::GuestId id, replicate::End end,
-                        std::string reply) {
+void World::guest_ended(uint32_t proxy, quorum::GuestId id, quorum::End end, std::string reply) {
   const auto found = guests_.find(static_cast<uint64_t>(id));
   if (found == guests_.end()) throw Violation{"a guest ended twice"};
   const Guest guest = found->second;

@@ -6,7 +6,7 @@
 #include <type_traits>
 #include <variant>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 
 namespace quorate::test {
 

@@ -8,7 +8,7 @@
 
 #include <lua.hpp>
 
-#include "backends/redis/acceptor.h"
+#include "backends/redis/quorum/acceptor.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"

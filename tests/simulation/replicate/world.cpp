@@ -219,11 +219,11 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
        args[0] + " " + of.name + " " + event.text + " (" + std::to_string(id) + ")");
   proxies_[me.proxy].pending[id] = {key, place, client, is_transaction};
   on_proxy(me.proxy, [this, id, command](Proxy& proxy) {
-    proxy.coordinator->submit(replicate::OperationId{id}, command, now_of(proxy));
+    proxy.coordinator->submit(quorum::OperationId{id}, command, now_of(proxy));
   });
 }
 
-void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_view reply) {
+void World::end_of(Proxy& proxy, uint64_t id, quorum::End end, std::string_view reply) {
   const auto found = proxy.pending.find(id);
   if (found == proxy.pending.end()) throw Violation{"an operation ended twice"};
   const Pending pending = found->second;
@@ -232,12 +232,12 @@ void World::end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_vi
   note("  (" + std::to_string(id) + ") ends " + std::to_string(static_cast<int>(end)) + " " +
        std::string(reply.substr(0, reply.find('\r'))));
   const auto [known, count] =
-      end == replicate::End::kSucceeded ? std::pair(Known::kSucceeded, Count::kAcknowledged)
-      : end == replicate::End::kFailed  ? std::pair(Known::kFailed, Count::kFailed)
-                                        : std::pair(Known::kUnknown, Count::kUnknown);
+      end == quorum::End::kSucceeded ? std::pair(Known::kSucceeded, Count::kAcknowledged)
+      : end == quorum::End::kFailed  ? std::pair(Known::kFailed, Count::kFailed)
+                                     : std::pair(Known::kUnknown, Count::kUnknown);
   ++counts_[count];
   if (workload_) return end_call(pending.event, known, reply);
-  if (pending.is_transaction && end == replicate::End::kSucceeded) {
+  if (pending.is_transaction && end == quorum::End::kSucceeded) {
     if (!reply.starts_with("*1\r\n") && !reply.starts_with("*4\r\n")) {
       throw Violation{"EXEC was answered " + std::string(reply)};
     }
@@ -276,8 +276,8 @@ void World::check_owners() const {
 
 void World::check_accusations() const {
   for (const Proxy& proxy : proxies_) {
-    const replicate::Alarms alarms = proxy.coordinator->alarms();
-    for (const replicate::ServerDamage& damage : alarms.damage) {
+    const quorum::Alarms alarms = proxy.coordinator->alarms();
+    for (const quorum::ServerDamage& damage : alarms.damage) {
       if (is_damaged(number(damage.backend) - 1)) continue;
       throw Violation{"a correct server is accused: " + std::string(damage.what)};
     }
@@ -338,7 +338,7 @@ void World::check_histories() const {
 void World::add_counters() {
   for (const Proxy& proxy : proxies_) {
     if (proxy.coordinator == nullptr) continue;
-    const replicate::Counters& c = proxy.coordinator->counters();
+    const quorum::Counters& c = proxy.coordinator->counters();
     const std::pair<Count, uint64_t> all[] = {{Count::kDirectReads, c.direct_reads},
                                               {Count::kInconclusive, c.inconclusive_reads},
                                               {Count::kHedged, c.hedged_reads},

@@ -29,7 +29,7 @@
 
 #include "consensus/base/random.h"
 #include "proxy/drill/canary/history.h"
-#include "proxy/replicate/coordinator.h"
+#include "proxy/quorum/coordinator.h"
 #include "tests/simulation/replicate/counts.h"
 #include "tests/simulation/replicate/lock_audit.h"
 #include "tests/simulation/replicate/owned.h"
@@ -92,7 +92,7 @@ class World {
     Instant last_there{};
     Instant last_batched_there{};
     Instant last_back{};
-    std::deque<replicate::RequestId> unanswered;
+    std::deque<quorum::RequestId> unanswered;
   };
   struct Pending {
     uint32_t key = 0;
@@ -101,7 +101,7 @@ class World {
     bool is_transaction = false;
   };
   struct Proxy {
-    std::unique_ptr<replicate::Coordinator> coordinator;
+    std::unique_ptr<quorum::Coordinator> coordinator;
     uint64_t life = 0;  // incremented at each start
     cluster::SessionId session{};
     Instant paused_until{};
@@ -117,7 +117,7 @@ class World {
     uint32_t from = 0;
     uint64_t from_life = 0;
     uint64_t link_epoch = 0;
-    replicate::ForwardId id{};
+    quorum::ForwardId id{};
   };
   struct PeerLink {
     bool up = true;
@@ -145,7 +145,7 @@ class World {
   void note(const std::string& line);
   void client_turn(uint32_t client);
   void submit(uint32_t client, uint32_t key, Verb verb);
-  void end_of(Proxy& proxy, uint64_t id, replicate::End end, std::string_view reply);
+  void end_of(Proxy& proxy, uint64_t id, quorum::End end, std::string_view reply);
   void check_owners() const;
   void check_accusations() const;
   void wake_owners();
@@ -176,7 +176,7 @@ class World {
                       std::function<void(Proxy&)> what);
   void run_deferred(uint32_t proxy, uint64_t life);
   void carry_out(uint32_t proxy);
-  void send(uint32_t proxy, replicate::RequestId id, cluster::BackendSerial backend,
+  void send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial backend,
             const acceptor::Request& request);
   struct Journey {
     uint32_t proxy = 0;
@@ -184,24 +184,24 @@ class World {
     uint32_t backend = 0;
     uint64_t process = 0;
     uint64_t epoch = 0;
-    replicate::RequestId id{};
+    quorum::RequestId id{};
     std::shared_ptr<test::OwnedRequest> request;
   };
   void arrive(const Journey& journey, bool is_late);
   void cut(uint32_t proxy, uint32_t backend);
   PeerLink& link(uint32_t a, uint32_t b) { return links_[{std::min(a, b), std::max(a, b)}]; }
-  void forward(uint32_t proxy, const replicate::Output::Forwarded& forwarded);
-  void guest_ended(uint32_t proxy, replicate::GuestId id, replicate::End end, std::string reply);
+  void forward(uint32_t proxy, const quorum::Output::Forwarded& forwarded);
+  void guest_ended(uint32_t proxy, quorum::GuestId id, quorum::End end, std::string reply);
   void cut_peers(uint32_t a, uint32_t b);
   void check_version(uint32_t backend, std::string_view key);
-  replicate::Now now_of(const Proxy& proxy) const;
+  quorum::Now now_of(const Proxy& proxy) const;
 
   // nemesis.cpp: faults, and the group
   void start_proxy(uint32_t proxy);
   void kill_proxy(uint32_t proxy);
   void publish();
   void tell(uint32_t proxy);
-  void wish(uint32_t proxy, const replicate::Output::Wish& wish);
+  void wish(uint32_t proxy, const quorum::Output::Wish& wish);
   void end_session(cluster::SessionId session);
   cluster::SessionId any_session();
   bool may_own(cluster::SessionId session);
@@ -210,8 +210,8 @@ class World {
   void pause(uint32_t proxy);
   void hand_over(uint32_t proxy);
   // The steps of a hand-over: the home, the slots, and then the end of the session.
-  void give_up(uint32_t proxy, replicate::Work work);
-  void wait_for_rest(uint32_t proxy, replicate::Work work);
+  void give_up(uint32_t proxy, quorum::Work work);
+  void wait_for_rest(uint32_t proxy, quorum::Work work);
   void change_slot(cluster::SlotRun& run);
   void change_slots();
   void damage_fence();

@@ -9,7 +9,7 @@ else()
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 quorate_test_program(shards_simulation ${sources})
-target_link_libraries(shards_simulation PRIVATE quorate_decides)
+target_link_libraries(shards_simulation PRIVATE quorate_relay)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
 add_test(NAME simulation/shards/twice
          COMMAND shards_simulation --seeds ${again} --from 50000 --twice --allow-zero)

@@ -8,10 +8,10 @@
 namespace quorate::shard_simulation {
 namespace {
 
-using cluster::OrderEnd;
+using failover::OrderEnd;
 
 constexpr Duration kErrandTimeout = 1s;
-constexpr std::array<const char*, std::variant_size_v<cluster::Deed>> kDeedNames = {
+constexpr std::array<const char*, std::variant_size_v<failover::Deed>> kDeedNames = {
     "write view", "set limits", "invite", "follow",  "lock",
     "detach",     "hand over",  "abort",  "release", "kill clients"};
 
@@ -47,10 +47,10 @@ void Leader::hear(Duration delay, Action action) {
 }
 
 void Leader::step() {
-  cluster::Succession::Output output = succession_.step(*map_, agenda_.now());
+  failover::Succession::Output output = succession_.step(*map_, agenda_.now());
   for (const cluster::BackendSerial backend : output.finished) current_.erase(backend);
-  for (cluster::Errand& errand : output.errands) send(std::move(errand));
-  for (cluster::ShardProposal& proposal : output.proposals) propose(std::move(proposal));
+  for (failover::Errand& errand : output.errands) send(std::move(errand));
+  for (failover::ShardProposal& proposal : output.proposals) propose(std::move(proposal));
   if (output.wake <= agenda_.now()) agenda_.violate("succession wants to run without a pause");
   if (output.wake >= wake_ && wake_ > agenda_.now()) return;
   wake_ = output.wake;
@@ -59,7 +59,7 @@ void Leader::step() {
   });
 }
 
-void Leader::propose(cluster::ShardProposal proposal) {
+void Leader::propose(failover::ShardProposal proposal) {
   // A former leader's proposal may reach its successor. An answer may be lost.
   const Duration delay = is_deposed_ ? agenda_.between(1ms, 500ms) : agenda_.between(1ms, 8ms);
   agenda_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
@@ -74,10 +74,10 @@ void Leader::propose(cluster::ShardProposal proposal) {
   });
 }
 
-void Leader::send(cluster::Errand errand) {
+void Leader::send(failover::Errand errand) {
   Server& server = site_.server_at(errand.address);
   Connection*& connection = current_[errand.backend];
-  const auto* order = std::get_if<cluster::Order>(&errand.what);
+  const auto* order = std::get_if<failover::Order>(&errand.what);
   if (connection == nullptr || !connection->is_open) {
     if (order != nullptr) {
       return hear({}, [this, ticket = errand.ticket] {
@@ -89,9 +89,9 @@ void Leader::send(cluster::Errand errand) {
   connection->ticket = errand.ticket;
   Server* named = nullptr;
   if (order != nullptr) {
-    if (const auto* deed = std::get_if<cluster::Follow>(&order->deed)) {
+    if (const auto* deed = std::get_if<failover::Follow>(&order->deed)) {
       named = &site_.server_of(map_, deed->primary);
-    } else if (const auto* hand_over = std::get_if<cluster::HandOver>(&order->deed)) {
+    } else if (const auto* hand_over = std::get_if<failover::HandOver>(&order->deed)) {
       named = &site_.server_of(map_, hand_over->heir);
     }
   }
@@ -108,18 +108,18 @@ void Leader::end_unanswered(Connection& connection, bool is_look, Duration delay
   const bool is_refused = connection.process == 0 && delay < 100ms;
   hear(delay, [this, is_look, is_refused, ticket = connection.ticket] {
     if (!is_look) return succession_.ordered(ticket, OrderEnd::kUnknown, {}, agenda_.now());
-    succession_.missed(ticket, is_refused ? cluster::Miss::kRefused : cluster::Miss::kSilent,
+    succession_.missed(ticket, is_refused ? failover::Miss::kRefused : failover::Miss::kSilent,
                        "no answer", agenda_.now());
   });
 }
 
-void Leader::arrive(Connection& connection, const cluster::Errand& errand, Server* named,
+void Leader::arrive(Connection& connection, const failover::Errand& errand, Server* named,
                     Instant deadline) {
   Server& server = connection.server;
-  const auto* look = std::get_if<cluster::Look>(&errand.what);
-  const auto* order = std::get_if<cluster::Order>(&errand.what);
+  const auto* look = std::get_if<failover::Look>(&errand.what);
+  const auto* order = std::get_if<failover::Order>(&errand.what);
   const bool writes =
-      look != nullptr ? look->publishes : std::holds_alternative<cluster::WriteView>(order->deed);
+      look != nullptr ? look->publishes : std::holds_alternative<failover::WriteView>(order->deed);
   const Instant open =
       std::max(cut_until_[server.number()], writes ? server.writes_at() : server.reads_at());
   if (open > agenda_.now()) {

@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 
-#include "consensus/cluster/succession/succession.h"
+#include "consensus/failover/succession.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {
@@ -21,7 +21,7 @@ class Leader {
   void stop() { is_stopped_ = true; }
   void freeze(Instant until) { frozen_until_ = until; }
   void cut(const Server& server, Instant until) { cut_until_[server.number()] = until; }
-  cluster::ServerReport report_of(cluster::BackendSerial backend) const {
+  failover::ServerReport report_of(cluster::BackendSerial backend) const {
     return succession_.report_of(*map_, backend);
   }
 
@@ -30,23 +30,23 @@ class Leader {
     Server& server;
     uint64_t process;
     uint64_t watched = 0;  // the server's touches at the last WATCH
-    cluster::Ticket ticket{};
+    failover::Ticket ticket{};
     bool is_open = true;
   };
 
   void step();
   /// Runs `action` and a step when the leader next runs after `delay`.
   void hear(Duration delay, Action action);
-  void propose(cluster::ShardProposal proposal);
-  void send(cluster::Errand errand);
-  void arrive(Connection& connection, const cluster::Errand& errand, Server* named,
+  void propose(failover::ShardProposal proposal);
+  void send(failover::Errand errand);
+  void arrive(Connection& connection, const failover::Errand& errand, Server* named,
               Instant deadline);
   void end_unanswered(Connection& connection, bool is_look, Duration delay);
 
   Site& site_;
   Agenda& agenda_;
   size_t number_;
-  cluster::Succession succession_;
+  failover::Succession succession_;
   Map map_;
   std::deque<Connection> connections_;
   std::map<cluster::BackendSerial, Connection*> current_;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "consensus/cluster/mark_check.h"
-#include "proxy/relay/echo_ledger.h"
+#include "proxy/relay/shards/echo_ledger.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {

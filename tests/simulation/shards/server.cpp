@@ -99,7 +99,7 @@ void Server::rename(uint64_t connection, uint32_t view) {
   if (is_connected(connection)) clients_.at(connection).view = view;
 }
 
-cluster::Sighting Server::look(const cluster::Look& look) const {
+failover::Sighting Server::look(const failover::Look& look) const {
   std::optional<std::vector<uint64_t>> outdated;
   if (look.fence != 0) {
     outdated.emplace();
@@ -138,15 +138,15 @@ cluster::Sighting Server::look(const cluster::Look& look) const {
                        .priority = priority_}};
 }
 
-std::string Server::obey(const cluster::Order& order, Server* named) {
+std::string Server::obey(const failover::Order& order, Server* named) {
   using namespace cluster;  // NOLINT
   if (is_neighbour()) agenda_.violate("a server of another shard has got an order");
-  if (const auto* kill = std::get_if<KillClients>(&order.deed)) {
+  if (const auto* kill = std::get_if<failover::KillClients>(&order.deed)) {
     for (const uint64_t id : kill->ids) disconnect(id);
     listeners_.killed_clients(*this);
     return {};
   }
-  if (const auto* set = std::get_if<SetLimits>(&order.deed)) {
+  if (const auto* set = std::get_if<failover::SetLimits>(&order.deed)) {
     config_.limits = set->limits;
     return {};
   }
@@ -163,46 +163,47 @@ std::string Server::obey(const cluster::Order& order, Server* named) {
     return std::string();
   };
   return std::visit(
-      Deeds{
-          [&](const WriteView& deed) -> std::string {
-            if (is_replica()) return "READONLY";
-            if (disk_full_until_ > agenda_.now()) return "MISCONF";
-            if (order.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
-              return "NOREPLICAS";
-            }
-            if (deed.mark.view < std::exchange(written_view_, deed.mark.view)) {
-              agenda_.violate("an order has set a server's view back");
-            }
-            is_spoiled_ = false;
-            set_mark({deed.mark.view, deed.mark.fence});
-            return {};
-          },
-          [&](const SetLimits&) { return std::string(); },
-          [&](const KillClients&) { return std::string(); },
-          [&](const Invite& deed) {
-            config_.accepted = deed.password;
-            return std::string();
-          },
-          [&](const Follow& deed) { return log_in_with(true, deed.password), change_role(named); },
-          [&](const Lock&) { return log_in_with(true, {}); },
-          [&](const Detach&) { return change_role(nullptr); },
-          [&](const HandOver& deed) -> std::string {
-            log_in_with(true, deed.password);
-            if (is_replica() || heir_ != nullptr || named->config_.source != this ||
-                named->link_ != Link::kUp) {
-              return "ERR FAILOVER target HOST and PORT is not a replica";
-            }
-            heir_ = named;
-            continue_hand_over(++hand_overs_,
-                               agenda_.now() + std::chrono::milliseconds(deed.timeout_ms));
-            return {};
-          },
-          [&](const AbortHandOver&) -> std::string {
-            if (std::exchange(heir_, nullptr) == nullptr) return "ERR No failover in progress";
-            promote();
-            return {};
-          },
-          [&](const Release&) { return log_in_with(false, {}), change_role(nullptr); }},
+      Deeds{[&](const failover::WriteView& deed) -> std::string {
+              if (is_replica()) return "READONLY";
+              if (disk_full_until_ > agenda_.now()) return "MISCONF";
+              if (order.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
+                return "NOREPLICAS";
+              }
+              if (deed.mark.view < std::exchange(written_view_, deed.mark.view)) {
+                agenda_.violate("an order has set a server's view back");
+              }
+              is_spoiled_ = false;
+              set_mark({deed.mark.view, deed.mark.fence});
+              return {};
+            },
+            [&](const failover::SetLimits&) { return std::string(); },
+            [&](const failover::KillClients&) { return std::string(); },
+            [&](const failover::Invite& deed) {
+              config_.accepted = deed.password;
+              return std::string();
+            },
+            [&](const failover::Follow& deed) {
+              return log_in_with(true, deed.password), change_role(named);
+            },
+            [&](const failover::Lock&) { return log_in_with(true, {}); },
+            [&](const failover::Detach&) { return change_role(nullptr); },
+            [&](const failover::HandOver& deed) -> std::string {
+              log_in_with(true, deed.password);
+              if (is_replica() || heir_ != nullptr || named->config_.source != this ||
+                  named->link_ != Link::kUp) {
+                return "ERR FAILOVER target HOST and PORT is not a replica";
+              }
+              heir_ = named;
+              continue_hand_over(++hand_overs_,
+                                 agenda_.now() + std::chrono::milliseconds(deed.timeout_ms));
+              return {};
+            },
+            [&](const failover::AbortHandOver&) -> std::string {
+              if (std::exchange(heir_, nullptr) == nullptr) return "ERR No failover in progress";
+              promote();
+              return {};
+            },
+            [&](const failover::Release&) { return log_in_with(false, {}), change_role(nullptr); }},
       order.deed);
 }
 

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "consensus/cluster/succession/order.h"
-#include "consensus/cluster/succession/sighting.h"
+#include "consensus/failover/order.h"
+#include "consensus/failover/sighting.h"
 #include "tests/simulation/shards/agenda.h"
 
 namespace quorate::shard_simulation {
@@ -95,14 +95,14 @@ class Server {
   /// Returns false if the server refuses the write.
   bool add(size_t element);
   void publish(size_t proxy, uint64_t round);
-  cluster::Sighting look(const cluster::Look& look = {}) const;
+  failover::Sighting look(const failover::Look& look = {}) const;
   /// Returns the id of a new connection of `worker`, whose name shows `view`.
   uint64_t connect(size_t worker, uint32_t view);
   void rename(uint64_t connection, uint32_t view);
   void disconnect(uint64_t connection) { clients_.erase(connection); }
   bool is_connected(uint64_t connection) const { return clients_.contains(connection); }
   /// Returns the error reply, or an empty string. `named` is the server that the deed names.
-  std::string obey(const cluster::Order& order, Server* named);
+  std::string obey(const failover::Order& order, Server* named);
 
   // ---- Operators and faults.
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "consensus/cluster/adoption.h"
+#include "consensus/cluster/changes/adoption.h"
 
 namespace quorate::shard_simulation {
 namespace {
@@ -270,7 +270,7 @@ bool World::has_own_settings(const Server& server) const {
 const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
-  const cluster::Sighting seen = server.look();
+  const failover::Sighting seen = server.look();
   if (rules_.consistency == Consistency::kNone) {
     if (shard_in(site_.map).find_enlisted(backend->serial) == nullptr) {
       return has_own_settings(server) || may_keep_settings_

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "backends/wire/memcached_binary.h"
+#include "backends/wire/memcached/memcached_binary.h"
 
 namespace quorate::memcached {
 namespace {

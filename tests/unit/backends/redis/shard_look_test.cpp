@@ -73,33 +73,33 @@ TEST_CASE("a look shows the process, its view, its link and its settings") {
   const auto seen = read_look({}, replies_of_a_follower());
   REQUIRE(seen.ok());
   CHECK(seen.value().is_watched);
-  const cluster::Sighting expected{.run_id = "abc1",
-                                   .appends = true,
-                                   .keys = 3,
-                                   .mark = kMark,
-                                   .is_replica = true,
-                                   .source = "::1:6379",
-                                   .is_linked = true,
-                                   .history = "f1",
-                                   .offset = 90,
-                                   .apply_errors = 2,
-                                   .software = {false, 704, {{"json", 20}}},
-                                   .settings = {{1, 3, false, 5, 64, 30, 20, 10, false, true},
-                                                1000,
-                                                "noeviction",
-                                                true,
-                                                true,
-                                                0,
-                                                4,
-                                                true,
-                                                "10.0.0.2"}};
+  const failover::Sighting expected{.run_id = "abc1",
+                                    .appends = true,
+                                    .keys = 3,
+                                    .mark = kMark,
+                                    .is_replica = true,
+                                    .source = "::1:6379",
+                                    .is_linked = true,
+                                    .history = "f1",
+                                    .offset = 90,
+                                    .apply_errors = 2,
+                                    .software = {false, 704, {{"json", 20}}},
+                                    .settings = {{1, 3, false, 5, 64, 30, 20, 10, false, true},
+                                                 1000,
+                                                 "noeviction",
+                                                 true,
+                                                 true,
+                                                 0,
+                                                 4,
+                                                 true,
+                                                 "10.0.0.2"}};
   CHECK(seen.value().sighting == expected);
 }
 
 TEST_CASE("a value that is no mark counts as missing, and a refused GET hides it") {
   for (const std::string& reply : {as_bulk("-1"), as_bulk("4294967295"), as_bulk("7 "),
                                    std::string("$-1\r\n"), std::string("-WRONGTYPE\r\n")}) {
-    const cluster::Sighting sighting = look_with(kOfView, reply).value().sighting;
+    const failover::Sighting sighting = look_with(kOfView, reply).value().sighting;
     CHECK_FALSE(sighting.mark.origin);
     CHECK(sighting.keys == 4);
     CHECK_FALSE(sighting.hides_view);

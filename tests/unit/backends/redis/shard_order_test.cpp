@@ -10,9 +10,9 @@
 namespace quorate::redis {
 namespace {
 
-using cluster::OrderEnd;
+using failover::OrderEnd;
 
-OrderResult end_of_order(const cluster::Order& order, const std::vector<std::string>& replies) {
+OrderResult end_of_order(const failover::Order& order, const std::vector<std::string>& replies) {
   return read_order(order, commands_of(order, {}, {}), replies);
 }
 
@@ -26,12 +26,12 @@ TEST_CASE("an order lifts the limits that would refuse it, and puts them back in
   expected.add({"eXEC"});
   expected.add({"CONFIG", "SET", "maxmemory", "1000"});
   expected.add({"CONFIG", "SET", "min-replicas-to-write", "1"});
-  CHECK(commands_of({cluster::WriteView{mark}, 1000, 1}, {}, {}).bytes == expected.bytes);
+  CHECK(commands_of({failover::WriteView{mark}, 1000, 1}, {}, {}).bytes == expected.bytes);
 }
 
 TEST_CASE("an order is done, overtaken, refused or unknown") {
   const auto ending_with = [](const char* reply) {
-    return end_of_order({cluster::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
+    return end_of_order({failover::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
   };
   CHECK(ending_with("*1\r\n+OK\r\n").end == OrderEnd::kDone);
   CHECK(ending_with("*-1\r\n").end == OrderEnd::kOvertaken);
@@ -43,7 +43,7 @@ TEST_CASE("an order is done, overtaken, refused or unknown") {
 }
 
 TEST_CASE("a refusal names the command that was not queued, and never the password") {
-  const cluster::Order order{cluster::Invite{{0x1111111111111111, 0x1111111111111111}}};
+  const failover::Order order{failover::Invite{{0x1111111111111111, 0x1111111111111111}}};
   const OrderResult result = end_of_order(
       order, {"+OK\r\n", "-ERR in '>" + std::string(32, '1') + "'\r\n", "-EXECABORT\r\n"});
   CHECK(result.end == OrderEnd::kRefused);

@@ -49,9 +49,9 @@ TEST_CASE("a change is refused until the cluster uses its rules, and the rules o
 TEST_CASE("a pool with libmemcached's unweighted ketama needs rules 2") {
   ClusterMap map = full_map();
   DefinePool pool{.rules = {.name = "pages"}, .backends = {{.name = "m", .address = "m:1"}}};
-  pool.rules.placement.distribution = Distribution::kLibmemcachedKetama;
+  pool.rules.placement.distribution = ring::Distribution::kLibmemcachedKetama;
   CHECK_FALSE(validate(map, pool));
-  pool.rules.placement.distribution = Distribution::kLibmemcachedConsistent;
+  pool.rules.placement.distribution = ring::Distribution::kLibmemcachedConsistent;
   CHECK(validate(map, pool).value().kind == RefusalKind::kRules);
   done(map, RaiseRules{2});
   done(map, decode_change(encode(Change(pool))).value());

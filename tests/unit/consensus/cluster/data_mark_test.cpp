@@ -1,7 +1,7 @@
 // Marks as text, what a worker demands of them, and the adoption of foreign servers.
 #include "consensus/cluster/data_mark.h"
 
-#include "consensus/cluster/adoption.h"
+#include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/mark_check.h"
 #include "tests/unit/consensus/cluster/maps.h"

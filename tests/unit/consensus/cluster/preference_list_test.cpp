@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "consensus/cluster/placement.h"
+#include "consensus/ring/placement.h"
 
 namespace quorate::cluster {
 namespace {
 
-using PlacementMembers = std::vector<PlacementMember>;
+using PlacementMembers = std::vector<ring::PlacementMember>;
 
 PlacementMembers members_in(const std::vector<std::string>& zones) {
   PlacementMembers members;
@@ -24,8 +24,10 @@ PlacementMembers members_in(const std::vector<std::string>& zones) {
   return members;
 }
 
-Placement build(const PlacementMembers& members, Distribution distribution = Distribution::kRing) {
-  return Placement::build({.distribution = distribution, .hash_tag = "", .points = 40}, members);
+ring::Placement build(const PlacementMembers& members,
+                      ring::Distribution distribution = ring::Distribution::kRing) {
+  return ring::Placement::build({.distribution = distribution, .hash_tag = "", .points = 40},
+                                members);
 }
 
 /// Returns the members in ring order from `position`, found by removing the owner repeatedly.
@@ -49,7 +51,7 @@ std::vector<std::string> zones_of(const PlacementMembers& members,
 
 TEST_CASE("without zones the list is the order in which members would inherit the key") {
   const PlacementMembers members = members_in({"", "", "", "", ""});
-  const Placement placement = build(members);
+  const ring::Placement placement = build(members);
   base::Random random(50);
   for (int i = 0; i < 100; ++i) {
     const uint64_t position = random.next();
@@ -63,7 +65,7 @@ TEST_CASE("without zones the list is the order in which members would inherit th
 }
 
 TEST_CASE("the first of the list owns the key") {
-  const Placement placement = build(members_in({"a", "a", "b", "c", ""}));
+  const ring::Placement placement = build(members_in({"a", "a", "b", "c", ""}));
   base::Random random(51);
   for (int i = 0; i < 500; ++i) {
     const std::string key = "key:" + std::to_string(i);
@@ -74,7 +76,7 @@ TEST_CASE("the first of the list owns the key") {
 
 TEST_CASE("zones not met yet go first, in the order of the ring; then those met once, and so on") {
   const PlacementMembers members = members_in({"a", "a", "a", "b", "b", "c"});
-  const Placement placement = build(members);
+  const ring::Placement placement = build(members);
   base::Random random(52);
   for (int i = 0; i < 200; ++i) {
     const uint64_t position = random.next();
@@ -96,7 +98,7 @@ TEST_CASE("zones not met yet go first, in the order of the ring; then those met 
 }
 
 TEST_CASE("a list has no member twice, and ends when the ring has no more") {
-  const Placement placement = build(members_in({"a", "b", "a"}));
+  const ring::Placement placement = build(members_in({"a", "b", "a"}));
   base::Random random(53);
   for (int i = 0; i < 100; ++i) {
     auto list = placement.preference_list(random.next(), 10);
@@ -107,12 +109,12 @@ TEST_CASE("a list has no member twice, and ends when the ring has no more") {
 
 TEST_CASE("who is off the ring is in no list, and lists that it was not in stay as they were") {
   const PlacementMembers members = members_in({"a", "a", "b", "b", "c", "c", "d"});
-  const Placement before = build(members);
+  const ring::Placement before = build(members);
   base::Random random(54);
   for (uint32_t gone = 0; gone < members.size(); ++gone) {
     PlacementMembers without = members;
     without[gone].on_ring = false;
-    const Placement after = build(without);
+    const ring::Placement after = build(without);
     for (int i = 0; i < 200; ++i) {
       const uint64_t position = random.next();
       const auto old_list = before.preference_list(position, 3);
@@ -125,7 +127,7 @@ TEST_CASE("who is off the ring is in no list, and lists that it was not in stay 
 
 TEST_CASE("the ends of the circle have lists like every other place") {
   const PlacementMembers members = members_in({"", "", ""});
-  const Placement placement = build(members);
+  const ring::Placement placement = build(members);
   for (const uint64_t position : {uint64_t{0}, UINT64_MAX}) {
     CHECK(placement.preference_list(position, 3) == owners_one_after_another(members, position));
   }
@@ -133,19 +135,20 @@ TEST_CASE("the ends of the circle have lists like every other place") {
 
 TEST_CASE("ketama rings have lists too; modula and random know no next one") {
   const PlacementMembers members = members_in({"a", "b", "b"});
-  for (const auto distribution : {Distribution::kKetama, Distribution::kLibmemcachedKetama}) {
-    const Placement placement = build(members, distribution);
+  for (const auto distribution :
+       {ring::Distribution::kKetama, ring::Distribution::kLibmemcachedKetama}) {
+    const ring::Placement placement = build(members, distribution);
     REQUIRE(placement.has_successors());
     CHECK(placement.preference_list(placement.position("key"), 3).size() == 3);
   }
-  CHECK_FALSE(build(members, Distribution::kModula).has_successors());
-  CHECK_FALSE(build(members, Distribution::kRandom).has_successors());
+  CHECK_FALSE(build(members, ring::Distribution::kModula).has_successors());
+  CHECK_FALSE(build(members, ring::Distribution::kRandom).has_successors());
 }
 
 TEST_CASE("a ketama member too light for a point is in no list") {
   PlacementMembers members = members_in({"", "", ""});
   members[1].weight = 1'000'000;
-  const Placement placement = build(members, Distribution::kKetama);
+  const ring::Placement placement = build(members, ring::Distribution::kKetama);
   CHECK(placement.preference_list(0, 3) == std::vector<uint32_t>{1});
 }
 

@@ -1,10 +1,10 @@
 // Tests the layout of diagnostics. tests/conversation/config has their wording.
 
-#include "proxy/config/diagnostic.h"
+#include "proxy/config/parser/diagnostic.h"
 
 #include <doctest/doctest.h>
 
-#include "proxy/config/excerpt.h"
+#include "proxy/config/parser/excerpt.h"
 
 namespace quorate::config {
 namespace {

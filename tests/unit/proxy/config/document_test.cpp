@@ -1,6 +1,6 @@
 // Places: every key and value of a document must point at exactly its own text.
 
-#include "proxy/config/document.h"
+#include "proxy/config/parser/document.h"
 
 #include <doctest/doctest.h>
 

@@ -9,8 +9,8 @@
 #include <fstream>
 #include <set>
 
-#include "proxy/config/twemproxy_import.h"
-#include "proxy/config/twemproxy_pool.h"
+#include "proxy/config/twemproxy/twemproxy_import.h"
+#include "proxy/config/twemproxy/twemproxy_pool.h"
 #include "tests/unit/proxy/config/world.h"
 
 namespace quorate::config::testing {

@@ -1,6 +1,6 @@
 // Tests that warnings are true. tests/conversation/config has their conditions and wording.
 
-#include "proxy/config/meaning.h"
+#include "proxy/config/checks/meaning.h"
 
 #include <doctest/doctest.h>
 
@@ -15,12 +15,12 @@ namespace {
 
 /// Returns the largest share of 10,000 keys, in percent, among three equal backends.
 uint32_t largest_share(const PoolSettings& pool) {
-  std::vector<cluster::PlacementMember> members;
+  std::vector<ring::PlacementMember> members;
   for (const BackendSettings& backend : pool.backends) {
     members.push_back(
         {.name = backend.name, .weight = backend.weight, .on_ring = true, .zone = ""});
   }
-  const auto placement = cluster::Placement::build(pool.placement_rules(), members);
+  const auto placement = ring::Placement::build(pool.placement_rules(), members);
   base::Random random(1);
   std::array<uint32_t, 3> counts{};
   for (int i = 0; i < 10'000; ++i) {

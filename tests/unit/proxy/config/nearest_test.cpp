@@ -1,4 +1,4 @@
-#include "proxy/config/nearest.h"
+#include "proxy/config/parser/nearest.h"
 
 #include <doctest/doctest.h>
 

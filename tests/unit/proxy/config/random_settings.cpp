@@ -115,7 +115,7 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   backend.replicate_from.reset();
   if (index == 1 || pool.versioned()) backend.spare = false;
   if (pool.versioned()) backend.db = 0;
-  backend.weight = std::min(backend.weight, cluster::max_weight(pool.distribution));
+  backend.weight = std::min(backend.weight, ring::max_weight(pool.distribution));
   if (pool.protocol == Protocol::kMemcached) backend.db = 0;
   if (backend.password.empty()) backend.user.clear();
   if (backend.user.empty() && pool.protocol == Protocol::kMemcached) backend.password.clear();

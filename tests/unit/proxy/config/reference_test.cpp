@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/config/document.h"
+#include "proxy/config/parser/document.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
 #include "tests/unit/proxy/config/world.h"

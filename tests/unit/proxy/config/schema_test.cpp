@@ -5,7 +5,7 @@
 #include <set>
 #include <type_traits>
 
-#include "proxy/config/nearest.h"
+#include "proxy/config/parser/nearest.h"
 
 namespace quorate::config {
 namespace {

@@ -54,7 +54,7 @@ TEST_CASE("a pool's placement rules are its own") {
   pool.distribution = Distribution::kModula;
   pool.hash_tag = "<>";
   pool.points = 7;
-  const cluster::PlacementRules rules = pool.placement_rules();
+  const ring::PlacementRules rules = pool.placement_rules();
   CHECK(rules.hash == HashKind::kMurmur);
   CHECK(rules.distribution == Distribution::kModula);
   CHECK(rules.hash_tag == "<>");

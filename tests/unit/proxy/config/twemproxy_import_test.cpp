@@ -1,4 +1,4 @@
-#include "proxy/config/twemproxy_import.h"
+#include "proxy/config/twemproxy/twemproxy_import.h"
 
 #include <doctest/doctest.h>
 #include <toml++/toml.h>
@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "consensus/base/random.h"
-#include "consensus/cluster/ring_name.h"
-#include "proxy/config/twemproxy_pool.h"
+#include "consensus/ring/ring_name.h"
+#include "proxy/config/twemproxy/twemproxy_pool.h"
 
 namespace quorate::config {
 namespace {
@@ -44,21 +44,21 @@ std::string with(std::string_view settings) {
 }
 
 struct Placed {
-  cluster::PlacementRules rules;
-  std::vector<cluster::PlacementMember> members;
+  ring::PlacementRules rules;
+  std::vector<ring::PlacementMember> members;
 };
 
 /// Returns the placement that the TOML describes.
 Placed placed_by(const toml::table& pool) {
   Placed placed;
-  placed.rules.hash = cluster::hash_named(pool["hash"].value<std::string>().value()).value();
+  placed.rules.hash = ring::hash_named(pool["hash"].value<std::string>().value()).value();
   placed.rules.distribution =
-      cluster::distribution_named(pool["distribution"].value<std::string>().value()).value();
+      ring::distribution_named(pool["distribution"].value<std::string>().value()).value();
   placed.rules.hash_tag = pool["hash_tag"].value<std::string>().value();
   for (const auto& each : *pool["backends"].as_array()) {
     const toml::table& backend = *each.as_table();
     const auto address = backend["address"].value<std::string>().value();
-    const auto derived = cluster::ring_name(placed.rules.distribution, address);
+    const auto derived = ring::ring_name(placed.rules.distribution, address);
     placed.members.push_back({.name = backend["name"].value_or(derived),
                               .weight = backend["weight"].value<uint32_t>().value(),
                               .on_ring = true,
@@ -176,8 +176,8 @@ TEST_CASE("the TOML places every key where the YAML does, for each hash and dist
       "  servers:\n  - 10.0.0.1:6379:1\n  - 10.0.0.2:6379:3\n  - 10.0.0.3:11211:2\n",
       "  servers:\n  - a:1:1 one\n  - a:2:1 two\n  - /run/c:5\n  - ::1:11211:2\n"};
   base::Random random(60);
-  for (uint8_t kind = 1; kind < cluster::kHashKinds; ++kind) {
-    const std::string hash(cluster::name_of(static_cast<cluster::HashKind>(kind)));
+  for (uint8_t kind = 1; kind < ring::kHashKinds; ++kind) {
+    const std::string hash(ring::name_of(static_cast<ring::HashKind>(kind)));
     for (const char* distribution : {"ketama", "modula"}) {
       for (const std::string& list : servers) {
         std::string yaml = "p:\n  listen: h:1\n  hash_tag: \"$$\"\n  hash: ";
@@ -188,8 +188,8 @@ TEST_CASE("the TOML places every key where the YAML does, for each hash and dist
             .append(list);
         const TwemproxyPool pool = read_twemproxy(yaml).value().front();
         const Placed placed = placed_by(pool_of(yaml));
-        const auto theirs = cluster::Placement::build(pool.rules(), pool.members());
-        const auto ours = cluster::Placement::build(placed.rules, placed.members);
+        const auto theirs = ring::Placement::build(pool.rules(), pool.members());
+        const auto ours = ring::Placement::build(placed.rules, placed.members);
         for (int i = 0; i < 300; ++i) {
           const std::string key = "k$" + std::to_string(random.next()) + "$";
           REQUIRE(ours.owner(key, random) == theirs.owner(key, random));

@@ -1,4 +1,4 @@
-#include "proxy/config/twemproxy_server.h"
+#include "proxy/config/twemproxy/twemproxy_server.h"
 
 #include <doctest/doctest.h>
 

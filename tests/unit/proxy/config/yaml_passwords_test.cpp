@@ -1,4 +1,4 @@
-#include "proxy/config/yaml_passwords.h"
+#include "proxy/config/twemproxy/yaml_passwords.h"
 
 #include <doctest/doctest.h>
 

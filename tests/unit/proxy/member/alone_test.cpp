@@ -2,7 +2,7 @@
 
 #include <doctest/doctest.h>
 
-#include "proxy/control/seed.h"
+#include "proxy/control/plan/seed.h"
 #include "tests/unit/proxy/config/world.h"
 
 namespace quorate::member {

@@ -1,4 +1,4 @@
-#include "proxy/member/named_members.h"
+#include "proxy/member/peers/named_members.h"
 
 #include <doctest/doctest.h>
 

@@ -7,15 +7,15 @@
 #include <set>
 #include <sstream>
 
-#include "backends/redis/replicated_command.h"
+#include "backends/redis/quorum/replicated_command.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/messages.h"
 #include "consensus/raft/crc32c.h"
 #include "proxy/member/joining.h"
 #include "proxy/member/timekeeper.h"
 #include "proxy/peer/connection.h"
-#include "proxy/relay/forward.h"
-#include "proxy/replicate/output.h"
+#include "proxy/quorum/output.h"
+#include "proxy/relay/shared/forward.h"
 
 namespace quorate::member {
 namespace {
@@ -93,7 +93,7 @@ void read_recorded_frame(const std::string& name, const std::string& bytes) {
     CHECK(group::encode(group::decode_observer_message(bytes).value()) == bytes);
   } else if (name == "reply") {
     const std::string outcome = relay::decode_forward(bytes).value().bytes;
-    CHECK(static_cast<replicate::End>(outcome.at(0)) <= replicate::End::kNotDelivered);
+    CHECK(static_cast<quorum::End>(outcome.at(0)) <= quorum::End::kNotDelivered);
   } else if (name == "request") {
     CHECK(decode_question(bytes).ok());
   } else if (name == "response") {
@@ -150,7 +150,7 @@ TEST_CASE("the numbers of the released values of enums never change") {
     return ((static_cast<int>(values) == expected++) && ...);
   };
   {
-    using enum replicate::End;
+    using enum quorum::End;
     CHECK(count_from_zero(kSucceeded, kFailed, kUnknown, kNotOwner, kNotDelivered));
   }
   {
@@ -174,12 +174,12 @@ TEST_CASE("the numbers of the released values of enums never change") {
     CHECK(count_from_zero(kUp, kEjected, kJoining, kDraining, kRemoved));
   }
   {
-    using enum cluster::Distribution;
+    using enum ring::Distribution;
     CHECK(count_from_zero(kRing, kKetama, kModula, kRandom, kLibmemcachedKetama,
                           kLibmemcachedConsistent));
   }
   {
-    using enum cluster::HashKind;
+    using enum ring::HashKind;
     CHECK(count_from_zero(kXxh3, kOneAtATime, kMd5, kCrc16, kCrc32, kCrc32a, kFnv1_64, kFnv1a_64,
                           kFnv1_32, kFnv1a_32, kHsieh, kMurmur, kJenkins));
   }

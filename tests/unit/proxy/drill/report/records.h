@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
+#include "proxy/drill/record/testimony.h"
 #include "proxy/drill/report/record.h"
-#include "proxy/drill/witness/testimony.h"
 
 namespace quorate::drill::records {
 

@@ -9,6 +9,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/limits.h"
 #include "proxy/admin/client_data.h"
 #include "proxy/drill/report/shelf.h"
 #include "proxy/drill/report/wording.h"
@@ -376,7 +377,7 @@ TEST_CASE("a report of 256 pools that all lost writes stays within its bound") {
   canaries(record).lost_writes.assign(20, {std::string(200, 'k'), std::string(200, 'c'), 0});
   record.pools.assign(256, PoolRecord(record.pools[0]));
   const std::string report = make_report(record);
-  CHECK(report.size() <= kMaxReportBytes);
+  CHECK(report.size() <= limits::kMaxReportBytes);
   CHECK(read_heading(report).value_or(Heading{}).verdict == "failed");
 }
 
@@ -419,7 +420,7 @@ TEST_CASE("a shelf refuses what is no report, and replaces an abandoned drill by
   Shelf shelf;
   for (const std::string& wrong :
        {std::string("{}"), numbered_report(0), numbered_report(UINT64_MAX),
-        numbered_report(1, kMaxReportBytes)}) {
+        numbered_report(1, limits::kMaxReportBytes)}) {
     CHECK_FALSE(shelf.keep(wrong).ok());
   }
   REQUIRE(shelf.keep(abandoned_report({.number = 3, .title = "cut"})).ok());

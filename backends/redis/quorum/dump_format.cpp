@@ -1,0 +1,229 @@
+#include "backends/redis/quorum/dump_format.h"
+
+#include <array>
+#include <utility>
+
+#include "backends/redis/quorum/rdb_reader.h"
+
+namespace quorate::redis {
+namespace {
+
+// RDB formats, by the release that introduced them.
+constexpr uint16_t kFormat70 = 10;
+constexpr uint16_t kFormat72 = 11;
+constexpr uint16_t kFormat74 = 12;
+constexpr uint16_t kFormat86 = 13;
+constexpr uint16_t kFormat88 = 14;
+/// Valkey's first format. Valkey gives other meanings to the types that came after Redis 7.2.
+constexpr uint16_t kFormatValkey = 80;
+
+// RDB types.
+constexpr uint8_t kRdbSet = 2;
+constexpr uint8_t kRdbStream70 = 19;  // the newest type that Redis 7.0 knows
+constexpr uint8_t kRdbListpackSet = 20;
+constexpr uint8_t kRdbStream72 = 21;  // adds when each consumer was last active
+constexpr uint8_t kRdbExpiringHash = 24;
+constexpr uint8_t kRdbExpiringListpackHash = 25;
+constexpr uint8_t kRdbStream86 = 26;  // adds idempotent producers
+constexpr uint8_t kRdbStream88 = 27;  // adds the entries that XNACK has released
+
+constexpr size_t kRdbFooterBytes = 2 + 8;
+constexpr size_t kRdbStreamIdBytes = 16;
+constexpr size_t kRdbTimeBytes = 8;
+
+constexpr std::string_view kDamagedDump = "its dump is damaged";
+
+uint16_t dump_format_of(uint32_t release) {
+  if (release >= 808) return kFormat88;
+  if (release >= 806) return kFormat86;
+  if (release >= 704) return kFormat74;
+  return release >= 702 ? kFormat72 : kFormat70;
+}
+
+/// CRC-64 with the Jones polynomial, reflected.
+uint64_t dump_checksum(std::string_view bytes) {
+  static constexpr auto kRemainders = [] {
+    std::array<uint64_t, 256> remainders{};
+    for (size_t i = 0; i < remainders.size(); ++i) {
+      uint64_t value = i;
+      for (int bit = 0; bit < 8; ++bit) value = value >> 1 ^ (value & 1) * 0x95ac9329ac4bc9b5u;
+      remainders[i] = value;
+    }
+    return remainders;
+  }();
+  uint64_t sum = 0;
+  for (const char byte : bytes) {
+    sum = kRemainders[(sum ^ static_cast<uint8_t>(byte)) & 0xff] ^ sum >> 8;
+  }
+  return sum;
+}
+
+/// REQUIRES: `number` has at most 32 bits.
+void append_rdb_number(uint64_t number, std::string& out) {
+  if (number < 0x40) return out.push_back(static_cast<char>(number));
+  out.push_back('\x80');
+  for (int shift = 24; shift >= 0; shift -= 8) out.push_back(static_cast<char>(number >> shift));
+}
+
+// Each rewrite returns "" or the reason for failure, and appends the type byte and value to `out`.
+
+std::string_view rewrite_listpack_set(RdbReader in, std::string& out) {
+  const std::string listpack = in.blob();
+  RdbReader entries(listpack);
+  entries.take(4 + 2);  // the size in bytes, and a capped count
+  std::string members;
+  uint64_t count = 0;
+  for (; entries.ok() && entries.rest() != "\xff"; ++count) {
+    const std::string member = entries.listpack_entry();
+    append_rdb_number(member.size(), members);
+    members += member;
+  }
+  if (!entries.ok() || !in.rest().empty()) return kDamagedDump;
+  out.push_back(kRdbSet);
+  append_rdb_number(count, out);
+  out += members;
+  return {};
+}
+
+/// Copies a stream, and leaves out the fields that an older type does not have.
+class StreamRewrite {
+ public:
+  StreamRewrite(RdbReader in, uint8_t from, uint8_t to, std::string& out)
+      : in_(in), uncopied_(in.rest()), from_(from), to_(to), out_(out) {}
+
+  std::string_view run() {
+    out_.push_back(static_cast<char>(to_));
+    for_each([this] {  // node: its first id, its entries
+      in_.skip_string();
+      in_.skip_string();
+    });
+    skip_numbers(1 + 3 * 2 + 1);  // length; last, first and highest deleted id; entries added
+    for_each([this] { group(); });
+    if (from_ >= kRdbStream86) since(kRdbStream86, [this] { producers(); });
+    out_.append(uncopied_);
+    return in_.ok() && in_.rest().empty() ? obstacle_ : kDamagedDump;
+  }
+
+ private:
+  /// Returns the count, after reading the count and that many items.
+  template <class Read>
+  uint64_t for_each(Read read) {
+    const uint64_t count = in_.number();
+    for (uint64_t i = 0; i < count && in_.ok(); ++i) read();
+    return count;
+  }
+  /// Reads a field that `type` introduced. The field is left out for an older type.
+  template <class Read>
+  void since(uint8_t type, Read read) {
+    if (to_ < type) out_.append(uncopied_.substr(0, uncopied_.size() - in_.rest().size()));
+    read();
+    if (to_ < type) uncopied_ = in_.rest();
+  }
+  void skip_numbers(int count) {
+    for (int i = 0; i < count; ++i) in_.number();
+  }
+  uint64_t skip_ids() {
+    return for_each([this] { in_.take(kRdbStreamIdBytes); });
+  }
+
+  void group() {
+    in_.skip_string();
+    skip_numbers(2 + 1);  // last id, entries read
+    for_each([this] {     // pending entry: id, time and count of deliveries
+      in_.take(kRdbStreamIdBytes + kRdbTimeBytes);
+      in_.number();
+    });
+    for_each([this] {  // consumer: name, seen, active, its pending entries
+      in_.skip_string();
+      in_.take(kRdbTimeBytes);
+      since(kRdbStream72, [this] { in_.take(kRdbTimeBytes); });
+      skip_ids();
+    });
+    if (from_ < kRdbStream88) return;
+    since(kRdbStream88, [this] {
+      if (skip_ids() != 0) obstacle_ = "a stream with entries released by XNACK needs Redis 8.8";
+    });
+  }
+
+  void producers() {
+    skip_numbers(2);  // how long ids are remembered, and how many
+    for_each([this] {
+      in_.skip_string();
+      const uint64_t ids = for_each([this] {
+        in_.skip_string();
+        skip_numbers(2);
+      });
+      if (ids != 0 && to_ < kRdbStream86) {
+        obstacle_ = "a stream with idempotent producers (XADD IDMP) needs Redis 8.6";
+      }
+    });
+    skip_numbers(2);  // statistics
+  }
+
+  RdbReader in_;
+  std::string_view uncopied_;
+  const uint8_t from_;
+  const uint8_t to_;
+  std::string& out_;
+  std::string_view obstacle_;
+};
+
+std::string_view rewrite_value(std::string_view value, uint16_t from, uint16_t to,
+                               std::string& out) {
+  RdbReader in(value);
+  const auto type = static_cast<uint8_t>(in.little_endian(1));
+  if (type > (from >= kFormatValkey ? kRdbStream72 : kRdbStream88)) {
+    return "its encoding is newer than this quorate knows";
+  }
+  if (type == kRdbListpackSet && to < kFormat72) return rewrite_listpack_set(in, out);
+  if ((type == kRdbExpiringHash || type == kRdbExpiringListpackHash) && to < kFormat74) {
+    return "a hash with fields that expire needs Redis 7.4";
+  }
+  const uint8_t newest_stream = to >= kFormat88   ? kRdbStream88
+                                : to >= kFormat86 ? kRdbStream86
+                                : to >= kFormat72 ? kRdbStream72
+                                                  : kRdbStream70;
+  const bool is_stream = type == kRdbStream72 || type >= kRdbStream86;
+  if (is_stream && type > newest_stream) return StreamRewrite(in, type, newest_stream, out).run();
+  out.append(value);
+  return {};
+}
+
+}  // namespace
+
+std::string_view rewrite_dump_for(uint32_t release, std::string& dump) {
+  if (dump.size() <= kRdbFooterBytes) return kDamagedDump;
+  RdbReader in(dump);
+  const std::string_view value = in.take(dump.size() - kRdbFooterBytes);
+  const auto from = static_cast<uint16_t>(in.little_endian(2));
+  const uint16_t wanted = dump_format_of(release);
+  if (from <= wanted) return {};
+  // A new checksum must not cover up damage.
+  if (in.little_endian(8) != dump_checksum({dump.data(), value.size() + 2})) return kDamagedDump;
+  std::string_view obstacle;
+  for (uint16_t to = wanted; to < from && to <= kFormat88; ++to) {
+    std::string older;
+    const std::string_view why = rewrite_value(value, from, to, older);
+    if (why == kDamagedDump) return why;
+    if (why.empty()) {
+      append_dump_footer(to, older);
+      dump = std::move(older);
+      break;
+    }
+    obstacle = why;
+  }
+  return obstacle;
+}
+
+void append_dump_footer(uint16_t format, std::string& dump) {
+  dump.push_back(static_cast<char>(format));
+  dump.push_back(static_cast<char>(format >> 8));
+  const uint64_t sum = dump_checksum(dump);
+  for (int shift = 0; shift < 64; shift += 8) dump.push_back(static_cast<char>(sum >> shift));
+}
+
+bool is_dump_format_error(std::string_view error) {
+  return error.starts_with("ERR DUMP payload version");
+}
+
+}  // namespace quorate::redis

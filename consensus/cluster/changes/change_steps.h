@@ -1,0 +1,200 @@
+// The steps of each change: checking that the change is allowed, carrying it out, and for some
+// changes, advising against it. Only cluster_change.cpp calls the steps, and always check() first.
+//
+// member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
+// slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
+// shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
+// pool_rules.cpp: the validation of settings.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "consensus/cluster/cluster_change.h"
+
+namespace quorate::cluster::steps {
+
+using Verdict = std::optional<Refusal>;
+
+inline Verdict refuse(RefusalKind kind, std::string text) { return Refusal{kind, std::move(text)}; }
+inline Verdict no_such(const char* what) {
+  return refuse(RefusalKind::kNotFound, std::string("there is no such ") + what);
+}
+
+Verdict check(const ClusterMap& map, const FoundCluster& change);
+Verdict check(const ClusterMap& map, const AddMember& change);
+Verdict check(const ClusterMap& map, const DescribeMember& change);
+Verdict check(const ClusterMap& map, const RemoveMember& change);
+Verdict check(const ClusterMap& map, const OpenSession& change);
+Verdict check(const ClusterMap& map, const EndSession& change);
+Verdict check(const ClusterMap& map, const DefinePool& change);
+Verdict check(const ClusterMap& map, const RemovePool& change);
+Verdict check(const ClusterMap& map, const AddBackend& change);
+Verdict check(const ClusterMap& map, const EjectBackend& change);
+Verdict check(const ClusterMap& map, const ReadyBackend& change);
+Verdict check(const ClusterMap& map, const DrainBackend& change);
+Verdict check(const ClusterMap& map, const RemoveBackend& change);
+Verdict check(const ClusterMap& map, const NoteIdentity& change);
+Verdict check(const ClusterMap& map, const AdmitBackend& change);
+Verdict check(const ClusterMap& map, const DismissBackend& change);
+Verdict check(const ClusterMap& map, const SetSlotOwner& change);
+Verdict check(const ClusterMap& map, const ExcludeOwners& change);
+Verdict check(const ClusterMap& map, const RaiseSlotConfiguration& change);
+Verdict check(const ClusterMap& map, const TakeLease& change);
+Verdict check(const ClusterMap& map, const RenewLease& change);
+Verdict check(const ClusterMap& map, const EndLease& change);
+Verdict check(const ClusterMap& map, const Recover& change);
+Verdict check(const ClusterMap& map, const BeginMove& change);
+Verdict check(const ClusterMap& map, const EndMove& change);
+Verdict check(const ClusterMap& map, const ThawSlots& change);
+Verdict check(const ClusterMap& map, const RaiseRules& change);
+Verdict check(const ClusterMap& map, const NoteRelease& change);
+Verdict check(const ClusterMap& map, const NotePools& change);
+Verdict check(const ClusterMap& map, const SetShard& change);
+Verdict check(const ClusterMap& map, const RemoveShard& change);
+Verdict check(const ClusterMap& map, const NoteLoss& change);
+Verdict check(const ClusterMap& map, const NoteObstacle& change);
+Verdict check(const ClusterMap& map, const AdoptServers& change);
+Verdict check(const ClusterMap& map, const NoteBusyScripts& change);
+Verdict check(const ClusterMap& map, const AllowScript& change);
+Verdict check(const ClusterMap& map, const BeginDrill& change);
+Verdict check(const ClusterMap& map, const BeginFault& change);
+Verdict check(const ClusterMap& map, const EndDrill& change);
+
+/// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
+Verdict advise(const ClusterMap& map, const DefinePool& change);
+Verdict advise(const ClusterMap& map, const AddBackend& change);
+Verdict advise(const ClusterMap& map, const EjectBackend& change);
+
+Applied carry_out(ClusterMap& map, const FoundCluster& change);
+Applied carry_out(ClusterMap& map, const AddMember& change);
+Applied carry_out(ClusterMap& map, const DescribeMember& change);
+Applied carry_out(ClusterMap& map, const RemoveMember& change);
+Applied carry_out(ClusterMap& map, const OpenSession& change);
+Applied carry_out(ClusterMap& map, const EndSession& change);
+Applied carry_out(ClusterMap& map, const DefinePool& change);
+Applied carry_out(ClusterMap& map, const RemovePool& change);
+Applied carry_out(ClusterMap& map, const AddBackend& change);
+Applied carry_out(ClusterMap& map, const EjectBackend& change);
+Applied carry_out(ClusterMap& map, const ReadyBackend& change);
+Applied carry_out(ClusterMap& map, const DrainBackend& change);
+Applied carry_out(ClusterMap& map, const RemoveBackend& change);
+Applied carry_out(ClusterMap& map, const NoteIdentity& change);
+Applied carry_out(ClusterMap& map, const AdmitBackend& change);
+Applied carry_out(ClusterMap& map, const DismissBackend& change);
+Applied carry_out(ClusterMap& map, const SetSlotOwner& change);
+Applied carry_out(ClusterMap& map, const ExcludeOwners& change);
+Applied carry_out(ClusterMap& map, const RaiseSlotConfiguration& change);
+Applied carry_out(ClusterMap& map, const TakeLease& change);
+Applied carry_out(ClusterMap& map, const RenewLease& change);
+Applied carry_out(ClusterMap& map, const EndLease& change);
+Applied carry_out(ClusterMap& map, const Recover& change);
+Applied carry_out(ClusterMap& map, const BeginMove& change);
+Applied carry_out(ClusterMap& map, const EndMove& change);
+Applied carry_out(ClusterMap& map, const ThawSlots& change);
+Applied carry_out(ClusterMap& map, const RaiseRules& change);
+Applied carry_out(ClusterMap& map, const NoteRelease& change);
+Applied carry_out(ClusterMap& map, const NotePools& change);
+Applied carry_out(ClusterMap& map, const SetShard& change);
+Applied carry_out(ClusterMap& map, const RemoveShard& change);
+Applied carry_out(ClusterMap& map, const NoteLoss& change);
+Applied carry_out(ClusterMap& map, const NoteObstacle& change);
+Applied carry_out(ClusterMap& map, const AdoptServers& change);
+Applied carry_out(ClusterMap& map, const NoteBusyScripts& change);
+Applied carry_out(ClusterMap& map, const AllowScript& change);
+Applied carry_out(ClusterMap& map, const BeginDrill& change);
+Applied carry_out(ClusterMap& map, const BeginFault& change);
+Applied carry_out(ClusterMap& map, const EndDrill& change);
+
+// ---- Slots (slot_changes.cpp).
+
+/// Creates all slots of a new pool, each with its first candidate as owner and its target members.
+void lay_out_slots(const ClusterMap& map, Pool& pool);
+/// Removes a backend that has lost its data from all slots. Its places stay reserved, because the
+/// backend may return with its persisted data.
+void empty_places_of(Pool& pool, BackendSerial backend);
+/// Marks the places reserved for `former` as incomplete, because that backend has evicted keys.
+void note_gaps(Pool& pool, BackendSerial former);
+/// Cancels the reserved places of a backend that was emptied or given up.
+void forget_former(Pool& pool, BackendSerial backend);
+/// Returns true if the backend is a member of a slot or has a reserved place.
+bool has_places(const Pool& pool, BackendSerial backend);
+/// Returns true if the backend has a reserved place in a slot that has lost its majority.
+bool may_have_the_rest(const Pool& pool, BackendSerial backend);
+/// Returns the number of slots that have the backend as an old or a new member.
+uint32_t slots_with(const Pool& pool, BackendSerial backend);
+/// Returns true if the runs differ only in their slot range.
+bool is_one_run(const SlotRun& one, const SlotRun& other);
+/// Returns `runs` with equal neighbours merged.
+std::vector<SlotRun> joined(const std::vector<SlotRun>& runs);
+void assign_missing_owners(const ClusterMap& map, Pool& pool);
+/// Assigns each slot without a live owner to its first candidate, in all pools.
+void assign_missing_owners(ClusterMap& map);
+/// Ends all sessions. The next ones get numbers from `least` on.
+void renew_sessions(ClusterMap& map, uint32_t least);
+/// Reassigns every slot to its first candidate. Called when a coordinator joins.
+void spread_owners(ClusterMap& map);
+void spread_owners(const ClusterMap& map, Pool& pool);
+void raise_configurations(Pool& pool, uint16_t first, uint16_t count, uint32_t by);
+/// Returns true if raising the configurations would overflow.
+bool configurations_end(const Pool& pool, uint16_t first, uint16_t count, uint32_t by);
+
+/// Sets Pool::is_plain_text from the members' files, if any has the pool (pool_access.cpp).
+void note_plain_text(const ClusterMap& map, Pool& pool);
+
+// ---- Pools (pool_changes.cpp).
+
+/// Brings a pool's shards and spares in line with its backends, and gives the pool a new epoch if
+/// its view differs from `before`. Returns the pool's epoch.
+uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before);
+
+/// Applies `edit` to a pool or its backends, then settles the ring. Returns the pool's epoch.
+template <class Edit>
+uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
+  const PoolView before = view_of(map, map.pools.at(serial));
+  edit();
+  return settle_ring(map, serial, before);
+}
+
+// ---- Settings (pool_rules.cpp).
+
+/// Returns an error text if the rules are invalid.
+std::optional<std::string> problem_with(const PoolRules& rules);
+/// Returns an error text if `placement` cannot place the backends.
+std::optional<std::string> problem_with(const ring::PlacementRules& placement,
+                                        const std::vector<BackendRules>& backends);
+/// Returns an error text if the pool's rules cannot place its backends.
+std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool);
+/// Returns the rules of the pool's backends, except for removed backends.
+std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool);
+
+// ---- Shards (shard_changes.cpp).
+
+/// Returns an error text if the shard breaks an invariant.
+std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
+                                        const Shard& shard);
+/// Returns true if a pool with these settings has shards.
+bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends);
+/// Returns an error text if a pool with shards cannot have these settings.
+std::optional<std::string> shards_problem(const PoolRules& rules,
+                                          const std::vector<BackendRules>& backends);
+/// Creates the shards that new backends name, led by the oldest of them. Forgets removed followers,
+/// and shards whose primary is removed.
+void settle_shards(const ClusterMap& map, Pool& pool);
+/// Begins to fence the proxies that do not know the pool as it is now. Does nothing unless the pool
+/// has Redis shards with replicas.
+void raise_fences(Pool& pool);
+void raise_views(Pool& pool, uint32_t by);
+
+// ---- Losses (loss_changes.cpp).
+
+/// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.
+void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next);
+void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change);
+
+// ---- Text.
+
+inline bool fits(const std::string& text) { return text.size() <= kMaxNameBytes; }
+inline bool is_name(const std::string& text) { return !text.empty() && fits(text); }
+
+}  // namespace quorate::cluster::steps

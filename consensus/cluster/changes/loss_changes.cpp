@@ -1,0 +1,166 @@
+// Changes that tell the operator about shards: what a failover lost (NoteLoss), and why a server
+// does not follow (NoteObstacle). None of them changes a ring.
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/fields.h"
+#include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/failover_mutation.h"
+
+namespace quorate::cluster::steps {
+namespace {
+
+bool is_valid(const LossFindings& findings) {
+  return fits(findings.stream) && fits(findings.remark) && fits(findings.member) &&
+         fits(findings.file) &&
+         std::max({findings.unix_seconds, findings.writes, findings.bytes, findings.keys,
+                   findings.offset}) <= base::kMaxFieldNumber;
+}
+
+void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base::kMaxFieldNumber); }
+
+LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
+  if (primary == before.primary) return LossCause::kDemotion;
+  if (primary.backend == before.primary.backend) return LossCause::kRestart;
+  const Follower* follower = before.find_follower(primary.backend);
+  const bool counted = follower != nullptr && follower->server == primary &&
+                       follower->stage == FollowerStage::kCounts;
+  return counted ? LossCause::kTakeover : LossCause::kGivenUp;
+}
+
+/// A cache may forget any key. Each acknowledged write of `all` is at the follower, once no proxy
+/// can acknowledge by an older consistency.
+bool is_harmless(const PoolRules& rules, const Shard& shard, LossCause cause) {
+  const bool all_keys_wait =
+      rules.consistency == Consistency::kAll &&
+      (!shard.is_fencing || mutated(ShardMutation::kHarmlessBeforeFence)) &&
+      std::ranges::count(rules.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
+  return rules.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
+}
+
+/// Drops the oldest records, but those that are not final last.
+void drop_old_losses(Pool& pool) {
+  std::vector<Loss>& records = pool.losses.records;
+  while (records.size() > std::max(kLossesKept, 2 * pool.shards.size())) {
+    const auto newest = records.end() - 1;
+    const auto done = std::find_if(records.begin(), newest,
+                                   [](const Loss& loss) { return loss.findings.is_final(); });
+    records.erase(done != newest ? done : records.begin());
+  }
+}
+
+}  // namespace
+
+void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
+  const bool goes_on = before.primary == next.primary &&
+                       (before.since == next.since || pool.rules.protocol != Protocol::kRedis);
+  if (goes_on || before.primary.run_id.empty()) return;
+  const LossCause cause = cause_of_change(before, next.primary);
+  // A memcached primary that drains needs no heir, because no command waits for the hand-over.
+  const bool is_planned =
+      before.heir == next.primary.backend ||
+      (pool.rules.protocol == Protocol::kMemcached &&
+       map.backends.at(before.primary.backend).state == BackendState::kDraining);
+  if (cause == LossCause::kTakeover && is_planned) return;
+  add_to_sum(pool.losses.count, 1);
+  pool.losses.records.push_back(
+      {.number = pool.losses.count,
+       .shard = next.name,
+       .view = next.view,
+       .cause = cause,
+       .former = before.primary,
+       .successor = next.primary.backend,
+       .former_address = map.backends.at(before.primary.backend).rules.address,
+       .successor_address = map.backends.at(next.primary.backend).rules.address});
+  LossFindings& findings = pool.losses.records.back().findings;
+  const Enlisted* successor = before.find_enlisted(next.primary.backend);
+  if (successor != nullptr && successor->has_diverged) {
+    // Its offset covers the commands that it has skipped, so no count can find them.
+    findings = {.stage = LossStage::kEstimated,
+                .remark = "the new primary had failed to apply replicated commands"};
+  } else if (cause == LossCause::kRestart &&
+             std::ranges::any_of(before.enlisted, &Enlisted::has_diverged)) {
+    findings = {.stage = LossStage::kEstimated,
+                .remark =
+                    "the primary has restarted, and a replica that may have newer data had "
+                    "failed to apply replicated commands"};
+  } else if (cause == LossCause::kDemotion) {
+    findings = {.stage = LossStage::kEstimated,
+                .remark = "the primary has been a replica, so its data may have been replaced"};
+  } else if (is_harmless(pool.rules, before, cause)) {
+    findings.stage = LossStage::kHarmless;
+  }
+  drop_old_losses(pool);
+}
+
+void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& change) {
+  const SetShard::OutsideWrites& outside = change.outside;
+  if (outside.server.backend == BackendSerial{}) return;
+  const BackendSerial primary = change.next.primary.backend;
+  add_to_sum(pool.losses.count, 1);
+  add_to_sum(pool.losses.estimated_writes, outside.count);
+  pool.losses.records.push_back(
+      {.number = pool.losses.count,
+       .shard = change.next.name,
+       .view = change.next.view,
+       .cause = LossCause::kRejoin,
+       .former = outside.server,
+       .successor = primary,
+       .former_address = map.backends.at(outside.server.backend).rules.address,
+       .successor_address = map.backends.at(primary).rules.address,
+       .findings = {.stage = LossStage::kUnread,
+                    .has_size = outside.count != 0,
+                    .writes = outside.count,
+                    .stream = outside.stream,
+                    .offset = outside.offset}});
+  drop_old_losses(pool);
+}
+
+Verdict check(const ClusterMap& map, const NoteLoss& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  const std::vector<Loss>& records = pool->second.losses.records;
+  const auto loss = std::ranges::find(records, change.number, &Loss::number);
+  if (loss == records.end()) return no_such("failover");
+  if (!is_valid(change.findings)) return refuse(RefusalKind::kInvalid, "the findings are too long");
+  const LossFindings& known = loss->findings;
+  const LossStage stage = change.findings.stage;
+  const bool adds_time =
+      stage == known.stage && known.unix_seconds == 0 && stage != LossStage::kNew;
+  const bool advances =
+      adds_time || (!known.is_final() && stage > known.stage && stage != LossStage::kHarmless);
+  if (!advances) return refuse(RefusalKind::kConflict, "the failover has newer findings");
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const NoteLoss& change) {
+  Losses& losses = map.pools.at(change.pool).losses;
+  Loss& loss = *std::ranges::find(losses.records, change.number, &Loss::number);
+  const LossFindings replaced = std::exchange(loss.findings, change.findings);
+  losses.estimated_writes -= std::min(losses.estimated_writes, replaced.writes);
+  if (loss.findings.stage == LossStage::kCounted) {
+    add_to_sum(losses.counted_writes, loss.findings.writes);
+    add_to_sum(losses.counted_bytes, loss.findings.bytes);
+  } else {
+    add_to_sum(losses.estimated_writes, loss.findings.writes);
+  }
+  return {number(change.pool), 0};
+}
+
+Verdict check(const ClusterMap& map, const NoteObstacle& change) {
+  if (!map.backends.contains(change.backend)) return no_such("backend");
+  const Obstacle& obstacle = change.obstacle;
+  if (std::max(obstacle.text.size(), obstacle.warning.size()) > kMaxTextBytes ||
+      obstacle.next_attempt > base::kMaxFieldNumber || !fits(obstacle.foreign.origin.pool) ||
+      !fits(obstacle.foreign.origin.part)) {
+    return refuse(RefusalKind::kInvalid, "the obstacle is too long");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const NoteObstacle& change) {
+  map.backends.at(change.backend).obstacle = change.obstacle;
+  return {number(change.backend), 0};
+}
+
+}  // namespace quorate::cluster::steps

@@ -1,0 +1,225 @@
+// Changes of shards: who leads and who follows (SetShard), and which shards a pool has.
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "consensus/base/fields.h"
+#include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/shard_name.h"
+
+namespace quorate::cluster::steps {
+namespace {
+
+bool is_server_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
+                  BackendSerial serial) {
+  const auto found = map.backends.find(serial);
+  if (found == map.backends.end()) return false;
+  const Backend& backend = found->second;
+  return backend.pool == pool.serial && backend.state != BackendState::kRemoved &&
+         shard_name_of(backend.rules) == shard.name;
+}
+
+/// Forgets the followers that have left the pool. Returns false if the primary has left.
+bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shard) {
+  const size_t gone = std::erase_if(shard.followers, [&](const Follower& follower) {
+    return !is_server_of(map, pool, shard, follower.server.backend);
+  });
+  if (gone > 0) ++shard.index;
+  if (shard.find_follower(shard.heir) == nullptr) shard.heir = {};
+  return is_server_of(map, pool, shard, shard.primary.backend);
+}
+
+/// Lets other shards release the servers of a shard that goes, as far as their lists have room.
+void bequeath_enlisted(Pool& pool, const std::string& name) {
+  const Shard& removed = *pool.find_shard(name);
+  for (Enlisted one : removed.enlisted) {
+    const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
+      return shard.name != name && shard.enlisted.size() < kMaxEnlisted &&
+             shard.index < kMaxShardNumber;
+    });
+    if (other == pool.shards.end()) return;
+    if (one.removed_shard.empty()) one.removed_shard = name;
+    if (one.server == removed.primary) one.fence = removed.view + 1;
+    other->enlisted.push_back(std::move(one));
+    ++other->index;
+  }
+}
+
+/// A new primary needs a fence, because proxies with an old map would go on using the former one.
+void fence_former_primary(const Shard& before, Shard& next) {
+  if (next.since == before.since) return;
+  next.fence = std::max(next.fence, next.since);
+  Enlisted* former = next.find_enlisted(before.primary.backend);
+  if (former != nullptr && former->server == before.primary) former->fence = next.fence;
+  if (Enlisted* primary = next.find_enlisted(next.primary.backend)) primary->fence = 0;
+}
+
+}  // namespace
+
+std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
+                                        const Shard& shard) {
+  if (std::max(shard.since, shard.fence) > shard.view) {
+    return "a reign or a fence cannot begin after the view";
+  }
+  if (shard.index > kMaxShardNumber || shard.view > kMaxShardNumber) {
+    return "the numbers of the shard are used up";
+  }
+  std::set<BackendSerial> seen;
+  const auto is_valid = [&](const ShardServer& server) {
+    return is_server_of(map, pool, shard, server.backend) && fits(server.run_id) &&
+           seen.insert(server.backend).second;
+  };
+  if (!is_valid(shard.primary) ||
+      !std::ranges::all_of(shard.followers, is_valid, &Follower::server)) {
+    return "primary and followers must be different servers of the shard";
+  }
+  if (shard.heir != BackendSerial{} && shard.find_follower(shard.heir) == nullptr) {
+    return "only a follower can take over the lead";
+  }
+  const auto is_short = [](const Enlisted& one) {
+    return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
+  };
+  if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
+      shard.unverified.size() > kMaxShardServers || shard.rollbacks.size() > kRollbacksKept ||
+      !std::ranges::all_of(shard.enlisted, is_short)) {
+    return "the notes about the servers of the shard are too long";
+  }
+  return std::nullopt;
+}
+
+bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends) {
+  return has_followers(rules.consistency) ||
+         std::ranges::any_of(backends, [](const auto& one) { return !one.shard.empty(); });
+}
+
+std::optional<std::string> shards_problem(const PoolRules& rules,
+                                          const std::vector<BackendRules>& backends) {
+  if (rules.versioned()) return "a pool with a quorum has no shards";
+  if (rules.on_eject == OnEject::kSpare ||
+      std::ranges::any_of(backends, std::identity(), &BackendRules::spare)) {
+    return "a pool with shards has no spares: a follower takes the place of its primary";
+  }
+  std::map<std::string_view, std::vector<const BackendRules*>> shards;
+  for (const BackendRules& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
+  for (const auto& [name, servers] : shards) {
+    if (servers.size() > kMaxShardServers) {
+      return "shard " + shown_shard_name(name) + " can have at most " +
+             std::to_string(kMaxShardServers) + " servers";
+    }
+    const uint32_t weight = servers.front()->weight;
+    if (std::ranges::any_of(servers, [&](const auto* one) { return one->weight != weight; })) {
+      return "the servers of shard " + shown_shard_name(name) + " must have the same weight";
+    }
+  }
+  return std::nullopt;
+}
+
+void settle_shards(const ClusterMap& map, Pool& pool) {
+  const std::vector<BackendRules> backends = rules_of_backends(map, pool.serial);
+  if (pool.shards.empty() && !needs_shards(pool.rules, backends)) return;
+  std::erase_if(pool.shards,
+                [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
+    const std::string& name = shard_name_of(backend.rules);
+    if (pool.find_shard(name) != nullptr) continue;
+    const bool is_new =
+        has_followers(pool.rules.consistency) && backend.state == BackendState::kJoining;
+    // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
+    const bool opens = pool.rules.protocol == Protocol::kRedis &&
+                       !has_followers(pool.rules.consistency) &&
+                       std::ranges::any_of(pool.shards, &Shard::is_open);
+    Shard& shard =
+        pool.shards.emplace_back(Shard{.name = name, .primary = {serial}, .is_new = is_new});
+    if (opens) shard.view = shard.since = 1;
+  }
+}
+
+void raise_fences(Pool& pool) {
+  if (pool.rules.protocol != Protocol::kRedis || !has_followers(pool.rules.consistency)) return;
+  for (Shard& shard : pool.shards) {
+    if (shard.is_new || std::max(shard.index, shard.view) >= kMaxShardNumber) continue;
+    ++shard.index;
+    shard.is_fencing = true;
+    if (shard.is_open()) shard.fence = ++shard.view;
+  }
+}
+
+void raise_views(Pool& pool, uint32_t by) {
+  const auto raised = [&](uint32_t number) {
+    return static_cast<uint32_t>(std::min<uint64_t>(uint64_t{number} + by, kMaxShardNumber));
+  };
+  for (Shard& shard : pool.shards) {
+    shard.index = raised(shard.index);
+    if (shard.is_open()) shard.view = raised(shard.view);
+  }
+}
+
+Verdict check(const ClusterMap& map, const SetShard& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  const Shard& next = change.next;
+  const Shard* shard = pool->second.find_shard(next.name);
+  if (shard == nullptr) return no_such("shard");
+  if (shard->index != next.index) {
+    return refuse(RefusalKind::kConflict,
+                  "shard " + shown_shard_name(next.name) + " has changed in the meantime");
+  }
+  if (next.index >= kMaxShardNumber) {
+    return refuse(RefusalKind::kLimit, "the numbers of the shard are used up");
+  }
+  if (next.view < shard->view || next.since < shard->since || next.fence < shard->fence) {
+    return refuse(RefusalKind::kInvalid, "the view of a shard cannot go back");
+  }
+  if (auto problem = problem_with(map, pool->second, next)) {
+    return refuse(RefusalKind::kInvalid, *problem);
+  }
+  const SetShard::OutsideWrites& outside = change.outside;
+  if (outside.server.backend != BackendSerial{} &&
+      (!is_server_of(map, pool->second, next, outside.server.backend) ||
+       !fits(outside.server.run_id) || !fits(outside.stream) ||
+       std::max(outside.count, outside.offset) > base::kMaxFieldNumber)) {
+    return refuse(RefusalKind::kInvalid, "the writes outside the shard are not valid");
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const SetShard& change) {
+  const uint64_t epoch = change_ring(map, change.pool, [&] {
+    Shard& shard =
+        *std::ranges::find(map.pools.at(change.pool).shards, change.next.name, &Shard::name);
+    record_loss(map, map.pools.at(change.pool), shard, change.next);
+    record_outside_writes(map, map.pools.at(change.pool), change);
+    const Shard before = std::exchange(shard, change.next);
+    if (map.pools.at(change.pool).rules.protocol == Protocol::kRedis) {
+      fence_former_primary(before, shard);
+    }
+    if (shard.is_open()) shard.is_new = false;
+    ++shard.index;
+  });
+  return {number(change.pool), epoch};
+}
+
+Verdict check(const ClusterMap& map, const RemoveShard& change) {
+  const auto pool = map.pools.find(change.pool);
+  if (pool == map.pools.end()) return no_such("pool");
+  if (pool->second.find_shard(change.name) == nullptr) return no_such("shard");
+  if (pool->second.shards.size() == 1) {
+    return refuse(RefusalKind::kFloor,
+                  change.name + " is the last shard of " + pool->second.rules.name);
+  }
+  return std::nullopt;
+}
+
+Applied carry_out(ClusterMap& map, const RemoveShard& change) {
+  const uint64_t epoch = change_ring(map, change.pool, [&] {
+    bequeath_enlisted(map.pools.at(change.pool), change.name);
+    std::erase_if(map.backends, [&](const auto& entry) {
+      const Backend& backend = entry.second;
+      return backend.pool == change.pool && shard_name_of(backend.rules) == change.name;
+    });
+  });
+  return {number(change.pool), epoch};
+}
+
+}  // namespace quorate::cluster::steps

@@ -1,0 +1,197 @@
+#include "consensus/failover/admission.h"
+
+#include <algorithm>
+
+#include "consensus/cluster/failover_mutation.h"
+
+namespace quorate::failover {
+namespace {
+
+/// Servers that were sized by their machines' memory differ a little.
+constexpr uint64_t kMemoryTolerancePercent = 1;
+/// Valkey descends from this release of Redis.
+constexpr uint32_t kCommonRelease = 702;
+
+std::string name_of(const Software& software) {
+  return (software.is_valkey ? "Valkey " : "Redis ") + std::to_string(software.release / 100) +
+         '.' + std::to_string(software.release % 100);
+}
+
+/// Returns true if the data of one server has come from the other, or both from a third.
+bool are_related(const Sighting& one, const Sighting& other) {
+  const auto is_shared = [&](const std::string& history) {
+    return !history.empty() && (history == other.history || history == other.former_history);
+  };
+  return is_shared(one.history) || is_shared(one.former_history);
+}
+
+std::string advice_to_empty(const Sighting& server) {
+  const bool needs_replicas = server.settings.limits.min_replicas != 0;
+  return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
+         (needs_replicas ? "set min-replicas-to-write to 0, " : "") +
+         cluster::advice_to_flush(server.keys);
+}
+
+std::string objection_to_data(const cluster::Shard& shard, const Sighting& primary,
+                              cluster::BackendSerial backend, const Sighting& server) {
+  if (server.keys == 0) return {};
+  const std::string flush = advice_to_empty(server);
+  const cluster::Enlisted* known = shard.find_enlisted(backend);
+  if (is_spared(shard, backend, server)) {
+    return "has keys that its primary lost in a restart: " + flush;
+  }
+  if (known != nullptr && (has_data_of_shard(*known, server) ||
+                           (!known->released.is_set && are_related(primary, server)))) {
+    return {};
+  }
+  if (server.is_replica && server.history == primary.history) return {};
+  if (server.view > shard.view) {
+    return "has keys of a newer view than this shard has reached, so they may be newer than the "
+           "primary's: " +
+           flush;
+  }
+  const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0;
+  if ((server.view != 0 && !is_unverified) || mutated(cluster::ShardMutation::kAdmitStranger))
+    return {};
+  if (primary.keys == 0) {
+    return "has " + std::to_string(server.keys) +
+           " keys, and its primary has none: to serve these "
+           "keys, remove the primary with quorate backend remove --force";
+  }
+  return "has other keys, which a join would delete: use an empty server, or " + flush;
+}
+
+}  // namespace
+
+uint64_t offset_of_data(const Sighting& server) {
+  // A server that loads a snapshot as a primary begins a new stream, and its expired keys move on.
+  const uint64_t offset = server.is_replica ? server.offset : server.former_end;
+  return offset > 1 ? offset : 0;
+}
+
+bool is_spared(const cluster::Shard& shard, cluster::BackendSerial backend,
+               const Sighting& server) {
+  if (server.keys == 0) return false;
+  const uint64_t offset = offset_of_data(server);
+  const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
+    // An append-only file gives no offset.
+    return server.view == one.to_view
+               ? server.view != 0 && offset == 0 && server.appends && server.keys > one.keys
+               : server.view > one.to_view && server.view <= one.from_view;
+  });
+  const cluster::Enlisted* known = shard.find_enlisted(backend);
+  if (is_later || known == nullptr || known->spared_above == cluster::Enlisted::kNotSpared)
+    return is_later;
+  if (server.view == 0 || server.view > known->spared_above) return true;
+  if (server.view < known->spared_above ||
+      known->spared_after == cluster::Enlisted::kHasAllOfView) {
+    return false;
+  }
+  return offset == 0 ? server.appends : offset > known->spared_after;
+}
+
+bool has_data_of_shard(const cluster::Enlisted& known, const Sighting& server) {
+  // A released server may have been emptied and used for something else.
+  return server.view != 0 || (server.run_id == known.server.run_id && !known.released.is_set);
+}
+
+bool has_apply_errors(const cluster::Enlisted* known, const Sighting& server) {
+  if (mutated(cluster::ShardMutation::kIgnoreApplyErrors)) return false;
+  if (known != nullptr && known->server.run_id == server.run_id) {
+    return server.apply_errors > known->apply_errors;
+  }
+  return server.is_replica && server.apply_errors != 0;
+}
+
+std::string objection_to_software(const Sighting& primary, const Sighting& server) {
+  constexpr const char* kEffect = ", so it could not apply all that the primary sends";
+  const Software& needed = primary.software;
+  const Software& own = server.software;
+  const bool is_compatible = own.release >= needed.release && (own.is_valkey == needed.is_valkey ||
+                                                               needed.release <= kCommonRelease);
+  if (!is_compatible && !mutated(cluster::ShardMutation::kOlderReplicaJoins)) {
+    return "runs " + name_of(own) + ", and its primary " + name_of(needed) + kEffect +
+           ": give it the primary's release";
+  }
+  for (const auto& [name, version] : needed.modules) {
+    const auto module = own.modules.find(name);
+    if (module != own.modules.end() && module->second >= version) continue;
+    return (module == own.modules.end() ? "lacks" : "has an older version of") +
+           std::string(" its primary's module ") + name + kEffect;
+  }
+  const auto& of_replica = server.capabilities.unknown_writes;
+  if (const auto& of_primary = primary.capabilities.unknown_writes; of_replica && of_primary) {
+    for (const std::string& command : *of_replica) {
+      if (std::ranges::binary_search(*of_primary, command)) continue;
+      return "does not know " + command + " (rename-command), unlike its primary" + kEffect;
+    }
+  }
+  if (server.settings.databases < primary.settings.databases) {
+    return "has fewer databases (" + std::to_string(server.settings.databases) +
+           ") than its primary (" + std::to_string(primary.settings.databases) + ")" + kEffect;
+  }
+  return {};
+}
+
+std::string objection_to_memory(const Settings& primary, const Settings& server) {
+  if (server.max_memory == 0) return {};
+  const uint64_t needed = primary.max_memory - primary.max_memory / 100 * kMemoryTolerancePercent;
+  if (primary.max_memory == 0 || server.max_memory < needed) {
+    return "has a smaller maxmemory (" + std::to_string(server.max_memory) +
+           ") than its primary (" +
+           (primary.max_memory == 0 ? "no limit" : std::to_string(primary.max_memory)) +
+           "), so it could not keep all keys";
+  }
+  if (server.policy == primary.policy) return {};
+  return "has another maxmemory-policy (" + server.policy + ") than its primary (" +
+         primary.policy + ")";
+}
+
+std::string objection_to_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
+                              const Sighting& server) {
+  for (const auto& [serial, other] : map.backends) {
+    // An ejected backend may be a former address of the server.
+    if (serial == backend || other.state == cluster::BackendState::kEjected ||
+        other.state == cluster::BackendState::kRemoved) {
+      continue;
+    }
+    const cluster::Shard* shard = cluster::shard_of(map, other);
+    const bool leads = shard != nullptr && shard->primary.backend == serial &&
+                       shard->primary.run_id == server.run_id;
+    if (!leads && !other.run_id.starts_with(server.run_id)) continue;
+    return "is the same server as " + map.pools.at(other.pool).rules.name + "/" + other.rules.name;
+  }
+  return {};
+}
+
+std::string objection_to_role(const Sighting& server) {
+  if (server.is_cluster) return "runs with cluster-enabled yes";
+  if (server.has_sentinel) {
+    return "is managed by a Sentinel, which would undo a failover: remove it there (SENTINEL "
+           "REMOVE)";
+  }
+  return {};
+}
+
+std::string objection_to_join(const cluster::Shard& shard, const Sighting& primary,
+                              cluster::BackendSerial backend, const Sighting& server) {
+  if (server.run_id == primary.run_id) return "is the same server as its primary";
+  if (auto words = objection_to_role(server); !words.empty()) return words;
+  if (!server.capabilities.refusal.empty()) return server.capabilities.refusal;
+  if (!server.complaint.empty()) return "refuses " + server.complaint;
+  if (auto words = objection_to_role(primary); !words.empty()) return "has a primary that " + words;
+  if (const std::string& words = primary.capabilities.refusal; !words.empty()) {
+    return "has a primary that " + words;
+  }
+  if (!primary.complaint.empty()) return "has a primary that refuses " + primary.complaint;
+  if (auto words = objection_to_data(shard, primary, backend, server); !words.empty()) return words;
+  if (auto words = objection_to_software(primary, server); !words.empty()) return words;
+  if (server.is_replica && has_apply_errors(shard.find_enlisted(backend), server)) {
+    return "has skipped replicated commands that it could not run (unexpected_error_replies in "
+           "INFO; its log names them): remove the cause, then restart it or send it CONFIG "
+           "RESETSTAT";
+  }
+  return objection_to_memory(primary.settings, server.settings);
+}
+
+}  // namespace quorate::failover

@@ -1,0 +1,29 @@
+// What the group's leader knows about a Redis server of a shard beyond the map, for operators.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "consensus/base/time.h"
+#include "consensus/cluster/data_mark.h"
+
+namespace quorate::failover {
+
+struct Lag {
+  uint64_t bytes = 0;
+  base::Duration time{};  ///< the age of the oldest offset of the primary that the follower lacks
+};
+
+struct ServerReport {
+  /// Why the server does not follow or lead, or why its last join failed; else empty. The words
+  /// continue the server's name, and stay the same while the reason does.
+  std::string obstacle;
+  uint32_t failed_joins = 0;                  ///< in a row
+  base::Instant next_attempt = base::kNever;  ///< kNever unless a failed join waits
+  cluster::DataMark foreign{};                ///< see Obstacle
+  std::string warning{};
+  std::optional<Lag> lag{};  ///< only for a follower whose link is up
+};
+
+}  // namespace quorate::failover

@@ -1,0 +1,24 @@
+// Upkeep: holds the servers of a shard in the state that the map asks for, whoever leads: the view
+// in the primary's data, the settings, the forgotten password. It gives a server that leaves its
+// own settings back. Each function compares sightings with the map, and keeps no state.
+#pragma once
+
+#include "consensus/failover/desk.h"
+#include "consensus/failover/trail.h"
+
+namespace quorate::failover {
+
+/// Records in `next` that the process `seen` is admitted, with its own settings if it is new.
+void enlist(const Desk& desk, cluster::Shard& next, cluster::BackendSerial backend,
+            const Sighting& seen);
+
+/// Returns true if the server has the setting by which the cluster makes it refuse all writes.
+bool refuses_writes(const Sighting& seen);
+
+/// Writes the map's view at the primary, or raises the map's view to the primary's.
+void keep_view(Desk& desk);
+
+/// Corrects the settings of all enlisted servers, and releases those that have left.
+void keep_servers(Desk& desk, const Trail& trail);
+
+}  // namespace quorate::failover

@@ -1,0 +1,52 @@
+// Key hashes: XXH3 for quorate's own rings, and twemproxy's twelve, bit for bit, for rings that
+// existed before quorate did.
+//
+// Twemproxy's hashes deviate from the standard algorithms, but they determine where existing data
+// is. So the deviations are kept, as in an x86 build (signed char; ARM differs on bytes >= 0x80):
+//
+//   one_at_a_time, fnv*   add each byte as a signed char
+//   hsieh                 adds the last of three odd bytes as a signed char
+//   fnv1_64, fnv1a_64     the low 32 bits of the 64-bit function
+//   crc16                 is never cut to 16 bits: it is not Redis Cluster's
+//   crc32                 15 bits of the true CRC-32, which is crc32a. As a ring's hash, it sends
+//                         practically every key to one backend
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+namespace quorate::ring {
+
+enum class HashKind : uint8_t {
+  kXxh3,
+  kOneAtATime,
+  kMd5,
+  kCrc16,
+  kCrc32,
+  kCrc32a,
+  kFnv1_64,
+  kFnv1a_64,
+  kFnv1_32,
+  kFnv1a_32,
+  kHsieh,
+  kMurmur,
+  kJenkins,
+};
+
+inline constexpr uint8_t kHashKinds = 13;
+
+/// Returns 64 bits for XXH3, and 32 bits for twemproxy's hashes.
+uint64_t hash_of(HashKind kind, std::string_view key);
+
+/// Returns the position of a hash on a ring of 2^64 places. A 32-bit hash fills the high half,
+/// which preserves its order relative to 32-bit tokens.
+constexpr uint64_t position_of(HashKind kind, uint64_t hash) {
+  return kind == HashKind::kXxh3 ? hash : hash << 32;
+}
+
+/// Returns the name used in the configuration: "xxh3", "fnv1a_64", …
+std::string_view name_of(HashKind kind);
+std::optional<HashKind> hash_named(std::string_view name);
+
+}  // namespace quorate::ring

@@ -1,0 +1,138 @@
+// Placement: maps a key to the member of a pool that owns it.
+//
+//   key -> hash tag -> hash -> place -> member        owner(), or explain() to see each step
+//                              place -> members       preference_list(), for replicated pools
+//
+// A Placement is immutable: each change of the pool builds a new one, and workers read it without a
+// lock. A member is only an index into the list given to build(), with no address or state. Equal
+// rules and members (for kRing, in any order) give the same placement in every process.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/base/random.h"
+#include "consensus/ring/hash.h"
+#include "consensus/ring/ring.h"
+#include "consensus/ring/slots.h"
+
+namespace quorate::ring {
+
+enum class Distribution : uint8_t {
+  kRing,                    ///< virtual nodes: `points` for each unit of weight
+  kKetama,                  ///< twemproxy's, bit for bit
+  kModula,                  ///< twemproxy's: hash modulo the sum of the weights
+  kRandom,                  ///< twemproxy's: any member, whatever the key and the weights
+  kLibmemcachedKetama,      ///< MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED, bit for bit
+  kLibmemcachedConsistent,  ///< MEMCACHED_BEHAVIOR_KETAMA, bit for bit
+};
+
+inline constexpr uint8_t kDistributions = 6;
+
+constexpr bool is_libmemcached(Distribution distribution) {
+  return distribution == Distribution::kLibmemcachedKetama ||
+         distribution == Distribution::kLibmemcachedConsistent;
+}
+
+/// Returns the configuration's name: "ring", "ketama", "libmemcached-consistent" …
+std::string_view name_of(Distribution distribution);
+std::optional<Distribution> distribution_named(std::string_view name);
+
+/// Returns the largest weight of a member. Only on kRing does each unit of weight cost memory.
+constexpr uint32_t max_weight(Distribution distribution) {
+  return distribution == Distribution::kRing ? 1000 : 1'000'000;
+}
+
+inline constexpr uint32_t kMaxPointsPerWeight = 10'000;
+
+/// The number of slots in a Redis Cluster.
+inline constexpr uint32_t kRedisClusterSlots = 16384;
+/// Returns CRC16 of the key or of its hash tag, modulo kRedisClusterSlots.
+uint16_t redis_cluster_slot(std::string_view key);
+
+struct PlacementRules {
+  HashKind hash = HashKind::kXxh3;
+  Distribution distribution = Distribution::kRing;
+  std::string hash_tag;   ///< empty, or the opening and the closing character
+  uint32_t points = 160;  ///< virtual nodes per unit of weight, 1..kMaxPointsPerWeight; kRing only
+
+  bool operator==(const PlacementRules&) const = default;
+};
+
+struct PlacementMember {
+  std::string name;     ///< hashed by the ring; unique
+  uint32_t weight = 1;  ///< 1..max_weight(distribution)
+  bool on_ring = true;  ///< false if other members take this member's keys
+  std::string zone;     ///< the failure domain; used only by preference_list()
+
+  bool operator==(const PlacementMember&) const = default;
+};
+
+/// Returns an error text for the operator if the rules cannot place these members.
+std::optional<std::string> problem_with(const PlacementRules& rules,
+                                        std::span<const PlacementMember> members);
+
+/// The steps from a key to its owner.
+struct Explanation {
+  std::string_view hashed;  ///< a view of the hash tag's contents, or of the whole key
+  uint64_t hash{};          ///< the hash of `hashed`; 32 bits unless XXH3
+  /// The owner's point (kRing: 64 bits, ketama: 32 bits), the slot (kModula) or nullopt (kRandom).
+  std::optional<uint64_t> token;
+  std::optional<uint32_t> member;  ///< nullopt for kRandom and for an empty ring
+};
+
+class Placement {
+ public:
+  /// Makes an empty placement.
+  Placement() = default;
+
+  /// REQUIRES: !problem_with(rules, members). The ring may be empty.
+  static Placement build(const PlacementRules& rules, std::span<const PlacementMember> members);
+
+  /// Returns a Redis Cluster's placement, in which slot i belongs to member owners[i]. The Redis
+  /// Cluster itself reports the owners, so the proxies need no shared rules.
+  /// REQUIRES: owners.size() == kRedisClusterSlots.
+  static Placement of_redis_cluster(std::span<const uint32_t> owners);
+
+  /// Returns true if no member is on the ring.
+  bool empty() const { return ring_.empty() && slots_.empty(); }
+
+  /// Returns the member index of the owner of `key`. Only kRandom uses `random`.
+  /// REQUIRES: !empty().
+  uint32_t owner(std::string_view key, base::Random& random) const;
+
+  Explanation explain(std::string_view key) const;
+
+  /// Returns true if `prefix` holds a whole hash tag that places every key with this prefix where
+  /// `key` is, whatever the members are.
+  bool keeps_with(std::string_view prefix, std::string_view key) const;
+
+  /// Returns the key's position on the ring, for preference_list().
+  uint64_t position(std::string_view key) const;
+
+  /// Returns true if the members form a ring, which they do not with kModula and kRandom.
+  bool has_successors() const { return !ring_.empty(); }
+
+  /// Returns up to `count` distinct members clockwise from `position`, starting with the owner. The
+  /// first member of each zone comes before the second member of any zone, and so on. Without zones
+  /// the order is the ring's. REQUIRES: has_successors().
+  std::vector<uint32_t> preference_list(uint64_t position, size_t count) const;
+
+ private:
+  std::string_view part_to_hash(std::string_view key) const;
+  uint64_t key_hash(std::string_view key) const;
+
+  PlacementRules rules_;
+  int position_shift_ = 0;          // 32 for hashes of 32 bits
+  Ring ring_;                       // empty for kModula and kRandom
+  Slots slots_;                     // empty for the other distributions
+  std::vector<uint32_t> zones_;     // dense number of each member's zone
+  uint32_t members_on_circle_ = 0;  // members with at least one point
+};
+
+}  // namespace quorate::ring

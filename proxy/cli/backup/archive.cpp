@@ -1,0 +1,133 @@
+#include "proxy/cli/backup/archive.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <sstream>
+
+#include "consensus/base/assert.h"
+#include "proxy/cli/backup/trouble.h"
+
+namespace quorate::backup {
+
+namespace {
+
+constexpr std::string_view kArchiveName = "quorate-backup";
+constexpr int kArchiveFormat = 1;
+constexpr size_t kFrameHeadBytes = 8;
+constexpr size_t kDigestBytes = 32;
+constexpr size_t kPieceBytes = size_t{128} << 10;
+
+std::string skippable_frame(std::string_view content) {
+  std::string frame;
+  for (const size_t number : {size_t{ZSTD_MAGIC_SKIPPABLE_START}, content.size()}) {
+    for (int shift = 0; shift < 32; shift += 8) frame += static_cast<char>(number >> shift);
+  }
+  return frame.append(content);
+}
+
+size_t zstd_result(size_t result, const File& file) {
+  if (ZSTD_isError(result) != 0) throw Trouble(file.path() + ": " + ZSTD_getErrorName(result));
+  return result;
+}
+
+}  // namespace
+
+Checksum::Checksum() : state_(EVP_MD_CTX_new(), EVP_MD_CTX_free) {
+  ASSERT(state_ != nullptr && EVP_DigestInit_ex(state_.get(), EVP_sha256(), nullptr) == 1);
+}
+
+void Checksum::add(std::string_view bytes) {
+  ASSERT(EVP_DigestUpdate(state_.get(), bytes.data(), bytes.size()) == 1);
+}
+
+std::string Checksum::frame() {
+  std::array<unsigned char, kDigestBytes> digest{};
+  ASSERT(EVP_DigestFinal_ex(state_.get(), digest.data(), nullptr) == 1);
+  return skippable_frame(std::string(digest.begin(), digest.end()));
+}
+
+ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
+    : file_(path, File::Mode::kNew),
+      zstd_(ZSTD_createCCtx(), ZSTD_freeCCtx),
+      buffer_(kPieceBytes, '\0') {
+  ASSERT(zstd_ != nullptr);
+  zstd_result(ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_checksumFlag, 1), file_);
+  put(skippable_frame(fmt::format("{} {} {} {} {}\n", kArchiveName, kArchiveFormat, label.protocol,
+                                  label.pool, label.began_ms)));
+}
+
+uint64_t ArchiveWriter::finish() {
+  compress({}, ZSTD_e_end);
+  file_.append(checksum_.frame());
+  file_.publish();
+  return file_.size();
+}
+
+void ArchiveWriter::compress(std::string_view bytes, ZSTD_EndDirective directive) {
+  ZSTD_inBuffer in{bytes.data(), bytes.size(), 0};
+  for (bool is_done = false; !is_done;) {
+    ZSTD_outBuffer out{buffer_.data(), buffer_.size(), 0};
+    const size_t held = zstd_result(ZSTD_compressStream2(zstd_.get(), &out, &in, directive), file_);
+    put({buffer_.data(), out.pos});
+    is_done = directive == ZSTD_e_end ? held == 0 : in.pos == in.size;
+  }
+}
+
+void ArchiveWriter::put(std::string_view bytes) {
+  checksum_.add(bytes);
+  file_.append(bytes);
+}
+
+ArchiveReader::ArchiveReader(const std::string& path, const Patience& patience)
+    : file_(path, File::Mode::kRead), zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
+  constexpr size_t kLongestLabel = 200;
+  ASSERT(zstd_ != nullptr);
+  std::istringstream words(file_.read(kFrameHeadBytes, kLongestLabel));
+  std::string name;
+  int format = 0;
+  words >> name >> format >> label_.protocol >> label_.pool >> label_.began_ms;
+  if (name != kArchiveName) throw Trouble(path + " is not a backup of quorate");
+  const uint64_t end = file_.size() - std::min(file_.size(), kFrameHeadBytes + kDigestBytes);
+  Checksum checksum;
+  for (uint64_t offset = 0; offset < end; offset += kPieceBytes) {
+    patience.check();
+    checksum.add(file_.read(offset, std::min<uint64_t>(kPieceBytes, end - offset)));
+  }
+  if (file_.read(end, kPieceBytes) != checksum.frame()) {
+    throw Trouble(path + " is truncated or damaged: its checksum is wrong");
+  }
+  if (format != kArchiveFormat || (label_.protocol != "redis" && label_.protocol != "memcached")) {
+    throw Trouble(path + " needs a newer release of quorate");
+  }
+}
+
+Input ArchiveReader::commands() {
+  ZSTD_DCtx_reset(zstd_.get(), ZSTD_reset_session_only);
+  offset_ = 0;
+  unread_ = {};
+  return Input([this](std::string& out) { return decompress(out); });
+}
+
+bool ArchiveReader::decompress(std::string& out) {
+  const size_t before = out.size();
+  out.resize(before + kPieceBytes);
+  ZSTD_outBuffer room{out.data() + before, kPieceBytes, 0};
+  while (room.pos == 0) {
+    if (unread_.pos == unread_.size) {
+      // The file ends with a skippable frame, so all output has come when all input is taken.
+      piece_ = file_.read(offset_, kPieceBytes);
+      if (piece_.empty() && is_inside_frame_) throw Trouble(file_.path() + " is truncated");
+      if (piece_.empty()) break;
+      offset_ += piece_.size();
+      unread_ = {piece_.data(), piece_.size(), 0};
+    }
+    is_inside_frame_ = zstd_result(ZSTD_decompressStream(zstd_.get(), &room, &unread_), file_) != 0;
+  }
+  out.resize(before + room.pos);
+  return room.pos != 0;
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,77 @@
+// The file of a backup. It has three zstd frames (RFC 8878), and `zstd -d` prints only the second:
+//
+//   skippable    a line: "quorate-backup 1 PROTOCOL POOL BEGAN_MS"
+//   compressed   the commands, with zstd's checksum
+//   skippable    the SHA-256 of all bytes before this frame
+#pragma once
+
+#include <openssl/evp.h>
+#include <zstd.h>
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "proxy/cli/backup/file.h"
+#include "proxy/cli/backup/input.h"
+#include "proxy/cli/backup/patience.h"
+
+namespace quorate::backup {
+
+struct Label {
+  std::string protocol;  ///< "redis" or "memcached"
+  std::string pool;
+  int64_t began_ms = 0;
+};
+
+class Checksum {
+ public:
+  Checksum();
+  void add(std::string_view bytes);
+  /// Returns the last frame of a file. May be called once.
+  std::string frame();
+
+ private:
+  std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> state_;
+};
+
+/// Unless finish() succeeds, the writer leaves no file, and an older file stays as it was.
+class ArchiveWriter {
+ public:
+  ArchiveWriter(const std::string& path, const Label& label);
+  void append(std::string_view commands) { compress(commands, ZSTD_e_continue); }
+  /// Returns the size of the file.
+  uint64_t finish();
+
+ private:
+  void compress(std::string_view bytes, ZSTD_EndDirective directive);
+  void put(std::string_view bytes);
+
+  File file_;
+  Checksum checksum_;
+  std::unique_ptr<ZSTD_CCtx, decltype(&ZSTD_freeCCtx)> zstd_;
+  std::string buffer_;
+};
+
+class ArchiveReader {
+ public:
+  /// Reads the whole file, and throws unless its checksum is right.
+  ArchiveReader(const std::string& path, const Patience& patience);
+  const Label& label() const { return label_; }
+  /// Returns the commands from their start. An earlier result must not be used any more.
+  Input commands();
+
+ private:
+  bool decompress(std::string& out);
+
+  File file_;
+  Label label_;
+  std::unique_ptr<ZSTD_DCtx, decltype(&ZSTD_freeDCtx)> zstd_;
+  uint64_t offset_ = 0;
+  std::string piece_;
+  ZSTD_inBuffer unread_{};
+  bool is_inside_frame_ = false;
+};
+
+}  // namespace quorate::backup

@@ -1,0 +1,198 @@
+#include <fmt/format.h>
+
+#include <csignal>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <new>
+#include <optional>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "backends/memcached/own_requests.h"
+#include "proxy/cli/backup/archive.h"
+#include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/item_store.h"
+#include "proxy/cli/backup/key_reader.h"
+#include "proxy/cli/backup/keyspace.h"
+#include "proxy/cli/backup/pool_access.h"
+#include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/trouble.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::backup {
+
+namespace {
+
+class Backup {
+ public:
+  Backup(const Options& options, Progress& progress, Patience& patience)
+      : options_(options),
+        progress_(progress),
+        patience_(patience),
+        pool_(open_pool(options, patience)),
+        archive_(options.file, {pool_.protocol, pool_.name, began_ms_}) {}
+
+  /// Returns the report.
+  std::string run() {
+    pool_.endpoint.is_memcached ? save_items() : save_records();
+    const int64_t ended_ms = unix_ms();
+    require_same_backends(pool_, options_, patience_);
+    const uint64_t bytes = archive_.finish();
+    std::string report = fmt::format(
+        "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
+        "{}\n",
+        keys_text(saved_), pool_.name, options_.file, static_cast<double>(bytes) / (1 << 20),
+        utc_text(began_ms_), utc_text(ended_ms + 999));
+    for (const auto& [why, count] : left_out_) {
+      report += fmt::format("left out: {} {}\n", keys_text(count), why);
+    }
+    return report;
+  }
+
+ private:
+  bool leaves_out(const std::string& key) {
+    if (is_reserved(key)) return true;
+    if (const std::string& holder = pool_.holder_of(key); holder != pool_.name) {
+      if (pool_.entrance == pool_.name) {
+        ++left_out_["of pool " + holder + ", which needs a backup of its own"];
+      }
+      return true;
+    }
+    if (!pool_.endpoint.is_memcached || memcached::has_meta_form(key)) return false;
+    ++left_out_["that only the binary protocol can name"];
+    return true;
+  }
+
+  void save_records() {
+    Keyspace keyspace(pool_.endpoint, patience_);
+    KeyReader reader(pool_.endpoint, patience_);
+    uint64_t expected = 0;
+    for (const auto& size : keyspace.sizes()) expected += size.second;
+    progress_.begin("saving", expected);
+    const uint32_t databases = keyspace.count_databases();
+    for (uint32_t database = 0; database < databases; ++database) {
+      const auto save_keys = [&](Words& keys) {
+        std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
+        reader.read(database, keys, [&](const std::vector<Record>& records) {
+          for (const Record& record : records) save(database, record);
+          progress_.advance(records.size());
+        });
+        return true;
+      };
+      if (pool_.endpoint.is_quorum) {
+        list_then_visit(keyspace, database, save_keys);
+      } else {
+        keyspace.scan(database, save_keys);
+      }
+    }
+  }
+
+  /// Lists all keys first, so that a scan that begins again saves and counts no key twice.
+  void list_then_visit(Keyspace& keyspace, uint32_t database,
+                       const std::function<bool(Words&)>& visit) const {
+    constexpr size_t kPiece = size_t{64} << 10;
+    std::optional<File> listing(std::in_place, options_.file, File::Mode::kScratch);
+    const auto add = [&](const Words& keys) {
+      std::string bytes;
+      if (!keys.empty()) append_words(bytes, keys);
+      listing->append(bytes);
+      return true;
+    };
+    keyspace.scan(database, add, [&] { listing.emplace(options_.file, File::Mode::kScratch); });
+    uint64_t offset = 0;
+    Input pages([&](std::string& bytes) {
+      const std::string piece = listing->read(offset, kPiece);
+      offset += piece.size();
+      bytes += piece;
+      return !piece.empty();
+    });
+    while (!pages.at_end()) {
+      Words keys;
+      for (Reply page = pages.reply(); Reply & key : page.elements)
+        keys.push_back(std::move(key.text));
+      visit(keys);
+    }
+  }
+
+  void save(uint32_t database, const Record& record) {
+    if (!record.exists()) return;  // it has gone meanwhile, or is a stray
+    if (std::exchange(database_, database) != database) save({"SELECT", std::to_string(database)});
+    for (const Words& words : record.commands) save(words);
+    ++saved_;
+  }
+
+  void save(const Words& words) {
+    std::string bytes;
+    append_words(bytes, words);
+    archive_.append(bytes);
+  }
+
+  void save_items() {
+    constexpr size_t kKeysAtOnce = 32;  // their values fit into a pool's max_client_output
+    constexpr size_t kPiece = size_t{64} << 10;
+    if (pool_.entrance != pool_.name) {  // a dump lists only the client's own pool
+      throw Trouble("pool " + pool_.name + " needs a `listen` address to list its keys");
+    }
+    ItemStore store(pool_.endpoint, patience_);
+    File listing(options_.file, File::Mode::kScratch);
+    progress_.begin("saving", store.list(listing));
+    uint64_t offset = 0;
+    Input lines([&](std::string& bytes) {
+      const std::string piece = listing.read(offset, kPiece);
+      offset += piece.size();
+      bytes += piece;
+      return !piece.empty();
+    });
+    while (!lines.at_end()) {
+      Words keys;
+      while (keys.size() < kKeysAtOnce && !lines.at_end()) {
+        if (std::string key = listed_key(lines.line()); !leaves_out(key)) {
+          keys.push_back(std::move(key));
+        }
+      }
+      store.read(keys, [this](const Item& item) {
+        std::string bytes;
+        append_item(bytes, item, false);
+        archive_.append(bytes);
+        ++saved_;
+      });
+      progress_.advance(keys.size());
+    }
+  }
+
+  const Options& options_;
+  Progress& progress_;
+  Patience& patience_;
+  int64_t began_ms_ = unix_ms();
+  PoolAccess pool_;
+  ArchiveWriter archive_;
+  uint32_t database_ = 0;  // of the last record in the file
+  uint64_t saved_ = 0;
+  std::map<std::string, uint64_t> left_out_;  // by reason
+};
+
+}  // namespace
+
+int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
+  Progress progress(err, options.is_terminal);
+  Patience patience(options.retry_for, progress);
+  std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
+  try {
+    const std::string report = Backup(options, progress, patience).run();
+    progress.clear();
+    out << report;
+    return kExitOk;
+  } catch (const Trouble& trouble) {
+    progress.note(fmt::format("quorate: {}\nno backup was written", trouble.what()));
+    return trouble.exit_code();
+  } catch (const std::bad_alloc&) {
+    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, "no backup was written"));
+    return kExitFailed;
+  }
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,80 @@
+#include "proxy/cli/backup/change_feed.h"
+
+#include <utility>
+#include <vector>
+
+#include "proxy/cli/backup/trouble.h"
+
+namespace quorate::backup {
+
+void ChangeFeed::catch_up() {
+  patience_.run([this] {
+    if (!is_subscribed_) subscribe();
+    try {
+      // Redis sends the names at the end of a turn of its loop, which may be behind the first pong.
+      for (int pings = 0; pings < 2; ++pings) {
+        server_.send(std::vector<Words>{{"PING"}});
+        while (!receive()) patience_.check();
+      }
+    } catch (const PassingTrouble&) {
+      lose_connection();
+      throw;
+    }
+  });
+}
+
+void ChangeFeed::listen() {
+  constexpr int kMostMessages = 100'000;  // a busy server must not stop the copy
+  try {
+    for (int i = 0; i < kMostMessages && is_subscribed_ && server_.has_input(); ++i) receive();
+  } catch (const PassingTrouble&) {
+    lose_connection();
+  }
+}
+
+Words ChangeFeed::take_keys() {
+  Words taken;
+  taken.reserve(keys_.size());
+  while (!keys_.empty()) taken.push_back(std::move(keys_.extract(keys_.begin()).value()));
+  bytes_ = 0;
+  return taken;
+}
+
+std::string ChangeFeed::take_gap() { return std::exchange(gap_, {}); }
+
+void ChangeFeed::subscribe() {
+  server_.disconnect();
+  const std::string id = server_.require(server_.ask({"CLIENT", "ID"}), "CLIENT ID").text;
+  server_.require(server_.ask({"CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
+                  "CLIENT TRACKING (Redis 6.0 or newer)");
+  server_.require(server_.ask({"SUBSCRIBE", "__redis__:invalidate"}), "SUBSCRIBE");
+  is_subscribed_ = true;
+}
+
+bool ChangeFeed::receive() {
+  constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
+  Reply message = server_.require(server_.receive(), "PING");
+  if (message.at(0).text != "message") return message.at(0).text == "pong";
+  Reply& names = message.at(2);
+  if (names.kind == Reply::Kind::kNil) open_gap("the source was flushed");
+  for (Reply& name : names.elements) {
+    if (!gap_.empty()) break;
+    const size_t size = name.text.size() + kBytesPerKey;
+    if (keys_.insert(std::move(name.text)).second) bytes_ += size;
+    if (bytes_ > most_bytes_) open_gap("more keys have changed than --backlog holds");
+  }
+  return false;
+}
+
+void ChangeFeed::open_gap(const char* reason) {
+  gap_ = reason;
+  keys_.clear();
+  bytes_ = 0;
+}
+
+void ChangeFeed::lose_connection() {
+  is_subscribed_ = false;
+  open_gap("the connection that reports changes was lost");
+}
+
+}  // namespace quorate::backup

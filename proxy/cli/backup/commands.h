@@ -1,0 +1,46 @@
+// The commands `quorate backup`, `quorate restore` and `quorate import redis`. They ask the admin
+// port where a pool listens, and then work as its clients. Each returns the exit code.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <iosfwd>
+#include <optional>
+#include <string>
+
+#include "consensus/base/time.h"
+#include "proxy/cli/tls_flags.h"
+
+namespace quorate::backup {
+
+struct LoginOptions {
+  std::string user;
+  std::string password_file;
+};
+
+struct Options {
+  std::string admin = "127.0.0.1:9180";
+  std::string pool;  ///< may be empty if the proxy has one pool
+  LoginOptions login;
+  base::Duration retry_for = std::chrono::seconds(30);
+  bool is_terminal = false;
+
+  std::string file;
+  bool replaces = false;
+  bool is_dry_run = false;
+  std::optional<uint32_t> database;  ///< only this database is copied, into database 0
+
+  std::string source;
+  LoginOptions source_login;
+  cli::TlsFlags source_tls;
+  bool is_once = false;
+  bool skips_comparison = false;
+  size_t backlog_bytes = size_t{64} << 20;
+};
+
+int run_backup(const Options& options, std::ostream& out, std::ostream& err);
+int run_restore(const Options& options, std::ostream& out, std::ostream& err);
+int run_import(const Options& options, std::ostream& out, std::ostream& err);
+
+}  // namespace quorate::backup

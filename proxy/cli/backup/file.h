@@ -1,0 +1,42 @@
+// File: a regular file. A new file has mode 0600 and a temporary name, and is removed unless it is
+// published. Errors throw a Trouble.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace quorate::backup {
+
+class File {
+ public:
+  enum class Mode : uint8_t {
+    kRead,
+    kNew,      ///< has the name PATH.partial-XXXXXX until publish()
+    kScratch,  ///< lies beside PATH, and has no name
+  };
+  File(std::string path, Mode mode);
+  File(const File&) = delete;
+  File& operator=(const File&) = delete;
+  ~File();
+
+  const std::string& path() const { return path_; }
+  uint64_t size() const { return size_; }
+  /// Returns up to `most` bytes; fewer only at the end of the file.
+  std::string read(uint64_t offset, size_t most) const;
+  void append(std::string_view bytes);
+  void truncate() { size_ = 0; }
+  /// Makes the content durable, and then gives the file its name.
+  void publish();
+
+ private:
+  [[noreturn]] void fail() const;
+
+  std::string path_;
+  std::string temporary_;
+  int descriptor_ = -1;
+  uint64_t size_ = 0;
+};
+
+}  // namespace quorate::backup

@@ -1,0 +1,140 @@
+#include "proxy/cli/backup/input.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+
+#include "consensus/base/text.h"
+#include "proxy/cli/backup/trouble.h"
+#include "proxy/control/io/process_usage.h"
+
+namespace quorate::backup {
+
+uint64_t most_value_bytes() {
+  static const uint64_t most = [] {
+    const control::Machine machine = control::read_machine();
+    rlimit space{RLIM_INFINITY, RLIM_INFINITY};
+    ::getrlimit(RLIMIT_AS, &space);
+    return std::min<uint64_t>(
+               {machine.memory, machine.cgroup_memory.value_or(UINT64_MAX), space.rlim_cur}) /
+           4;
+  }();
+  return most;
+}
+
+void require_room(uint64_t bytes) {
+  if (bytes <= most_value_bytes()) return;
+  throw Trouble("a value needs more than " + std::to_string(most_value_bytes() >> 20) +
+                " MiB, a quarter of the memory that this command may use");
+}
+
+int64_t Reply::number() const {
+  const auto value = base::parse_integer<int64_t>(text);
+  if (!value) throw Trouble("a number was expected, not \"" + printable(text) + "\"");
+  return *value;
+}
+
+Reply& Reply::at(size_t index) {
+  if (index >= elements.size()) throw Trouble("a reply has too few elements");
+  return elements[index];
+}
+
+Reply* Reply::find(std::string_view name) {
+  for (size_t i = 0; i + 1 < elements.size(); i += 2) {
+    if (elements[i].text == name) return &elements[i + 1];
+  }
+  return nullptr;
+}
+
+Reply& Reply::field(std::string_view name) {
+  Reply* found = find(name);
+  if (found == nullptr) throw Trouble("a reply lacks the field " + std::string(name));
+  return *found;
+}
+
+bool Input::at_end() { return !has_bytes() && !refill(); }
+
+bool Input::refill() {
+  bytes_.erase(0, position_);
+  dropped_ += std::exchange(position_, 0);
+  return source_(bytes_);
+}
+
+void Input::require_more() {
+  if (!refill()) throw Trouble("the data ends in the middle of a command");
+}
+
+std::string Input::line() {
+  constexpr size_t kLongest = size_t{64} << 10;
+  size_t end = 0;
+  while ((end = bytes_.find('\n', position_)) == std::string::npos) {
+    if (bytes_.size() - position_ > kLongest) throw Trouble("a line is too long");
+    require_more();
+  }
+  std::string text = bytes_.substr(position_, end - position_);
+  position_ = end + 1;
+  if (text.ends_with('\r')) text.pop_back();
+  return text;
+}
+
+std::string Input::block(size_t size) {
+  constexpr size_t kLargest = size_t{4} << 30;
+  if (size > kLargest) throw Trouble("a value is too large");
+  require_room(size);
+  std::string text;
+  while (text.size() < size) {
+    if (!has_bytes()) require_more();
+    const size_t count = std::min(size - text.size(), bytes_.size() - position_);
+    text.append(bytes_, position_, count);
+    position_ += count;
+  }
+  if (!line().empty()) throw Trouble("a value is longer than announced");
+  return text;
+}
+
+Reply Input::reply() {
+  uint64_t bytes = 0;
+  return element(0, bytes);
+}
+
+Reply Input::element(int depth, uint64_t& bytes) {
+  constexpr int kDeepest = 10;
+  const std::string head = line();
+  require_room(bytes += head.size());
+  const char type = head.empty() ? '\0' : head.front();
+  if (type == '+' || type == ':') return {Reply::Kind::kText, head.substr(1)};
+  if (type == '-') return {Reply::Kind::kError, head.substr(1)};
+  const bool has_size = type == '$' || (type == '*' && depth < kDeepest);
+  const int64_t size =
+      has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
+  if (size < -1) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
+  if (size == -1) return {};
+  const auto count = static_cast<size_t>(size);
+  require_room(count);  // so that the product cannot overflow
+  require_room(bytes += count * (type == '$' ? 1 : sizeof(Reply)));
+  if (type == '$') return {Reply::Kind::kText, block(count)};
+  Reply array{Reply::Kind::kArray};
+  for (size_t i = 0; i < count; ++i) array.elements.push_back(element(depth + 1, bytes));
+  return array;
+}
+
+std::vector<std::string> Input::command(size_t most_words) {
+  const auto size_behind = [this](char type, size_t most) {
+    const std::string head = line();
+    const auto size =
+        head.starts_with(type) ? base::parse_integer<size_t>(head.substr(1)) : std::nullopt;
+    if (!size) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
+    if (*size <= most) return *size;
+    throw Trouble("the file has a command that no backup has: " + printable(head));
+  };
+  std::vector<std::string> words;
+  uint64_t bytes = 0;
+  for (size_t left = size_behind('*', most_words); left > 0; --left) {
+    const size_t size = size_behind('$', UINT32_MAX);
+    require_room(bytes += sizeof(std::string) + size);
+    words.push_back(block(size));
+  }
+  return words;
+}
+
+}  // namespace quorate::backup

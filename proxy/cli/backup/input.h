@@ -1,0 +1,69 @@
+// Input: lines, blocks and RESP2 values from a socket or a file. It holds one piece at a time, and
+// allocates only for bytes that have arrived. Bytes of another form throw a Trouble, and so does a
+// value above most_value_bytes(): a small compressed file can unpack to any size.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace quorate::backup {
+
+struct Reply {
+  enum class Kind : uint8_t { kNil, kText, kError, kArray };
+
+  Kind kind = Kind::kNil;
+  std::string text;  ///< a string, an error, or the digits of a number
+  std::vector<Reply> elements;
+
+  bool is_error() const { return kind == Kind::kError; }
+  /// These throw if the reply has no such part.
+  int64_t number() const;
+  Reply& at(size_t index);
+  /// Returns the value behind `name` in an array of names and values, or nullptr.
+  Reply* find(std::string_view name);
+  Reply& field(std::string_view name);
+};
+
+/// Returns the memory that one key may take: a quarter of what this process may use. A key exists
+/// up to three times while it is sent.
+uint64_t most_value_bytes();
+/// Throws if `bytes` is more than that.
+void require_room(uint64_t bytes);
+
+class Input {
+ public:
+  /// Appends at least one byte to its argument, or returns false at the end.
+  using Source = std::function<bool(std::string&)>;
+  explicit Input(Source source) : source_(std::move(source)) {}
+
+  bool at_end();
+  bool has_bytes() const { return position_ < bytes_.size(); }
+  /// Returns the number of bytes that were taken.
+  uint64_t taken() const { return dropped_ + position_; }
+
+  /// Returns a line without its end, which is LF or CR LF.
+  std::string line();
+  /// Returns `size` bytes, and takes the CR LF behind them.
+  std::string block(size_t size);
+  Reply reply();
+  /// Returns the words of a command: an array of at most `most_words` strings.
+  std::vector<std::string> command(size_t most_words);
+
+ private:
+  /// `bytes` is the memory of the whole reply so far.
+  Reply element(int depth, uint64_t& bytes);
+  bool refill();
+  void require_more();
+
+  Source source_;
+  std::string bytes_;
+  size_t position_ = 0;
+  uint64_t dropped_ = 0;
+};
+
+}  // namespace quorate::backup

@@ -1,0 +1,26 @@
+// Item: one memcached item, and its form in a backup: the meta command "ms" that stores it. Pure.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "proxy/cli/backup/input.h"
+
+namespace quorate::backup {
+
+struct Item {
+  std::string key;
+  std::string value;
+  uint32_t flags = 0;
+  int64_t expires_s = 0;  ///< since 1970; 0 for never
+};
+
+/// Appends the command. With `only_if_new`, the command leaves an existing item alone.
+void append_item(std::string& out, const Item& item, bool only_if_new);
+/// Reads what append_item() has written.
+Item parse_item(Input& input);
+/// Returns the key in a line of "lru_crawler metadump": "key=a%25b exp=-1 …".
+std::string listed_key(std::string_view line);
+
+}  // namespace quorate::backup

@@ -1,0 +1,100 @@
+#include "proxy/cli/backup/item_store.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+
+#include "backends/memcached/own_requests.h"
+#include "proxy/cli/backup/progress.h"
+#include "proxy/cli/backup/trouble.h"
+
+namespace quorate::backup {
+
+uint64_t ItemStore::list(File& listing) {
+  constexpr size_t kPiece = size_t{64} << 10;
+  uint64_t count = 0;
+  patience_.run([&] {
+    server_.disconnect();
+    listing.truncate();
+    count = 0;
+    // "hash" lists every item. "all" would miss those that move between the LRUs meanwhile.
+    server_.send("lru_crawler metadump hash\r\n", 1);
+    Input& input = server_.next_reply();
+    std::string lines;
+    for (std::string line = input.line(); line != "END"; line = input.line(), ++count) {
+      if (!line.starts_with("key=")) server_.refuse(line, "lru_crawler metadump");
+      lines.append(line, 0, line.find(' ')).append("\n");
+      if (lines.size() < kPiece) continue;
+      patience_.check();
+      listing.append(lines);
+      lines.clear();
+    }
+    listing.append(lines);
+  });
+  return count;
+}
+
+void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& sink) {
+  size_t done = 0;
+  std::string returns;  // gives back each right to recache that a read has won
+  size_t return_count = 0;
+  patience_.run([&] {
+    std::string requests;
+    for (size_t i = done; i < keys.size(); ++i) {
+      memcached::begin_meta(requests, "mg", keys[i]);
+      requests += " v f t c u\r\n";  // with u, the item keeps its place in the LRU
+    }
+    server_.send(requests, keys.size() - done);
+    for (; done < keys.size(); ++done) {
+      Input& input = server_.next_reply();
+      const std::string line = input.line();
+      if (line == "EN") continue;
+      if (!line.starts_with("VA ")) {
+        server_.disconnect();
+        server_.refuse(line, named_key(keys[done]));
+      }
+      const std::string head = line + "\r\n";
+      const memcached::MetaReply reply = memcached::read_meta_reply(head);
+      Item item{keys[done], input.block(reply.size), static_cast<uint32_t>(reply.flags)};
+      if (reply.seconds >= 0) {
+        const int64_t now_s = unix_ms() / 1000;
+        item.expires_s = now_s + std::min(reply.seconds, INT32_MAX - now_s);
+      }
+      // A restore would make a stale item look fresh.
+      if (!reply.is_stale) sink(item);
+      if (!reply.is_won) continue;
+      memcached::begin_meta(returns, "md", keys[done]);
+      returns += fmt::format(" I C{}\r\n", reply.token);
+      ++return_count;
+    }
+  });
+  if (return_count == 0) return;
+  patience_.run([&] {
+    server_.send(returns, return_count);
+    // A refusal means that a client has changed the item, or that the user may not write.
+    for (size_t i = 0; i < return_count; ++i) server_.next_reply().line();
+  });
+}
+
+uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
+  uint64_t stored = 0;
+  patience_.run([&] {
+    std::string requests;
+    for (const Item& item : items) append_item(requests, item, only_if_new);
+    server_.send(requests, items.size());
+    for (; !items.empty(); items = items.subspan(1)) {
+      const std::string line = server_.next_reply().line();
+      if (line.starts_with("HD")) {
+        ++stored;
+      } else if (!only_if_new || !line.starts_with("NS")) {
+        server_.disconnect();
+        server_.refuse(line, named_key(items.front().key));
+      }
+    }
+  });
+  return stored;
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,225 @@
+#include "proxy/cli/backup/key_reader.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <iterator>
+#include <utility>
+
+#include "proxy/cli/backup/trouble.h"
+
+namespace quorate::backup {
+
+namespace {
+
+constexpr uint64_t kBytesUnderWay = uint64_t{4} << 20;
+
+bool is_unknown_command(const Reply& reply) {
+  return reply.is_error() && reply.text.starts_with("ERR unknown command");
+}
+
+/// `times` has an expiry for each field of the hash. -1 is never, and another negative one is past.
+void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
+  std::vector<Words> added;
+  size_t next = 0;
+  for (const Words& words : hash.commands) {
+    for (size_t i = 2; words.front() == "HSET" && i < words.size(); i += 2) {
+      const int64_t time = times[next++];
+      if (time == -1) continue;
+      added.push_back({"HPEXPIREAT", hash.key, std::to_string(std::max<int64_t>(time, 1)), "FIELDS",
+                       "1", words[i]});
+    }
+  }
+  std::ranges::move(added, std::back_inserter(hash.commands));
+}
+
+}  // namespace
+
+void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink) {
+  server_.use(database);
+  side_.use(database);
+  std::vector<Wanted> left;
+  left.reserve(keys.size());
+  for (const std::string& key : keys) left.push_back({key});
+  const auto forget_done = [&] {
+    std::erase_if(left, [](const Wanted& one) { return one.is_done; });
+  };
+  for (; !left.empty(); forget_done()) {
+    bool has_failed = false;
+    patience_.run([&] {
+      // A pool closes a client whose replies are too large together, so a repetition asks singly.
+      const uint64_t room = std::exchange(has_failed, true) ? 0 : kBytesUnderWay;
+      forget_done();
+      describe(left);
+      for (std::span<Wanted> rest = left; !rest.empty();) {
+        size_t count = 1;
+        uint64_t weight = rest.front().weight;
+        while (count < rest.size() && (weight += rest[count].weight) < room) ++count;
+        fetch(rest.first(count), sink);
+        rest = rest.subspan(count);
+      }
+    });
+  }
+}
+
+void KeyReader::describe(std::span<Wanted> keys) {
+  constexpr uint64_t kBytesPerElement = 256;
+  std::vector<Words> commands;
+  for (const Wanted& wanted : keys) {
+    commands.push_back({"TYPE", wanted.key});
+    ask_expiry(wanted.key, commands);
+  }
+  server_.send(commands);
+  commands.clear();
+  for (Wanted& wanted : keys) {
+    wanted.type = receive_about(wanted.key).text;
+    wanted.expires_ms = receive_expiry(wanted.key);
+    if (wanted.type == "none") continue;
+    commands.push_back(command_to_measure(wanted.type, wanted.key));
+    if (wanted.type != "string" && has_memory_usage_) {
+      commands.push_back({"MEMORY", "USAGE", wanted.key});
+    }
+  }
+  server_.send(commands);
+  for (Wanted& wanted : keys) {
+    if (wanted.type == "none") continue;
+    const Reply size = server_.receive();  // an error shows again when the value is read
+    wanted.weight = size.is_error() ? 0 : static_cast<uint32_t>(size.number());
+    if (wanted.type == "string") continue;
+    wanted.weight *= kBytesPerElement;
+    if (!has_memory_usage_) continue;
+    // A few elements may be large. Replies that pile up would make a server evict keys.
+    if (const Reply usage = server_.receive(); usage.kind == Reply::Kind::kText) {
+      wanted.weight = std::max<uint64_t>(wanted.weight, static_cast<uint32_t>(usage.number()));
+    }
+  }
+}
+
+void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
+  patience_.check();
+  std::vector<Words> commands;
+  for (const Wanted& wanted : keys) {
+    if (wanted.type == "none") continue;
+    commands.push_back(command_to_read(wanted.type, wanted.key));
+    ask_expiry(wanted.key, commands);
+  }
+  server_.send(commands);
+  std::vector<Record> records;
+  std::vector<Wanted*> owners;
+  size_t bytes = 0;
+  for (Wanted& wanted : keys) {
+    if (auto record = receive_record(wanted)) {
+      bytes += record->bytes();
+      records.push_back(std::move(*record));
+      owners.push_back(&wanted);
+    }
+    if (bytes < kBytesUnderWay && &wanted != &keys.back()) continue;
+    add_field_expiries(records, owners);
+    sink(records);
+    for (Wanted* owner : owners) owner->is_done = true;
+    records.clear();
+    owners.clear();
+    bytes = 0;
+  }
+}
+
+std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
+  // Each use of a session may move its expiry. Such a key gets the expiry that follows its value.
+  constexpr int kMostNewExpiries = 3;
+  constexpr int kMostNewTypes = 100;
+  if (wanted.type == "none") return Record{wanted.key};
+  Reply value = server_.receive();
+  const int64_t expires_ms = receive_expiry(wanted.key);
+  if (value.is_error()) {
+    if (value.text == "ERR no such key") return Record{wanted.key};
+    if (value.text.starts_with("WRONGTYPE") && ++wanted.changes < kMostNewTypes)
+      return std::nullopt;
+    server_.refuse(value.text, named_key(wanted.key));
+  }
+  if (expires_ms < -1) return Record{wanted.key};
+  if (!expire_alike(expires_ms, wanted.expires_ms, slack_ms()) &&
+      ++wanted.changes < kMostNewExpiries) {
+    return std::nullopt;
+  }
+  return record_of(wanted.type, wanted.key, std::move(value), expires_ms);
+}
+
+void KeyReader::ask_expiry(const std::string& key, std::vector<Words>& commands) const {
+  commands.push_back({has_exact_expiry_ ? "PEXPIRETIME" : "PTTL", key});
+  if (!has_exact_expiry_) commands.push_back({"TIME"});
+}
+
+int64_t KeyReader::receive_expiry(const std::string& key) {
+  const Reply reply = server_.receive();
+  if (has_exact_expiry_ && is_unknown_command(reply)) {
+    has_exact_expiry_ = false;
+    server_.disconnect();
+    throw PassingTrouble(server_.name() + " does not have PEXPIRETIME");
+  }
+  if (reply.is_error()) server_.refuse(reply.text, named_key(key));
+  if (has_exact_expiry_) return reply.number();
+  Reply time = receive_about(key);
+  if (reply.number() < 0) return reply.number();
+  constexpr int64_t kLongest = int64_t{1} << 50;  // so that the sum cannot overflow
+  const auto part = [&](size_t i) { return std::clamp<int64_t>(time.at(i).number(), 0, kLongest); };
+  return part(0) * 1000 + part(1) / 1000 + std::min(reply.number(), kLongest);
+}
+
+Reply KeyReader::receive_about(const std::string& key) {
+  Reply reply = server_.receive();
+  if (reply.is_error()) server_.refuse(reply.text, named_key(key));
+  return reply;
+}
+
+void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners) {
+  constexpr int kMostNewFields = 3;
+  constexpr int64_t kGone = -2;
+  if (!has_field_expiries_) return;
+  const auto expiries = ask_field_expiries(records);
+  for (size_t i = records.size(); i-- > 0;) {
+    const std::vector<int64_t>& times = expiries[i];
+    Wanted& wanted = *owners[i];
+    if (std::ranges::any_of(times, [](int64_t time) { return time >= 0; })) {
+      wanted.has_expiring_fields = true;
+    }
+    if (std::ranges::count(times, kGone) != 0 && ++wanted.changes < kMostNewFields) {
+      records.erase(records.begin() + static_cast<std::ptrdiff_t>(i));
+      owners.erase(owners.begin() + static_cast<std::ptrdiff_t>(i));
+    } else if (wanted.has_expiring_fields) {
+      // Only in such a hash, a field that has gone may have expired. It must not stay for ever.
+      add_expiries_of_fields(times, records[i]);
+    }
+  }
+}
+
+std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
+    const std::vector<Record>& records) {
+  std::vector<Words> questions;
+  std::vector<size_t> hashes;
+  for (size_t i = 0; i < records.size(); ++i) {
+    for (const Words& words : records[i].commands) {
+      if (words.front() != "HSET") continue;
+      Words& question = questions.emplace_back(
+          Words{"HPEXPIRETIME", records[i].key, "FIELDS", std::to_string(words.size() / 2 - 1)});
+      for (size_t field = 2; field < words.size(); field += 2) question.push_back(words[field]);
+      hashes.push_back(i);
+    }
+  }
+  std::vector<std::vector<int64_t>> expiries(records.size());
+  if (questions.empty()) return expiries;
+  side_.send(questions);
+  for (size_t i = 0; i < questions.size(); ++i) {
+    constexpr size_t kFirstField = 4;
+    const Reply times = side_.receive();
+    if (is_unknown_command(times) && !has_mixed_versions_) has_field_expiries_ = false;
+    const bool has_none = is_unknown_command(times) || times.text.starts_with("WRONGTYPE") ||
+                          times.text.find("consistency is \"quorum\"") != std::string::npos;
+    if (times.is_error() && !has_none) side_.refuse(times.text, named_key(records[hashes[i]].key));
+    for (size_t field = 0; field < questions[i].size() - kFirstField; ++field) {
+      expiries[hashes[i]].push_back(field < times.elements.size() ? times.elements[field].number()
+                                                                  : -1);
+    }
+  }
+  return expiries;
+}
+
+}  // namespace quorate::backup

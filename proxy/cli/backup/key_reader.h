@@ -1,0 +1,71 @@
+// KeyReader: reads Redis keys as records, in three pipelines: type and expiry, size, and then value
+// and expiry. One command reads the whole value, so the value is that of one moment. A key whose
+// type or expiry has changed meanwhile is read again, and so is a hash that has lost a field.
+//
+// The sizes limit the replies that are under way. The reader holds a few MiB and one value.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/backup/patience.h"
+#include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/server.h"
+
+namespace quorate::backup {
+
+class KeyReader {
+ public:
+  using Sink = std::function<void(std::vector<Record>&)>;
+
+  KeyReader(const Endpoint& endpoint, Patience& patience)
+      : server_(endpoint),
+        side_(endpoint),
+        patience_(patience),
+        has_mixed_versions_(endpoint.has_mixed_versions),
+        has_memory_usage_(!endpoint.is_quorum),
+        has_field_expiries_(!endpoint.is_quorum) {}
+
+  /// Passes one record for each key to `sink`, also for a key that does not exist.
+  void read(uint32_t database, const Words& keys, const Sink& sink);
+  /// Returns how much two readings of one expiry may differ.
+  int64_t slack_ms() const { return has_exact_expiry_ ? 0 : 1000; }
+
+ private:
+  struct Wanted {
+    std::string key;
+    std::string type;
+    int64_t expires_ms = -1;
+    uint64_t weight = 0;               ///< a guess at the bytes of the value
+    int changes = 0;                   ///< how often the key has changed while it was read
+    bool has_expiring_fields = false;  ///< in this reading or an earlier one
+    bool is_done = false;
+  };
+
+  void describe(std::span<Wanted> keys);
+  void fetch(std::span<Wanted> keys, const Sink& sink);
+  /// Returns nothing if the key must be read again.
+  std::optional<Record> receive_record(Wanted& wanted);
+  void ask_expiry(const std::string& key, std::vector<Words>& commands) const;
+  /// Returns the time in milliseconds, -1 for never, or -2 if the key does not exist.
+  int64_t receive_expiry(const std::string& key);
+  Reply receive_about(const std::string& key);
+  /// Removes the hashes that must be read again, each from both lists.
+  void add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners);
+  /// Returns the expiry of each field of each record, in the form of receive_expiry(), or none.
+  std::vector<std::vector<int64_t>> ask_field_expiries(const std::vector<Record>& records);
+
+  Server server_;
+  Server side_;  // asks about fields while replies wait on server_
+  Patience& patience_;
+  bool has_mixed_versions_;
+  bool has_memory_usage_;
+  bool has_exact_expiry_ = true;  // PEXPIRETIME, since Redis 7.0
+  bool has_field_expiries_;       // HPEXPIRETIME, since Redis 7.4
+};
+
+}  // namespace quorate::backup

@@ -1,0 +1,135 @@
+#include "proxy/cli/backup/keyspace.h"
+
+#include <cstddef>
+#include <sstream>
+#include <utility>
+
+#include "backends/redis/quorum/acceptor.h"
+#include "consensus/base/text.h"
+#include "proxy/cli/backup/trouble.h"
+
+namespace quorate::backup {
+
+Reply Keyspace::ask(uint32_t database, const Words& command) {
+  Reply reply;
+  server_.use(database);
+  patience_.run([&] { reply = server_.ask(command); });
+  return reply;
+}
+
+std::string Keyspace::info(const std::string& section) {
+  return server_.require(ask(0, {"INFO", section}), "INFO").text;
+}
+
+uint32_t Keyspace::count_databases() {
+  uint32_t count = 1;
+  Reply reply;
+  while (count < UINT16_MAX && !(reply = ask(0, {"SELECT", std::to_string(count)})).is_error()) {
+    ++count;
+  }
+  server_.disconnect();  // the connection is in another database than it thinks
+  const auto used = sizes();
+  const bool hides_keys = !used.empty() && used.rbegin()->first >= count;
+  if (hides_keys && !reply.text.ends_with("out of range")) server_.refuse(reply.text, "SELECT");
+  return count;
+}
+
+std::map<uint32_t, uint64_t> Keyspace::sizes() {
+  std::map<uint32_t, uint64_t> found;
+  std::istringstream lines(info("keyspace"));
+  for (std::string line; std::getline(lines, line);) {  // db0:keys=2,expires=0,avg_ttl=0
+    constexpr std::string_view kKeys = ":keys=";
+    const size_t colon = line.find(kKeys);
+    if (!line.starts_with("db") || colon == std::string::npos) continue;
+    const size_t digits = colon + kKeys.size();
+    const auto database = base::parse_integer<uint32_t>(line.substr(2, colon - 2));
+    const auto keys = base::parse_integer<uint64_t>(line.substr(digits, line.find(',') - digits));
+    if (database && keys) found[*database] = *keys;
+  }
+  return found;
+}
+
+void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
+                    const std::function<void()>& on_restart) {
+  // A server of a quorum pool that restarts gets its slots back in many steps. Each step ends a
+  // scan.
+  constexpr int kMostRestarts = 300;
+  int restarts = 0;
+  std::string cursor = "0";
+  do {
+    Reply page;
+    patience_.run([&] {
+      server_.use(database);
+      try {
+        page = server_.require(server_.ask({"SCAN", cursor, "COUNT", "500"}), "SCAN");
+      } catch (const PassingTrouble& trouble) {
+        const bool have_moved =
+            std::string_view(trouble.what()).find("keys have moved") != std::string_view::npos;
+        // Only a new scan leaves out a server that is down.
+        const bool is_down =
+            std::string_view(trouble.what()).find("cannot be scanned") != std::string_view::npos;
+        if ((have_moved || is_down) && cursor != "0" && restarts++ < kMostRestarts) {
+          cursor = "0";
+          if (on_restart) on_restart();
+        }
+        throw;
+      }
+    });
+    cursor = page.at(0).text;
+    Words keys;
+    for (Reply& key : page.at(1).elements) keys.push_back(std::move(key.text));
+    if (!visit(keys)) return;
+  } while (cursor != "0");
+}
+
+std::vector<bool> Keyspace::exist(uint32_t database, const Words& keys) {
+  std::vector<Words> commands;
+  commands.reserve(keys.size());
+  for (const std::string& key : keys) commands.push_back({"EXISTS", key});
+  std::vector<bool> found(keys.size());
+  server_.use(database);
+  patience_.run([&] {
+    server_.send(commands);
+    for (size_t i = 0; i < keys.size(); ++i) {
+      const Reply reply = server_.receive();
+      if (reply.is_error()) server_.refuse(reply.text, named_key(keys[i]));
+      found[i] = reply.number() != 0;
+    }
+  });
+  return found;
+}
+
+void Keyspace::write(uint32_t database, std::span<const Record> records) {
+  server_.use(database);
+  patience_.run([&] { write_once(records); });
+}
+
+void Keyspace::write_once(std::span<const Record> records) {
+  constexpr size_t kMostCommands = 500;
+  constexpr size_t kMostBytes = size_t{1} << 20;
+  std::string bytes;
+  std::vector<const Record*> senders;
+  const auto flush = [&] {
+    server_.send(bytes, senders.size());
+    for (const Record* sender : senders) {
+      const Reply reply = server_.receive();
+      if (reply.is_error()) server_.refuse(reply.text, named_key(sender->key));
+    }
+    bytes.clear();
+    senders.clear();
+  };
+  const auto add = [&](const Record& record, const Words& words) {
+    append_words(bytes, words);
+    senders.push_back(&record);
+    if (senders.size() >= kMostCommands || bytes.size() >= kMostBytes) flush();
+  };
+  for (const Record& record : records) {
+    if (!record.exists()) add(record, {"DEL", record.key});
+    for (const Words& words : record.commands) add(record, words);
+  }
+  flush();
+}
+
+bool is_reserved(std::string_view key) { return key.starts_with(redis::acceptor::kReservedPrefix); }
+
+}  // namespace quorate::backup

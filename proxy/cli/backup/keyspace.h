@@ -1,0 +1,52 @@
+// Keyspace: lists, looks for and writes the keys of a Redis pool or server. KeyReader reads them.
+// Each function repeats its commands while a trouble may pass.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/cli/backup/patience.h"
+#include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/server.h"
+
+namespace quorate::backup {
+
+class Keyspace {
+ public:
+  Keyspace(const Endpoint& endpoint, Patience& patience) : server_(endpoint), patience_(patience) {}
+
+  const std::string& name() const { return server_.name(); }
+  /// Returns the reply to one command, which may be an error.
+  Reply ask(uint32_t database, const Words& command);
+  /// Returns a section of INFO.
+  std::string info(const std::string& section);
+  /// Returns the number of databases that a client can select.
+  uint32_t count_databases();
+  /// Returns the databases that have keys, each with an estimate of their number.
+  std::map<uint32_t, uint64_t> sizes();
+
+  /// Passes every key that exists throughout to `visit`, in pages, and some keys twice. Stops if
+  /// `visit` returns false. Calls `on_restart` before the scan of a quorum pool begins again.
+  void scan(uint32_t database, const std::function<bool(Words&)>& visit,
+            const std::function<void()>& on_restart = {});
+  /// Returns for each key whether it exists.
+  std::vector<bool> exist(uint32_t database, const Words& keys);
+  /// Writes the records. A record of a key that does not exist deletes the key.
+  void write(uint32_t database, std::span<const Record> records);
+
+ private:
+  void write_once(std::span<const Record> records);
+
+  Server server_;
+  Patience& patience_;
+};
+
+/// Returns true for the keys that quorate itself keeps on servers.
+bool is_reserved(std::string_view key);
+
+}  // namespace quorate::backup

@@ -1,0 +1,41 @@
+// PoolAccess: what a proxy's status says about a pool: where a client reaches it, and which keys
+// there are its own. A pool without `listen` is reached through the pool whose rules name it.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/server.h"
+
+namespace quorate::backup {
+
+struct PoolAccess {
+  std::string name;
+  std::string protocol;
+  Endpoint endpoint;
+  std::string entrance;                      ///< the pool that listens at the endpoint
+  std::map<std::string, std::string> rules;  ///< of the entrance: the pool of each prefix
+
+  /// Each key has one server, which nothing replaces with its data.
+  bool has_single_copies = false;
+  int64_t process_id = 0;  ///< of the proxy
+  uint64_t epoch = 0;
+  uint32_t probe_interval_ms = 0;
+  std::string absent_backend;                  ///< a backend that has failed, or ""
+  std::map<std::string, std::string> run_ids;  ///< by address, as far as they are known
+
+  /// Returns the pool that has the key, for a client of the endpoint.
+  const std::string& holder_of(std::string_view key) const;
+};
+
+PoolAccess find_pool(const Options& options);
+/// Returns true if a listener on `address` takes connections to every address of its machine.
+bool is_wildcard(const config::Address& address);
+
+/// Returns the password in the login's file, or else in the environment's `variable`, or else "".
+std::string password_of(const LoginOptions& login, const char* variable);
+
+}  // namespace quorate::backup

@@ -1,0 +1,71 @@
+#include "proxy/cli/backup/progress.h"
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <cstddef>
+#include <ctime>
+#include <ostream>
+
+#include "proxy/common/clock.h"
+
+namespace quorate::backup {
+
+Progress::Progress(std::ostream& err, bool is_terminal)
+    : err_(err), is_terminal_(is_terminal), began_(common::monotonic_now()), shown_(began_) {}
+
+void Progress::begin(const std::string& verb, uint64_t keys) {
+  verb_ = verb;
+  left_ = static_cast<uint32_t>(std::min<uint64_t>(keys, UINT32_MAX));
+  bar_ = cli::MoveProgress("keys");
+  bar_.on_left(left_, 0, seconds());
+}
+
+void Progress::advance(uint64_t keys) {
+  constexpr uint32_t kWidth = 20;
+  left_ -= static_cast<uint32_t>(std::min<uint64_t>(keys, left_));
+  bar_.on_left(left_, 0, seconds());
+  show(verb_ + " " + bar_.text(kWidth));
+}
+
+void Progress::show(const std::string& line) {
+  const base::Instant now = common::monotonic_now();
+  if (now - shown_ < std::chrono::milliseconds(is_terminal_ ? 100 : 5000)) return;
+  shown_ = now;
+  is_drawn_ = is_terminal_;
+  err_ << (is_terminal_ ? "\r" + line + "\x1b[K" : line + "\n") << std::flush;
+}
+
+void Progress::note(const std::string& line) {
+  clear();
+  err_ << line + "\n" << std::flush;
+}
+
+void Progress::clear() {
+  if (is_drawn_) err_ << "\r\x1b[K" << std::flush;
+  is_drawn_ = false;
+}
+
+double Progress::seconds() const {
+  return std::chrono::duration<double>(common::monotonic_now() - began_).count();
+}
+
+std::string keys_text(uint64_t count) {
+  std::string digits = std::to_string(count);
+  for (size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
+  return digits + (count == 1 ? " key" : " keys");
+}
+
+int64_t unix_ms() {
+  return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
+}
+
+std::string utc_text(int64_t unix_time_ms) {
+  const std::time_t time = unix_time_ms / 1000;
+  std::tm parts{};
+  ::gmtime_r(&time, &parts);
+  std::array<char, 40> text{};
+  return {text.data(), std::strftime(text.data(), text.size(), "%F %T UTC", &parts)};
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,142 @@
+#include "proxy/cli/backup/record.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <cstdlib>
+#include <system_error>
+#include <utility>
+
+#include "backends/wire/resp_write.h"
+#include "proxy/cli/backup/stream_commands.h"
+
+namespace quorate::backup {
+
+namespace {
+
+using Element = std::pair<std::string, std::string>;
+
+/// Returns the shortest text of a score. The versions of Redis print a score differently.
+std::string shortest_score(const std::string& score) {
+  double value = 0;
+  if (std::from_chars(score.data(), score.data() + score.size(), value).ec != std::errc{}) {
+    return score;
+  }
+  std::array<char, 32> text{};
+  return {text.data(), std::to_chars(text.data(), text.data() + text.size(), value).ptr};
+}
+
+void add_collection(std::string_view type, Reply value, Record& record) {
+  // A quorum pool takes about 7,900 arguments in a command.
+  constexpr size_t kMostWords = 2000;
+  constexpr size_t kMostBytes = size_t{256} << 10;
+  const bool has_pairs = type == "hash" || type == "zset";
+  std::vector<Element> elements;
+  for (size_t i = 0; i < value.elements.size(); i += has_pairs ? 2 : 1) {
+    elements.emplace_back(std::move(value.at(i).text),
+                          has_pairs ? std::move(value.at(i + 1).text) : std::string());
+  }
+  value = {};
+  if (type == "hash" || type == "set") std::sort(elements.begin(), elements.end());
+  const char* verb = type == "hash"   ? "HSET"
+                     : type == "zset" ? "ZADD"
+                     : type == "set"  ? "SADD"
+                                      : "RPUSH";
+  size_t bytes = kMostBytes;
+  for (auto& [first, second] : elements) {
+    if (bytes >= kMostBytes || record.commands.back().size() >= kMostWords) {
+      record.commands.push_back({verb, record.key});
+      bytes = 0;
+    }
+    bytes += first.size() + second.size();
+    Words& words = record.commands.back();
+    if (type == "zset") words.push_back(shortest_score(second));
+    words.push_back(std::move(first));
+    if (type == "hash") words.push_back(std::move(second));
+  }
+}
+
+bool is_collection(std::string_view type) {
+  return type == "hash" || type == "list" || type == "set" || type == "zset";
+}
+
+bool are_commands_alike(const Words& one, const Words& other) {
+  // Redis 6 does not have the last arguments of XSETID. Expiries have a slack.
+  const std::string& verb = one.front();
+  size_t count = std::max(one.size(), other.size());
+  if (verb == "XSETID") count = std::min(one.size(), other.size());
+  if (verb == "SET") count = 3;
+  if (verb == "RESTORE" || verb == "PEXPIREAT") count = 2;
+  return one.size() >= count && other.size() >= count &&
+         std::equal(one.data(), one.data() + count, other.data());
+}
+
+}  // namespace
+
+size_t Record::bytes() const {
+  size_t sum = sizeof(Record) + key.size();
+  for (const Words& words : commands) {
+    for (const std::string& word : words) sum += sizeof(std::string) + word.size();
+  }
+  return sum;
+}
+
+Words command_to_measure(std::string_view type, const std::string& key) {
+  if (type == "string") return {"STRLEN", key};
+  if (type == "hash") return {"HLEN", key};
+  if (type == "list") return {"LLEN", key};
+  if (type == "set") return {"SCARD", key};
+  if (type == "zset") return {"ZCARD", key};
+  if (type == "stream") return {"XLEN", key};
+  return {"EXISTS", key};
+}
+
+Words command_to_read(std::string_view type, const std::string& key) {
+  if (type == "string") return {"GET", key};
+  if (type == "hash") return {"HGETALL", key};
+  if (type == "list") return {"LRANGE", key, "0", "-1"};
+  if (type == "set") return {"SMEMBERS", key};
+  if (type == "zset") return {"ZRANGE", key, "0", "-1", "WITHSCORES"};
+  if (type == "stream") return {"XINFO", "STREAM", key, "FULL", "COUNT", "0"};
+  return {"DUMP", key};
+}
+
+Record record_of(std::string_view type, const std::string& key, Reply value, int64_t expires_ms) {
+  if (value.kind != Reply::Kind::kText && value.elements.empty()) return {key};
+  Record record{key, {}, expires_ms};
+  const std::string expiry = std::to_string(expires_ms);
+  if (type == "string") {
+    Words& words = record.commands.emplace_back(Words{"SET", key});
+    words.push_back(std::move(value.text));
+    if (expires_ms >= 0) words.insert(words.end(), {"PXAT", expiry});
+    return record;
+  }
+  if (is_collection(type)) {
+    record.commands.push_back({"DEL", key});
+    add_collection(type, std::move(value), record);
+  } else if (type == "stream") {
+    record.commands.push_back({"DEL", key});
+    add_stream_commands(value, record);
+  } else {
+    record.commands.push_back({"RESTORE", key, "0", std::move(value.text), "REPLACE"});
+  }
+  if (expires_ms >= 0) record.commands.push_back({"PEXPIREAT", key, expiry});
+  return record;
+}
+
+bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms) {
+  if (one_ms < 0 || other_ms < 0) return one_ms == other_ms;
+  return std::abs(one_ms - other_ms) <= slack_ms;
+}
+
+bool are_alike(const Record& one, const Record& other, int64_t slack_ms) {
+  return expire_alike(one.expires_ms, other.expires_ms, slack_ms) &&
+         std::ranges::equal(one.commands, other.commands, are_commands_alike);
+}
+
+void append_words(std::string& out, const Words& words) {
+  wire::append_array(out, words.size());
+  for (const std::string& word : words) wire::append_bulk(out, word);
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,44 @@
+// Record: one Redis key, as the ordinary commands that make it. Unlike the output of DUMP, these
+// work in a pool of any mode and on an older server. Only the types of modules need RESTORE.
+//
+// The first command (SET, DEL or RESTORE) replaces whatever the key holds, so a record can be
+// written twice. Equal values give equal commands. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/cli/backup/input.h"
+
+namespace quorate::backup {
+
+using Words = std::vector<std::string>;
+
+struct Record {
+  std::string key;
+  std::vector<Words> commands;  ///< empty if the key does not exist
+  int64_t expires_ms = -1;      ///< since 1970; -1 for never
+
+  bool exists() const { return !commands.empty(); }
+  bool is_stream() const { return commands.size() > 1 && commands[1].front() == "XADD"; }
+  size_t bytes() const;
+};
+
+/// `type` is the reply to TYPE. Returns the command whose reply is the size of the key's value.
+Words command_to_measure(std::string_view type, const std::string& key);
+/// Returns the command that reads the whole value at one moment.
+Words command_to_read(std::string_view type, const std::string& key);
+/// Returns the record for the reply to command_to_read().
+Record record_of(std::string_view type, const std::string& key, Reply value, int64_t expires_ms);
+
+/// Returns true if the records have the same value, and expire within `slack_ms` of each other.
+/// The values of modules are not compared, because equal values may have different dumps.
+bool are_alike(const Record& one, const Record& other, int64_t slack_ms);
+bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms);
+
+void append_words(std::string& out, const Words& words);
+
+}  // namespace quorate::backup

@@ -1,0 +1,203 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <new>
+#include <ostream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proxy/cli/backup/archive.h"
+#include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/item_store.h"
+#include "proxy/cli/backup/keyspace.h"
+#include "proxy/cli/backup/pool_access.h"
+#include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/record_parser.h"
+#include "proxy/cli/backup/trouble.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::backup {
+
+namespace {
+
+constexpr size_t kKeysPerWrite = 500;
+constexpr uint64_t kBytesPerWrite = uint64_t{1} << 20;
+
+class Restore {
+ public:
+  Restore(const Options& options, Progress& progress, Patience& patience)
+      : options_(options),
+        progress_(progress),
+        patience_(patience),
+        archive_(options.file, patience),
+        pool_(open_pool(options, patience)),
+        keyspace_(pool_.endpoint, patience) {}
+
+  /// Returns a line about the file. Throws if the pool cannot take the file. Writes nothing.
+  std::string examine() {
+    const Label& label = archive_.label();
+    if (label.protocol != pool_.protocol) {
+      throw Trouble(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
+                                label.protocol, pool_.name, pool_.protocol));
+    }
+    Input input = archive_.commands();
+    if (pool_.endpoint.is_memcached) {
+      if (options_.database) throw Trouble("memcached has no databases", kExitUsage);
+      while (!input.at_end()) count(parse_item(input).key);
+    } else {
+      examine_records(input);
+    }
+    return fmt::format("{} is whole: {} of pool {}, saved {}\n", options_.file, keys_text(total_),
+                       printable(label.pool), utc_text(label.began_ms));
+  }
+
+  /// Returns the report.
+  std::string run() {
+    progress_.begin("restoring", total_);
+    Input input = archive_.commands();
+    pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
+    require_same_backends(pool_, options_, patience_);
+    std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
+    if (kept_ != 0) {
+      report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
+                            keys_text(kept_));
+    }
+    if (expired_ != 0) report += fmt::format("left out {} that had expired\n", keys_text(expired_));
+    return report;
+  }
+
+ private:
+  bool is_wanted(uint32_t database) const {
+    return options_.database.value_or(database) == database;
+  }
+
+  void count(const std::string& key) {
+    patience_.check();
+    ++total_;
+    if (pool_.entrance == pool_.name || pool_.holder_of(key) == pool_.name) return;
+    throw Trouble(
+        fmt::format("no rule of pool {} leads {} to pool {}, which has no `listen` address",
+                    pool_.entrance, named_key(key), pool_.name));
+  }
+
+  void examine_records(Input& input) {
+    RecordParser parser(input);
+    uint32_t highest = 0;
+    while (const auto record = parser.next()) {
+      if (!is_wanted(parser.database())) continue;
+      count(record->key);
+      highest = std::max(highest, parser.database());
+    }
+    if (options_.database && total_ == 0) {
+      throw Trouble(
+          fmt::format("{} has no keys in database {}", options_.file, *options_.database));
+    }
+    if (highest < keyspace_.count_databases() || options_.database) return;
+    throw Trouble(fmt::format(
+        "{} has keys in database {}, which pool {} lacks; --database N restores one database into "
+        "database 0",
+        options_.file, highest, pool_.name));
+  }
+
+  void restore_records(Input& input) {
+    RecordParser parser(input);
+    std::vector<Record> batch;
+    uint32_t database = 0;
+    uint64_t start = 0;
+    while (auto record = parser.next()) {
+      if (!is_wanted(parser.database())) continue;
+      const uint32_t target = options_.database ? 0 : parser.database();
+      if (target != database) write(std::exchange(database, target), std::exchange(batch, {}));
+      batch.push_back(std::move(*record));
+      if (batch.size() < kKeysPerWrite && input.taken() - start < kBytesPerWrite) continue;
+      write(database, std::exchange(batch, {}));
+      start = input.taken();
+    }
+    write(database, std::move(batch));
+  }
+
+  void write(uint32_t database, std::vector<Record> records) {
+    const size_t all = records.size();
+    expired_ += std::erase_if(records, [now_ms = unix_ms()](const Record& record) {
+      return record.expires_ms >= 0 && record.expires_ms <= now_ms;
+    });
+    if (!options_.replaces) keep_existing(database, records);
+    keyspace_.write(database, records);
+    written_ += records.size();
+    progress_.advance(all);
+  }
+
+  void keep_existing(uint32_t database, std::vector<Record>& records) {
+    Words keys;
+    keys.reserve(records.size());
+    for (const Record& record : records) keys.push_back(record.key);
+    const std::vector<bool> exists = keyspace_.exist(database, keys);
+    for (size_t i = 0; i < records.size(); ++i) {
+      Words& first = records[i].commands.front();
+      if (first.front() == "SET") first.emplace_back("NX");  // a client may be faster
+      if (exists[i]) records[i].commands.clear();
+    }
+    kept_ += std::erase_if(records, [](const Record& record) { return !record.exists(); });
+  }
+
+  void restore_items(Input& input) {
+    ItemStore store(pool_.endpoint, patience_);
+    while (!input.at_end()) {
+      std::vector<Item> items;
+      const uint64_t end = input.taken() + kBytesPerWrite;
+      while (items.size() < kKeysPerWrite && input.taken() < end && !input.at_end()) {
+        items.push_back(parse_item(input));
+      }
+      const size_t all = items.size();
+      expired_ += std::erase_if(items, [now_s = unix_ms() / 1000](const Item& item) {
+        return item.expires_s != 0 && item.expires_s <= now_s;
+      });
+      const uint64_t stored = store.write(items, !options_.replaces);
+      written_ += stored;
+      kept_ += items.size() - stored;
+      progress_.advance(all);
+    }
+  }
+
+  const Options& options_;
+  Progress& progress_;
+  Patience& patience_;
+  ArchiveReader archive_;
+  PoolAccess pool_;
+  Keyspace keyspace_;
+  uint64_t total_ = 0;
+  uint64_t written_ = 0;
+  uint64_t kept_ = 0;
+  uint64_t expired_ = 0;
+};
+
+}  // namespace
+
+int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
+  Progress progress(err, options.is_terminal);
+  Patience patience(options.retry_for, progress);
+  const char* aftermath = "nothing was written";
+  try {
+    Restore restore(options, progress, patience);
+    out << restore.examine() << std::flush;
+    if (options.is_dry_run) return kExitOk;
+    aftermath =
+        "the pool has only a part of the backup, and the last keys may be incomplete; restore "
+        "again with --replace";
+    const std::string report = restore.run();
+    progress.clear();
+    out << report;
+    return kExitOk;
+  } catch (const Trouble& trouble) {
+    progress.note(fmt::format("quorate: {}\n{}", trouble.what(), aftermath));
+    return trouble.exit_code();
+  } catch (const std::bad_alloc&) {
+    progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
+    return kExitFailed;
+  }
+}
+
+}  // namespace quorate::backup

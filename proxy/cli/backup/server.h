@@ -1,0 +1,79 @@
+// Server: a blocking connection to a pool or to a Redis server, as an ordinary client. It connects
+// and logs in on demand, so a step that has failed can simply be repeated.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "proxy/cli/backup/input.h"
+#include "proxy/cli/backup/record.h"
+#include "proxy/client/blocking_socket.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::backup {
+
+struct Endpoint {
+  std::string name;  ///< for messages: "pool sessions", or an address
+  config::Address address;
+  std::string user;
+  std::string password;
+  std::string login_advice;   ///< how the operator gives a password
+  std::string option_prefix;  ///< of the options for TLS (tls_flags.h)
+  bool is_memcached = false;
+  bool is_quorum = false;
+  bool has_mixed_versions = false;  ///< one server may know a command that another lacks
+  /// If set, a Redis with another run_id is refused: it has restarted, and may have lost its keys.
+  std::string run_id;
+};
+
+class Server {
+ public:
+  explicit Server(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
+  Server(const Server&) = delete;
+  Server& operator=(const Server&) = delete;
+
+  const std::string& name() const { return endpoint_.name; }
+  /// Chooses the database of the following commands.
+  void use(uint32_t database) { wanted_database_ = database; }
+
+  /// Sends `count` requests. If earlier replies were left unread, a new connection is used.
+  void send(std::string_view requests, size_t count);
+  void send(const std::vector<Words>& commands);
+  /// Returns the input, from which the caller must take exactly one reply.
+  Input& next_reply();
+  /// Returns the next Redis reply, which may be an error that does not pass.
+  Reply receive();
+  Reply ask(const Words& command);
+  /// Returns `reply`, or throws if it is an error. `subject` names the command or the key.
+  Reply require(Reply reply, std::string_view subject) const;
+  /// Throws the Trouble for an error reply of either protocol.
+  [[noreturn]] void refuse(std::string_view error, std::string_view subject) const;
+
+  bool has_input() const;
+  void disconnect();
+
+ private:
+  void connect();
+  [[noreturn]] void lose(const std::string& problem);
+  void log_in();
+  void write(std::string_view bytes);
+  Reply exchange(const Words& command);
+
+  Endpoint endpoint_;
+  std::optional<client::BlockingSocket> socket_;
+  Input input_{nullptr};
+  bool is_ready_ = false;
+  size_t unread_ = 0;
+  uint32_t database_ = 0;
+  uint32_t wanted_database_ = 0;
+};
+
+/// Returns the value of `name` in the text of INFO, or "".
+std::string info_field(std::string_view info, std::string_view name);
+
+}  // namespace quorate::backup

@@ -1,0 +1,12 @@
+// The commands that make a stream, with its ids, groups, consumers and pending entries. Pure.
+#pragma once
+
+#include "proxy/cli/backup/input.h"
+#include "proxy/cli/backup/record.h"
+
+namespace quorate::backup {
+
+/// Appends the commands to `record`. `stream` is the reply to XINFO STREAM FULL, and is used up.
+void add_stream_commands(Reply& stream, Record& record);
+
+}  // namespace quorate::backup

@@ -1,0 +1,32 @@
+// StreamNames: the keys that an import has seen as streams. Redis reports no change of a consumer
+// group (XREADGROUP, XACK, XCLAIM, XGROUP), so the import must look at these keys again. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proxy/cli/backup/record.h"
+
+namespace quorate::backup {
+
+class StreamNames {
+ public:
+  explicit StreamNames(size_t most_bytes) : most_bytes_(most_bytes) {}
+
+  void add(uint32_t database, const std::string& key);
+  /// Returns false if the names have exceeded the bound. Then any key may be a stream.
+  bool is_complete() const { return bytes_ <= most_bytes_; }
+  /// Returns the names in small groups, each with its database.
+  std::vector<std::pair<uint32_t, Words>> pages() const;
+
+ private:
+  size_t most_bytes_;
+  size_t bytes_ = 0;
+  std::set<std::pair<uint32_t, std::string>> names_;
+};
+
+}  // namespace quorate::backup

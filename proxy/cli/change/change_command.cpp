@@ -1,0 +1,240 @@
+#include "proxy/cli/change/change_command.h"
+
+#include <istream>
+#include <ostream>
+#include <thread>
+
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/drained.h"
+#include "proxy/cli/change/follow_moves.h"
+#include "proxy/cli/change/follow_proxies.h"
+#include "proxy/cli/change/follow_shard.h"
+#include "proxy/cli/change/strays_command.h"
+#include "proxy/control/changes/ramp_command.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+constexpr const char* kRampAction = "backend ramp";
+
+int exit_code_of(int status) {
+  switch (status) {
+    case 200: return kExitOk;
+    case 503: return kExitNoQuorum;
+    default: return kExitFailed;
+  }
+}
+
+Json body_of(const ChangeOptions& options, bool dry_run) {
+  Json body;
+  body["do"] = options.what;
+  if (!options.name.empty()) body["name"] = options.name;
+  if (!options.address.empty()) body["address"] = options.address;
+  if (!options.pool.empty()) body["pool"] = options.pool;
+  if (!options.zone.empty()) body["zone"] = options.zone;
+  if (!options.new_name.empty()) body["new_name"] = options.new_name;
+  if (options.replicas != 0) body["replicas"] = options.replicas;
+  for (const auto& [key, figure] : options.figures) body[key] = figure;
+  if (!options.on_eject.empty()) body["on_eject"] = options.on_eject;
+  if (!options.without.empty()) body["without"] = options.without;
+  if (!options.followers.empty()) body["followers"] = options.followers;
+  if (!options.shard.empty()) body["shard"] = options.shard;
+  if (!options.replicate_from.empty()) body["replicate_from"] = options.replicate_from;
+  if (!options.consistency.empty()) body["consistency"] = options.consistency;
+  if (!options.prefix.empty()) body["prefix"] = options.prefix;
+  if (!options.to_pool.empty()) body["to_pool"] = options.to_pool;
+  if (options.bounded_loss) body["bounded_loss"] = *options.bounded_loss;
+  if (options.whole_shard) body["whole_shard"] = true;
+  body["weight"] = options.weight;
+  body["spare"] = options.spare;
+  body["force"] = options.force;
+  if (options.skips_check) body["skip_check"] = true;
+  body["dry_run"] = dry_run;
+  return body;
+}
+
+/// Prints the reply as one line of JSON.
+void write_line(const Json& answered, std::ostream& out) {
+  out << answered.dump(-1, ' ', false, Json::error_handler_t::replace) << "\n" << std::flush;
+}
+
+/// Requests the change or its plan. Returns the exit code, and prints the reason for a failure.
+int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ostream& out,
+        std::ostream& err) {
+  const AdminAnswer answer = admin_post(options.admin, "/api/v1/change", body.dump(), err);
+  if (answer.exit_code != kExitOk) return answer.exit_code;
+  if (!answer.body.is_object() || !answer.body.contains("ok")) {
+    err << "quorate: " << options.admin << " answered " << answer.status << ": "
+        << excerpt_of(answer) << "\n";
+    return kExitFailed;
+  }
+  answered = answer.body;
+  if (answer.status == 200 && answered.value("ok", false)) return kExitOk;
+  // Release 0.1.0 looks for the named member before it reads the verb.
+  if (options.what == "member raise-rules" && at(answered, "text") == R"(there is no member "")") {
+    answered["text"] = options.admin + " runs release 0.1.0: upgrade every member first";
+  }
+  if (options.form == OutputForm::kJson) write_line(answered, out);
+  err << "quorate: " << at(answered, "text") << "\n";
+  return exit_code_of(answer.status);
+}
+
+void show_plan(const Json& plan, std::ostream& out) {
+  out << "plan: " << at(plan, "what") << "\n";
+  for (const Json& line : plan.at("consequences")) out << "  - " << shown(line) << "\n";
+}
+
+/// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
+/// plan of `member raise-rules`. Only the leader knows these proxies.
+int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
+  if (options.what != "member raise-rules") return kExitOk;
+  const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
+  int result = problem_with(answer, options.admin, err);
+  if (result != kExitOk) return result;
+  for (const Json& entry : answer.body.value("rules_wait_for", Json::array())) {
+    const std::string proxy = shown(entry);
+    if (proxy.starts_with("observer ")) {
+      plan["consequences"].push_back("cut off: " + proxy);
+    } else {
+      err << "quorate: the rules cannot rise because of " << proxy << "\n";
+      result = kExitFailed;
+    }
+  }
+  return result;
+}
+
+/// Returns kExitOk if the operator confirms the plan.
+int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
+  if (!options.interactive) {
+    err << "quorate: nothing was changed; --yes does it without asking\n";
+    return kExitUsage;
+  }
+  err << "do it? [y/N] " << std::flush;
+  std::string reply;
+  std::getline(in, reply);
+  if (reply != "y" && reply != "yes") {
+    err << "nothing was changed\n";
+    return kExitFailed;
+  }
+  return kExitOk;
+}
+
+/// Gets the plan, shows it and asks, as far as the options need that. Completes `body`, the request
+/// for the change. Returns the exit code if the command ends here.
+std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::istream& in,
+                               std::ostream& out, std::ostream& err) {
+  const bool shows = options.dry_run || (options.dangerous && !options.yes);
+  if (!shows && !options.moves_keys) return std::nullopt;
+  Json plan;
+  Json question = body_of(options, true);
+  if (options.over) question["do"] = kRampAction;
+  int problem = ask(options, question, plan, out, err);
+  if (problem == kExitOk) problem = complete_rules_plan(options, plan, err);
+  if (problem != kExitOk) return problem;
+  const bool hides_keys = plan.value("hides_keys", false);
+  const KeysInPlan keys =
+      options.moves_keys ? keys_in_plan(options, body_of(options, true), hides_keys) : KeysInPlan();
+  for (const std::string& line : keys.lines) plan["consequences"].push_back(line);
+  if (options.dry_run && options.form == OutputForm::kJson) {
+    write_line(plan, out);
+    return kExitOk;
+  }
+  const bool lacks_consent = hides_keys && keys.may_have_keys && !options.moves_keys_away;
+  if (shows || lacks_consent) {
+    show_plan(plan, options.dry_run ? out : err);
+  } else if (!options.drop_strays) {
+    for (const std::string& line : keys.lines) err << "warning: " << line << "\n";
+  }
+  if (options.dry_run) return kExitOk;
+  if (lacks_consent) {
+    err << "quorate: nothing was changed, because pool " << at(plan, "pool")
+        << " has keys, and they do not move with their data; --moves-keys-away does it anyway\n";
+    return kExitFailed;
+  }
+  if (hides_keys) body["moves_keys_away"] = true;
+  problem = shows ? confirm(options, in, err) : kExitOk;
+  return problem == kExitOk ? std::nullopt : std::optional(problem);
+}
+
+/// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
+/// code.
+int follow_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
+  if (done.contains("awaits")) {
+    const int followed = follow_shard(options.admin, done, err);
+    const bool goes_on = followed == kExitOk && !done.at("awaits").value("fenced_pool", "").empty();
+    return goes_on ? follow_proxies(options.admin, done, err) : followed;
+  }
+  if (!done.contains("moves_slots_of")) return kExitOk;
+  return follow_moves({.admin = options.admin,
+                       .pool = at(done, "moves_slots_of"),
+                       .index = done.value("index", uint64_t{0}),
+                       .all = options.what != "pool recover",
+                       // The operator replaces lost servers one after the other.
+                       .ends_if_one_is_down = options.what == "backend replace",
+                       .terminal = options.terminal},
+                      err);
+}
+
+void write_step(const ChangeOptions& options, const Json& answered, std::ostream& out) {
+  if (options.form == OutputForm::kJson) return write_line(answered, out);
+  out << at(answered, "what");
+  if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
+  out << "\n" << std::flush;
+}
+
+/// Returns the exit code. Sends the steps of control/changes/ramp_command.h, evenly spread over
+/// `time`.
+int add_in_steps(const ChangeOptions& options, base::Duration time, Json body, std::ostream& out,
+                 std::ostream& err) {
+  body["do"] = kRampAction;
+  Json answered;
+  for (uint32_t step = 1; step <= control::kRampSteps; ++step) {
+    if (step > 1) std::this_thread::sleep_for(time / (control::kRampSteps - 1));
+    body["step"] = step;
+    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
+      return problem;
+    write_step(options, answered, out);
+    if (step == 1) err << "if this command ends early, the share stays; the same command goes on\n";
+  }
+  return options.drop_strays ? drop_strays_after(options, answered, err) : kExitOk;
+}
+
+}  // namespace
+
+int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
+               std::ostream& err) {
+  Json body = body_of(options, false);
+  if (const auto ended = review_plan(options, body, in, out, err)) return *ended;
+  if (options.drop_strays) {
+    if (const int problem = drop_strays_before(options, body, err); problem != kExitOk)
+      return problem;
+  }
+  if (options.over) return add_in_steps(options, *options.over, body, out, err);
+  while (true) {
+    Json answered;
+    if (const int problem = ask(options, body, answered, out, err); problem != kExitOk)
+      return problem;
+    write_step(options, answered, out);
+    const bool goes_on = answered.contains("then");
+    const int followed = options.wait ? follow_change(options, answered, err) : kExitOk;
+    if (!goes_on) {
+      if (options.what == "backend drain" && options.wait && followed == kExitOk) {
+        report_drained(options.admin, options.name, answered, err);
+      }
+      const bool drops = options.drop_strays && followed == kExitOk;
+      return drops ? drop_strays_after(options, answered, err) : followed;
+    }
+    if (!options.wait || followed != kExitOk) {
+      err << (answered.contains("moves_slots_of") ? "when the slots have moved" : "afterwards")
+          << ", run: quorate backend remove " << at(answered.at("then"), "name") << "\n";
+      return followed;
+    }
+    body = answered.at("then");
+  }
+}
+
+}  // namespace quorate::cli

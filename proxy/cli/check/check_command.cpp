@@ -1,0 +1,256 @@
+#include "proxy/cli/check/check_command.h"
+
+#include <algorithm>
+#include <atomic>
+#include <map>
+#include <optional>
+#include <ostream>
+#include <set>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "proxy/config/dns_names.h"
+#include "proxy/config/load.h"
+#include "proxy/config/login.h"
+#include "proxy/config/print.h"
+#include "proxy/config/utf8.h"
+#include "proxy/control/discovery/io/lookup.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
+#include "proxy/control/inspection/io/shard_inspection.h"
+
+namespace quorate::cli {
+namespace {
+
+using control::Inspection;
+using control::RedisRole;
+
+constexpr size_t kMostThreads = 16;
+
+std::string counted(size_t count, std::string_view noun) {
+  return std::to_string(count) + " " + std::string(noun) + (count == 1 ? "" : "s");
+}
+
+void report(const std::vector<config::Diagnostic>& diagnostics, const CheckOptions& options,
+            std::ostream& err) {
+  if (diagnostics.empty()) return;
+  err << config::render(diagnostics, options.colour);
+  const auto errors = static_cast<size_t>(std::count_if(
+      diagnostics.begin(), diagnostics.end(),
+      [](const config::Diagnostic& one) { return one.severity == config::Severity::kError; }));
+  const size_t warnings = diagnostics.size() - errors;
+  std::string counts;
+  if (errors > 0) counts = counted(errors, "error");
+  if (warnings > 0) counts += (counts.empty() ? "" : ", ") + counted(warnings, "warning");
+  err << options.file << ": " << counts << "\n";
+}
+
+std::string verdict(const config::Settings& settings) {
+  size_t backends = 0;
+  for (const config::PoolSettings& pool : settings.pools) backends += pool.backends.size();
+  return "valid, " + counted(settings.pools.size(), "pool") + ", " + counted(backends, "backend");
+}
+
+/// Writes a note for each pool whose servers cannot notice that a script uses another server's key.
+void note_scripts(const config::Settings& settings, const CheckOptions& options, std::ostream& to) {
+  for (const config::PoolSettings& pool : settings.pools) {
+    const auto sharing =
+        std::ranges::count(pool.ring_members(), true, &ring::PlacementMember::on_ring);
+    if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
+        pool.versioned() || (sharing < 2 && pool.resolve != config::Resolve::kAll)) {
+      continue;
+    }
+    to << options.file << ": note: [pool." << pool.name
+       << "] has several backends: a script or function must name its keys in KEYS, or give them "
+          "the same hash tag. An undeclared key is read and written on the wrong backend, without "
+          "an error. See the metric quorate_scripts_with_undeclared_keys_total.\n";
+  }
+}
+
+// ---- --online
+
+struct Visit {
+  const config::PoolSettings* pool = nullptr;
+  config::BackendSettings backend;
+  std::optional<RedisRole> named_as;  ///< set if a seed has named this server
+  Inspection found;
+};
+
+/// Adds a visit to each address of the entry, or one visit that has already failed.
+void add_addresses(const config::PoolSettings& pool, const config::BackendSettings& entry,
+                   std::vector<Visit>& visits) {
+  control::NameHistory history;
+  history.on_lookup(control::look_up(entry.address.host));
+  if (!history.problem().empty())
+    visits.push_back({&pool, entry, {}, {.problem = history.problem()}});
+  for (const std::string& ip : history.addresses()) {
+    config::BackendSettings backend = config::backend_at(entry, ip);
+    const bool is_withheld = config::login_for(pool, backend.address, backend.name).withheld;
+    visits.push_back({&pool,
+                      std::move(backend),
+                      {},
+                      {.problem = is_withheld ? "is not in password_hosts" : ""}});
+  }
+}
+
+std::vector<Visit> visits_of(const config::Settings& settings) {
+  std::vector<Visit> visits;
+  for (const config::PoolSettings& pool : settings.pools) {
+    for (const config::BackendSettings& backend : pool.backends) {
+      if (config::is_expanded(pool, backend)) {
+        add_addresses(pool, backend, visits);
+      } else {
+        visits.push_back({&pool, backend, {}, {}});
+      }
+    }
+  }
+  return visits;
+}
+
+/// Returns the servers that the pools would discover through their seeds, without duplicates.
+std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
+  std::set<std::pair<std::string, std::string>> known;
+  for (const Visit& seed : seeds) known.emplace(seed.pool->name, seed.backend.address.text());
+  std::vector<Visit> visits;
+  for (const Visit& seed : seeds) {
+    const config::PoolSettings& pool = *seed.pool;
+    const auto add = [&](const control::ServerAddress& address, RedisRole role) {
+      if (!known.emplace(pool.name, address.text()).second) return;
+      const auto backend =
+          control::discovered_backend(pool, {.host = address.host, .port = address.port});
+      const bool is_cluster = pool.discovery == config::Discovery::kCluster;
+      visits.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
+    };
+    for (const control::FoundPrimary& primary : seed.found.servers.primaries) {
+      add(primary.address, RedisRole::kPrimary);
+      if (pool.reads != config::Reads::kReplica) continue;
+      for (const auto& replica : primary.replicas) add(replica, RedisRole::kReplica);
+    }
+  }
+  return visits;
+}
+
+Inspection inspect(const Visit& visit) {
+  const config::PoolSettings& pool = *visit.pool;
+  if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
+    return control::inspect_seed(pool, visit.backend.address);
+  }
+  if (visit.named_as) {
+    return control::inspect_redis(visit.backend, *visit.named_as, pool.limits.connect_timeout);
+  }
+  Inspection found = control::inspect_server(pool, visit.backend);
+  if (found.ok()) found.problem = found.warning();
+  return found;
+}
+
+void compare_shards(std::vector<Visit>& visits) {
+  std::map<std::pair<std::string_view, std::string_view>, std::vector<Inspection*>> shards;
+  for (Visit& visit : visits) {
+    if (visit.pool->protocol != config::Protocol::kRedis || !visit.pool->has_shards()) continue;
+    shards[{visit.pool->name, visit.backend.shard_name()}].push_back(&visit.found);
+  }
+  for (const auto& [name, servers] : shards) compare_servers_of_shard(servers);
+}
+
+// Inspects several backends at a time, so that their timeouts overlap.
+void inspect_all(std::vector<Visit>& visits) {
+  std::atomic<size_t> next{0};
+  const auto work = [&] {
+    for (size_t i = next++; i < visits.size(); i = next++) {
+      if (!visits[i].found.ok()) continue;
+      visits[i].found = inspect(visits[i]);
+      add_advice_on_tls(visits[i].backend.address, visits[i].pool->limits.connect_timeout,
+                        visits[i].found);
+    }
+  };
+  std::vector<std::jthread> threads;
+  for (size_t i = 0; i < std::min(kMostThreads, visits.size()); ++i) threads.emplace_back(work);
+}
+
+using Row = std::vector<std::string>;
+
+// Text from a server goes to a terminal, so control characters are replaced.
+Row row_of(const Visit& visit) {
+  const auto or_dash = [](const std::string& text) {
+    return text.empty() ? "-" : config::printable(text);
+  };
+  const bool hidden = visit.backend.secrets.contains("address");
+  return {visit.pool->name,
+          hidden ? "(secret)" : config::printable(visit.backend.address.text()),
+          or_dash(visit.found.version),
+          or_dash(visit.found.role),
+          or_dash(visit.found.eviction_policy),
+          visit.found.ok() ? "ok" : config::printable(visit.found.problem)};
+}
+
+void write_table(const std::vector<Row>& rows, std::ostream& out) {
+  std::vector<size_t> widths(rows.front().size());
+  for (const Row& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  for (const Row& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) {
+      const bool last = i + 1 == row.size();
+      out << row[i] << (last ? "\n" : std::string(widths[i] - row[i].size() + 2, ' '));
+    }
+  }
+}
+
+void write_lines(const std::vector<Row>& rows, std::ostream& out) {
+  for (const Row& row : rows) {
+    for (size_t i = 0; i < row.size(); ++i) out << row[i] << (i + 1 == row.size() ? '\n' : '\t');
+  }
+}
+
+int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
+                 std::ostream& err) {
+  std::vector<Visit> visits = visits_of(settings);
+  inspect_all(visits);
+  compare_shards(visits);
+  std::vector<Visit> named = visits_behind(visits);
+  inspect_all(named);
+  visits.insert(visits.end(), named.begin(), named.end());
+  std::vector<Row> rows;
+  if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
+  const bool has_tls = std::ranges::any_of(
+      visits, [](const Visit& visit) { return static_cast<bool>(visit.backend.address.tls); });
+  if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
+  for (const Visit& visit : visits) {
+    Row& row = rows.emplace_back(row_of(visit));
+    if (!visit.found.note.empty()) {
+      err << options.file << ": note: " << row[1] << " " << config::printable(visit.found.note)
+          << "\n";
+    }
+    // Programs find the state in the sixth field, with or without TLS.
+    if (has_tls)
+      row.insert(row.end() - (options.table ? 1 : 0), control::tls_text(visit.found.peer));
+  }
+  (options.table ? write_table : write_lines)(rows, out);
+  const bool all_ok = std::all_of(visits.begin(), visits.end(),
+                                  [](const Visit& visit) { return visit.found.ok(); });
+  return all_ok ? kExitOk : kExitFailed;
+}
+
+}  // namespace
+
+int run_check(const CheckOptions& options, std::ostream& out, std::ostream& err) {
+  if (options.file.empty()) {
+    err << "quorate check: no configuration file was given\n";
+    return kExitUsage;
+  }
+  const auto loaded = config::load_file(options.file, options.environment);
+  if (!loaded) {
+    report(loaded.error(), options, err);
+    return kExitConfiguration;
+  }
+  report(loaded.value().warnings, options, err);
+  const config::Settings& settings = loaded.value().settings;
+  if (options.print) out << config::to_toml(settings);
+  // Programs read the output of --print and --online.
+  if (!options.print) note_scripts(settings, options, options.online ? err : out);
+  if (options.online) return check_online(settings, options, out, err);
+  if (!options.print) out << options.file << ": " << verdict(settings) << "\n";
+  return kExitOk;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,188 @@
+// Each command runs on a thread of its own, with blocking calls. One thread at a time waits for the
+// next order; when it has one, another takes its place. The threads are made as they are needed.
+#include "proxy/cli/drill/canary/canaries.h"
+
+#include <pthread.h>
+
+#include <algorithm>
+#include <condition_variable>
+#include <csignal>
+#include <ctime>
+#include <mutex>
+#include <optional>
+#include <random>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "proxy/cli/admin_access.h"
+#include "proxy/cli/drill/canary/endpoint_route.h"
+#include "proxy/common/clock.h"
+#include "proxy/drill/canary/commands.h"
+#include "proxy/drill/canary/workload.h"
+
+namespace quorate::cli {
+
+namespace {
+
+/// The bound on commands in flight, and so on connections in use.
+constexpr size_t kMostCanaryThreads = 256;
+
+/// This clock runs on while a laptop sleeps, as the keys' time to live does.
+base::Instant time_since_boot() {
+  timespec time{};
+  ::clock_gettime(CLOCK_BOOTTIME, &time);
+  return base::Instant(std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec));
+}
+
+uint64_t fresh_seed() {
+  std::random_device device;
+  return uint64_t{device()} << 32 | device();
+}
+
+class RunningCanaries final : public Canaries {
+ public:
+  RunningCanaries(std::string pool, std::unique_ptr<canaries::Route> route, canary::Rules rules,
+                  bool is_quorate)
+      : pool_(std::move(pool)),
+        is_quorate_(is_quorate),
+        route_(std::move(route)),
+        workload_(std::move(rules), fresh_seed(), time_since_boot(),
+                  common::wall_now() / std::chrono::milliseconds(1)) {
+    const std::lock_guard lock(mutex_);
+    add_thread();
+  }
+  ~RunningCanaries() override { stop(); }
+
+  drill::Findings progress() const override { return findings(false); }
+
+  drill::Findings finish(base::Duration patience) override {
+    route_->look_again();
+    std::unique_lock lock(mutex_);
+    workload_.finish(patience, time_since_boot());
+    while (!workload_.is_over(time_since_boot())) {
+      has_changed_.wait_for(lock, std::chrono::milliseconds(50));
+    }
+    lock.unlock();
+    stop();
+    return findings(true);
+  }
+
+ private:
+  drill::Findings findings(bool is_final) const {
+    const std::lock_guard lock(mutex_);
+    drill::Findings all = workload_.findings(is_final, time_since_boot());
+    all.pool = pool_;
+    return all;
+  }
+
+  /// REQUIRES: the mutex is held.
+  void add_thread() {
+    try {
+      threads_.emplace_back([this] { work(); });
+      ++free_threads_;
+    } catch (const std::system_error&) {
+      if (threads_.empty()) throw;  // otherwise the canaries go on with the threads that they have
+    }
+  }
+
+  void stop() {
+    std::unique_lock lock(mutex_);
+    is_stopping_ = true;
+    std::vector<std::thread> threads = std::exchange(threads_, {});
+    lock.unlock();
+    has_changed_.notify_all();
+    for (std::thread& thread : threads) thread.join();
+  }
+
+  std::optional<canary::Order> wait_for_order() {
+    const std::lock_guard turn(turn_);
+    std::unique_lock lock(mutex_);
+    while (!is_stopping_) {
+      const base::Instant now = time_since_boot();
+      if (auto order = workload_.next(now)) {
+        if (--free_threads_ == 0 && threads_.size() < kMostCanaryThreads) add_thread();
+        return order;
+      }
+      has_changed_.wait_for(lock, workload_.next_deadline(now) - now);
+    }
+    return std::nullopt;
+  }
+
+  canary::Reply carry_out(const canary::Order& order) {
+    const canary::Rules& rules = workload_.rules();
+    const canary::Request request = canary::request_for(rules.protocol, order, rules.life());
+    const canaries::Answer answer = route_->ask(order.key.name, request.commands);
+    if (!answer) return {canary::Known::kFailed, {}, "no connection"};
+    const canaries::Replies& replies = answer.value();
+    if (replies.all.size() <= request.main) return canary::no_reply(order, replies.problem);
+    return canary::read_reply(rules.protocol, order, replies.all[request.main], is_quorate_);
+  }
+
+  void work() {
+    sigset_t signals;
+    ::sigfillset(&signals);
+    ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // Ctrl-C is for the main thread
+    while (const std::optional<canary::Order> order = wait_for_order()) {
+      const canary::Reply reply = carry_out(*order);
+      std::unique_lock lock(mutex_);
+      workload_.on_reply(*order, reply, time_since_boot());
+      lock.unlock();
+      has_changed_.notify_all();
+      route_->tend();
+      lock.lock();
+      ++free_threads_;
+    }
+  }
+
+  const std::string pool_;
+  const bool is_quorate_;
+  const std::unique_ptr<canaries::Route> route_;
+  std::mutex turn_;           ///< held by the thread that waits for the next order
+  mutable std::mutex mutex_;  ///< guards the members below
+  std::condition_variable has_changed_;
+  canary::Workload workload_;
+  std::vector<std::thread> threads_;
+  size_t free_threads_ = 0;
+  bool is_stopping_ = false;
+};
+
+}  // namespace
+
+base::Result<std::unique_ptr<Canaries>, std::string> Canaries::start(CanaryOptions options) {
+  // memcached reads a longer time to live than 30 days as a date.
+  constexpr base::Duration kLongestWatch = std::chrono::hours(24 * 29);
+  std::optional<canaries::EndpointUrl> url;
+  if (!options.endpoint.empty()) {
+    auto parsed = canaries::parse_endpoint_url(options.endpoint);
+    if (!parsed) return base::Failure{parsed.error()};
+    url = std::move(parsed).value();
+  }
+  if (url && url->has_tls) {
+    const auto choice = listener_choice();
+    if (!choice) return base::Failure{choice.error()};
+    for (config::Address& address : url->addresses) address.tls = choice.value();
+  }
+  auto route = url ? canaries::route_to_endpoint(*url, options.timeout)
+                   : canaries::route_to_pool(options.listeners, options.protocol, options.secret,
+                                             options.timeout);
+  if (!route) return base::Failure{with_tls_advice(route.error())};
+  const cluster::Protocol protocol = url ? url->protocol : options.protocol;
+  canary::Rules rules{.protocol = protocol,
+                      .key_prefix = std::move(options.key_prefix),
+                      .member_of = std::move(options.member_of),
+                      .members = options.members,
+                      .rate = options.rate,
+                      .watch_for = std::chrono::ceil<std::chrono::seconds>(
+                          std::min(options.watch_for, kLongestWatch)),
+                      .is_cache = options.is_cache || protocol == cluster::Protocol::kMemcached,
+                      .checks_linearizability = options.checks_linearizability};
+  if (url) {
+    rules.member_of = std::bind_front(&canaries::Route::member_of, route.value().get());
+    rules.members = route.value()->members();
+  }
+  return std::unique_ptr<Canaries>(std::make_unique<RunningCanaries>(
+      std::move(options.pool), std::move(route).value(), std::move(rules), !url));
+}
+
+}  // namespace quorate::cli

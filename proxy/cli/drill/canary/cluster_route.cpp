@@ -1,0 +1,158 @@
+#include "proxy/cli/drill/canary/cluster_route.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "backends/redis/redirection.h"
+#include "backends/wire/resp_tree.h"
+#include "consensus/ring/placement.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::canaries {
+
+namespace {
+
+constexpr int64_t kClusterSlots = 16384;
+constexpr size_t kMostNodes = 4096;
+constexpr int kMostRedirections = 5;
+constexpr base::Duration kBetweenLooks = std::chrono::milliseconds(50);
+
+/// An empty host stands for the host of the node that has sent it.
+config::Address node_at(const config::Address& sender, std::string_view host, int64_t port) {
+  constexpr size_t kLongestHost = 255;
+  return {
+      .host = host.empty() || host == "?" ? sender.host : std::string(host.substr(0, kLongestHost)),
+      .port = static_cast<uint16_t>(port),
+      .tls = sender.tls};
+}
+
+std::vector<std::string> with_asking(const std::vector<std::string>& commands) {
+  std::vector<std::string> all;
+  for (const std::string& command : commands) {
+    all.push_back(redis_command({"ASKING"}));
+    all.push_back(command);
+  }
+  return all;
+}
+
+void drop_replies_to_asking(Replies& replies) {
+  std::vector<std::string> rest;
+  for (size_t i = 1; i < replies.all.size(); i += 2) rest.push_back(std::move(replies.all[i]));
+  replies.all = std::move(rest);
+}
+
+}  // namespace
+
+ClusterRoute::ClusterRoute(std::vector<config::Address> seeds, std::vector<Greeting> greetings,
+                           base::Duration timeout)
+    : connections_(cluster::Protocol::kRedis, std::move(greetings), timeout),
+      nodes_(std::move(seeds)),
+      node_of_slot_(kClusterSlots) {}
+
+std::string ClusterRoute::discover() {
+  if (std::string why = read_slots(); !why.empty()) return why;
+  std::map<uint16_t, uint16_t> members;
+  for (const uint16_t node : node_of_slot_) {
+    member_of_slot_.push_back(
+        members.try_emplace(node, static_cast<uint16_t>(members.size())).first->second);
+  }
+  members_ = static_cast<uint32_t>(members.size());
+  return {};
+}
+
+uint32_t ClusterRoute::member_of(const std::string& key) const {
+  return member_of_slot_[ring::redis_cluster_slot(key)];
+}
+
+uint16_t ClusterRoute::index_of(const config::Address& node) {
+  const auto found = std::ranges::find(nodes_, node);
+  if (found != nodes_.end()) return static_cast<uint16_t>(found - nodes_.begin());
+  if (nodes_.size() >= kMostNodes) return 0;
+  nodes_.push_back(node);
+  return static_cast<uint16_t>(nodes_.size() - 1);
+}
+
+std::string ClusterRoute::read_slots() {
+  constexpr size_t kMostTries = 3;
+  std::unique_lock lock(mutex_);
+  std::vector<config::Address> nodes = connections_.by_health(nodes_, turn_++);
+  lock.unlock();
+  nodes.resize(std::min(nodes.size(), kMostTries));
+  std::string why;
+  for (const config::Address& node : nodes) {
+    const Answer answer = connections_.ask(node, {redis_command({"CLUSTER", "SLOTS"})});
+    if (answer && answer.value().problem.empty() && take_slots(node, answer.value().all[0])) {
+      return {};
+    }
+    why = answer ? node.text() + " names no slots" : answer.error();
+  }
+  return why;
+}
+
+bool ClusterRoute::take_slots(const config::Address& sender, const std::string& reply) {
+  const auto tree = wire::parse_resp_tree(reply);
+  if (!tree) return false;
+  const std::lock_guard lock(mutex_);
+  int64_t slots = 0;
+  // A range is [first slot, last slot, primary, replica…], and a node is [host, port, …].
+  for (const wire::RespTree& range : tree.value().elements) {
+    if (range.elements.size() < 3) return false;
+    const int64_t first = range.elements[0].integer;
+    const int64_t last = range.elements[1].integer;
+    if (first < 0 || last < first || last >= kClusterSlots) return false;
+    slots += last - first + 1;
+    if (slots > kClusterSlots) return false;
+    for (size_t i = 2; i < range.elements.size(); ++i) {
+      const auto& node = range.elements[i].elements;
+      if (node.size() < 2) return false;
+      const uint16_t index = index_of(node_at(sender, node[0].text, node[1].integer));
+      if (i == 2) std::fill(node_of_slot_.begin() + first, node_of_slot_.begin() + last + 1, index);
+    }
+  }
+  return slots != 0;
+}
+
+Answer ClusterRoute::ask(const std::string& key, const std::vector<std::string>& commands) {
+  using Kind = redis::Redirection::Kind;
+  const uint16_t slot = ring::redis_cluster_slot(key);
+  std::unique_lock lock(mutex_);
+  config::Address node = nodes_[node_of_slot_[slot]];
+  bool is_asking = false;
+  for (int redirections = 0;; ++redirections) {
+    lock.unlock();
+    Answer answer = connections_.ask(node, is_asking ? with_asking(commands) : commands);
+    lock.lock();
+    if (answer && is_asking) drop_replies_to_asking(answer.value());
+    if (!answer || answer.value().all.empty()) {
+      has_doubts_ = true;
+      return answer;
+    }
+    const std::string& reply = answer.value().all[0];
+    if (!reply.starts_with('-')) return answer;
+    has_doubts_ = true;
+    const redis::Redirection redirection = redis::redirection_of(reply);
+    is_asking = redirection.kind == Kind::kAsk;
+    if ((!is_asking && redirection.kind != Kind::kMoved) || redirections == kMostRedirections) {
+      return answer;
+    }
+    node = node_at(node, redirection.host, redirection.port);
+    if (!is_asking) node_of_slot_[slot] = index_of(node);
+  }
+}
+
+void ClusterRoute::tend() {
+  std::unique_lock lock(mutex_);
+  if (!has_doubts_ || common::monotonic_now() < next_look_) return;
+  has_doubts_ = false;
+  next_look_ = common::monotonic_now() + kBetweenLooks;
+  lock.unlock();
+  read_slots();
+}
+
+void ClusterRoute::look_again() {
+  connections_.close_idle();
+  read_slots();
+}
+
+}  // namespace quorate::canaries

@@ -1,0 +1,63 @@
+// Connections: opens and greets the canaries' connections, and keeps the idle ones.
+//
+// An address at which no connection could be made is "failing" until one is made again. Callers
+// prefer other addresses, and mend() tries the failing ones without making a command wait. All
+// methods may be called from any thread.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/drill/canary/connection.h"
+
+namespace quorate::canaries {
+
+/// One command of a new connection, and the reply that it needs.
+struct Greeting {
+  std::string command;
+  std::string reply_begins;  ///< empty if any reply will do
+  std::string refusal;       ///< the reason to report after another reply
+};
+
+class Connections {
+ public:
+  /// A greeting also keeps commands away from a server that accepts connections and answers
+  /// nothing.
+  Connections(cluster::Protocol protocol, std::vector<Greeting> greetings, base::Duration timeout)
+      : protocol_(protocol), greetings_(std::move(greetings)), timeout_(timeout) {}
+
+  /// Returns the replies, or why there was no connection; then nothing was sent.
+  base::Result<Replies, std::string> ask(const config::Address& address,
+                                         const std::vector<std::string>& commands);
+
+  /// Returns `addresses` from the position `first` on, with the failing ones last.
+  std::vector<config::Address> by_health(std::vector<config::Address> addresses, size_t first);
+  /// Tries to connect to one failing address, if it is time for that.
+  void mend();
+  void close_idle();
+
+ private:
+  struct Failing {
+    config::Address address;
+    base::Instant next_try{};
+  };
+
+  std::unique_ptr<Connection> take_idle(const config::Address& address);
+  base::Result<std::unique_ptr<Connection>, std::string> open(const config::Address& address);
+  void keep(const config::Address& address, std::unique_ptr<Connection> connection);
+  void note_failure(const config::Address& address);
+
+  const cluster::Protocol protocol_;
+  const std::vector<Greeting> greetings_;
+  const base::Duration timeout_;
+  std::mutex mutex_;
+  std::multimap<std::string, std::unique_ptr<Connection>> idle_;  ///< by address; bounded
+  std::map<std::string, Failing> failing_;                        ///< by address; bounded
+  bool is_mending_ = false;
+};
+
+}  // namespace quorate::canaries

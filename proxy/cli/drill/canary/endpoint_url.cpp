@@ -1,0 +1,88 @@
+#include "proxy/cli/drill/canary/endpoint_url.h"
+
+#include <charconv>
+
+#include "consensus/base/text.h"
+#include "proxy/config/address.h"
+
+namespace quorate::canaries {
+
+namespace {
+
+/// Removes the text up to the first `separator` from `rest`, and returns it.
+std::string_view take_until(std::string_view& rest, char separator) {
+  const size_t end = rest.find(separator);
+  const std::string_view taken = rest.substr(0, end);
+  rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
+  return taken;
+}
+
+std::string percent_decoded(std::string_view text) {
+  std::string plain;
+  for (size_t i = 0; i < text.size(); ++i) {
+    uint8_t byte = 0;
+    const char* digits = text.data() + i + 1;
+    const bool is_escape = text[i] == '%' && i + 2 < text.size() &&
+                           std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
+    plain += is_escape ? static_cast<char>(byte) : text[i];
+    if (is_escape) i += 2;
+  }
+  return plain;
+}
+
+std::string_view plain_scheme(std::string_view scheme) {
+  if (scheme == "rediss") return "redis";
+  if (scheme == "rediss+sentinel") return "redis+sentinel";
+  return scheme == "memcached+tls" ? "memcached" : scheme;
+}
+
+}  // namespace
+
+base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) {
+  const auto refuse = [](const char* why) { return base::Failure{std::string(why)}; };
+  const std::string_view written = url.substr(0, url.find("://"));
+  const std::string_view scheme = plain_scheme(written);
+  const bool is_sentinel = scheme == "redis+sentinel";
+  if (written == url || (scheme != "redis" && scheme != "memcached" && !is_sentinel)) {
+    return refuse(
+        "an endpoint begins with redis://, redis+sentinel:// or memcached://; with TLS, with "
+        "rediss://, rediss+sentinel:// or memcached+tls://");
+  }
+  EndpointUrl endpoint;
+  endpoint.has_tls = scheme != written;
+  if (scheme == "memcached") endpoint.protocol = cluster::Protocol::kMemcached;
+  std::string_view rest = url.substr(written.size() + 3);
+  if (const size_t at = rest.rfind('@'); at != std::string_view::npos) {
+    std::string_view login = rest.substr(0, at);
+    // As for redis-cli, a single word is the password.
+    if (login.find(':') != std::string_view::npos) {
+      endpoint.user = percent_decoded(take_until(login, ':'));
+    }
+    endpoint.password = percent_decoded(login);
+    rest.remove_prefix(at + 1);
+  }
+  const char* port = is_sentinel ? ":26379" : scheme == "redis" ? ":6379" : ":11211";
+  for (std::string_view hosts = take_until(rest, '/'); !hosts.empty();) {
+    std::string host(take_until(hosts, ','));
+    if (host.ends_with(']') || host.find(':') == std::string::npos) host += port;
+    const auto address = config::parse_address(host);
+    if (!address) return refuse("the endpoint's address is not of the form host:port");
+    endpoint.addresses.push_back(address.value());
+  }
+  if (endpoint.addresses.empty()) return refuse("the endpoint has no host");
+  if (is_sentinel) {
+    endpoint.sentinel_name = percent_decoded(take_until(rest, '/'));
+    if (endpoint.sentinel_name.empty()) {
+      return refuse("the endpoint needs the primary's name: redis+sentinel://host:port/NAME");
+    }
+  }
+  if (scheme == "memcached" && (!rest.empty() || endpoint.addresses.size() > 1)) {
+    return refuse("a memcached endpoint is one host:port");
+  }
+  const auto database = base::parse_integer<uint16_t>(rest.empty() ? "0" : rest);
+  if (!database) return refuse("the endpoint's database is not a number");
+  endpoint.database = *database;
+  return endpoint;
+}
+
+}  // namespace quorate::canaries

@@ -1,0 +1,43 @@
+// Route: brings a request to the server that has its key, as a client library would. It never sends
+// a request again that may have been executed. All methods may be called from any thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/drill/canary/connections.h"
+#include "proxy/cli/pool_listeners.h"
+
+namespace quorate::canaries {
+
+using Answer = base::Result<Replies, std::string>;
+
+class Route {
+ public:
+  virtual ~Route() = default;
+
+  /// Returns the replies, or why the request could not be sent.
+  virtual Answer ask(const std::string& key, const std::vector<std::string>& commands) = 0;
+  /// Does the work that no command should wait for. Called after each command.
+  virtual void tend() {}
+  /// Finds the servers anew, so that the last checks do not ask a former primary.
+  virtual void look_again() {}
+  /// Returns the number of servers that share the keys, as far as the route knows them.
+  virtual uint32_t members() const { return 1; }
+  virtual uint32_t member_of(const std::string& /*key*/) const { return 0; }
+};
+
+/// Addresses of which each serves all keys. Requests go to them in turn.
+std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
+                                    cluster::Protocol protocol, std::vector<Greeting> greetings,
+                                    base::Duration timeout);
+
+/// Returns a route to the listeners of a pool, or why none accepts the canaries.
+base::Result<std::unique_ptr<Route>, std::string> route_to_pool(
+    const std::vector<cli::PoolListener>& listeners, cluster::Protocol protocol,
+    const std::string& secret, base::Duration timeout);
+
+}  // namespace quorate::canaries

@@ -1,0 +1,141 @@
+#include "proxy/cli/drill/canary/sentinel_route.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "backends/wire/resp_tree.h"
+#include "consensus/base/text.h"
+
+namespace quorate::canaries {
+
+namespace {
+
+constexpr size_t kMostSentinels = 16;
+
+std::vector<Greeting> for_sentinels(std::vector<Greeting> login) {
+  for (Greeting& greeting : login) greeting.reply_begins.clear();
+  login.push_back({redis_command({"PING"}), "+PONG", "the Sentinel wants another password"});
+  return login;
+}
+
+std::vector<Greeting> for_primary(std::vector<Greeting> login) {
+  login.push_back({redis_command({"ROLE"}), "*3\r\n$6\r\nmaster", "the server is not the primary"});
+  return login;
+}
+
+/// Returns the value of a field in a flat array of names and values.
+std::string_view field_of(const wire::RespTree& fields, std::string_view name) {
+  for (size_t i = 0; i + 1 < fields.elements.size(); i += 2) {
+    if (fields.elements[i].text == name) return fields.elements[i + 1].text;
+  }
+  return {};
+}
+
+std::optional<config::Address> address_from(std::string_view host, std::string_view port,
+                                            const tls::Choice& choice) {
+  const auto number = base::parse_integer<uint16_t>(port);
+  const bool is_host = !host.empty() && host.size() < 256 && std::ranges::all_of(host, [](char c) {
+    return base::is_name_character(c) || c == '.' || c == ':';
+  });
+  if (!is_host || !number) return std::nullopt;
+  return config::Address{.host = std::string(host), .port = *number, .tls = choice};
+}
+
+/// Returns the elements of an array. They point into `reply`.
+std::vector<wire::RespTree> elements_of(const std::string& reply) {
+  auto tree = wire::parse_resp_tree(reply);
+  return tree ? std::move(tree).value().elements : std::vector<wire::RespTree>();
+}
+
+}  // namespace
+
+SentinelRoute::SentinelRoute(std::vector<config::Address> sentinels, std::vector<Greeting> login,
+                             base::Duration timeout)
+    : addresses_(std::move(sentinels)),
+      sentinels_(cluster::Protocol::kRedis, for_sentinels(login), timeout),
+      servers_(cluster::Protocol::kRedis, for_primary(std::move(login)), timeout) {}
+
+base::Result<std::string, std::string> SentinelRoute::ask_sentinels(const std::string& command) {
+  std::unique_lock lock(mutex_);
+  const size_t turn = turn_;
+  lock.unlock();
+  std::string why;
+  for (const config::Address& address : sentinels_.by_health(addresses_, turn)) {
+    const Answer answer = sentinels_.ask(address, {command});
+    if (!answer || !answer.value().problem.empty()) {
+      why = answer ? address.text() + ": " + answer.value().problem : answer.error();
+    } else if (const std::string& reply = answer.value().all[0];
+               reply.starts_with('*') && !reply.starts_with("*-")) {
+      return reply;
+    } else {
+      why = address.text() + " is no Sentinel that knows a primary of this name";
+    }
+  }
+  return base::Failure{why};
+}
+
+std::string SentinelRoute::discover(std::string name) {
+  if (name.empty()) {
+    const auto reply = ask_sentinels(redis_command({"SENTINEL", "MASTERS"}));
+    if (!reply) return reply.error();
+    const auto primaries = elements_of(reply.value());
+    if (primaries.size() != 1) {
+      return "the Sentinel watches " + std::to_string(primaries.size()) +
+             " primaries; name one: redis+sentinel://host:port/NAME";
+    }
+    name = field_of(primaries[0], "name");
+  }
+  name_ = std::move(name);
+  const auto others = ask_sentinels(redis_command({"SENTINEL", "SENTINELS", name_}));
+  if (!others) return others.error();
+  for (const wire::RespTree& other : elements_of(others.value())) {
+    const auto address =
+        address_from(field_of(other, "ip"), field_of(other, "port"), addresses_.front().tls);
+    if (address && addresses_.size() < kMostSentinels &&
+        std::ranges::count(addresses_, *address) == 0) {
+      addresses_.push_back(*address);
+    }
+  }
+  const Answer answer = ask({}, {});
+  return answer ? std::string() : answer.error();
+}
+
+base::Result<config::Address, std::string> SentinelRoute::primary() {
+  std::unique_lock lock(mutex_);
+  if (primary_) return *primary_;
+  lock.unlock();
+  const auto reply = ask_sentinels(redis_command({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name_}));
+  if (!reply) return base::Failure{reply.error()};
+  const auto words = elements_of(reply.value());
+  const auto address = words.size() == 2
+                           ? address_from(words[0].text, words[1].text, addresses_.front().tls)
+                           : std::nullopt;
+  if (!address) return base::Failure{std::string("a Sentinel has sent a bad address")};
+  lock.lock();
+  primary_ = address;
+  return *address;
+}
+
+Answer SentinelRoute::ask(const std::string& /*key*/, const std::vector<std::string>& commands) {
+  const auto address = primary();
+  if (!address) return base::Failure{address.error()};
+  Answer answer = servers_.ask(address.value(), commands);
+  const auto may_be_deposed = [](const std::string& reply) {
+    return reply.starts_with("-READONLY") || reply.starts_with("-MASTERDOWN") ||
+           reply.starts_with("-NOREPLICAS");
+  };
+  if (!answer || !answer.value().problem.empty() ||
+      std::ranges::any_of(answer.value().all, may_be_deposed)) {
+    look_again();
+  }
+  return answer;
+}
+
+void SentinelRoute::look_again() {
+  servers_.close_idle();
+  const std::lock_guard lock(mutex_);
+  primary_.reset();
+  ++turn_;
+}
+
+}  // namespace quorate::canaries

@@ -1,0 +1,112 @@
+#include "proxy/cli/manual/manual_commands.h"
+
+#include <algorithm>
+#include <cctype>
+#include <filesystem>
+#include <fstream>
+#include <iostream>
+#include <memory>
+#include <sstream>
+#include <string>
+#include <system_error>
+#include <vector>
+
+#include "proxy/cli/manual/completion.h"
+#include "proxy/cli/manual/man_pages.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+namespace {
+
+/// CLI11 writes the choices of an option into the name of its type: "TEXT:{async,all}".
+std::vector<std::string> choices_in_type(const std::string& type) {
+  const size_t open = type.find('{');
+  if (open == std::string::npos) return {};
+  std::istringstream list(type.substr(open + 1, type.find('}') - open - 1));
+  std::vector<std::string> choices;
+  for (std::string choice; std::getline(list, choice, ',');) choices.push_back(choice);
+  return choices;
+}
+
+std::string value_name_of(const CLI::Option& option) {
+  if (option.get_items_expected_max() == 0) return {};
+  if (!option.get_option_text().empty()) return option.get_option_text();
+  const std::string type = option.get_type_name();
+  const bool is_plain = type.empty() || type.starts_with("TEXT") || type.starts_with("UINT") ||
+                        type.starts_with("INT") || type.starts_with("BOOLEAN");
+  std::string name = is_plain ? option.get_single_name() : type.substr(0, type.find(':'));
+  std::ranges::transform(name, name.begin(),
+                         [](unsigned char letter) { return std::toupper(letter); });
+  return name == "CONFIG" ? "FILE" : name;
+}
+
+Parameter parameter_of(const CLI::Option& option) {
+  Parameter parameter{.value = value_name_of(option),
+                      .description = option.get_description(),
+                      .default_value = option.get_default_str(),
+                      .choices = choices_in_type(option.get_type_name()),
+                      .is_required = option.get_required(),
+                      .repeats = option.get_items_expected_max() > 1};
+  for (const std::string& name : option.get_snames()) parameter.spellings.push_back("-" + name);
+  for (const std::string& name : option.get_lnames()) parameter.spellings.push_back("--" + name);
+  for (const char* kind : {"FILE", "FOLDER", "DIR", "PATH"}) {
+    if (parameter.value.find(kind) != std::string::npos) parameter.is_path = true;
+  }
+  return parameter;
+}
+
+/// CLI11 hides what has an empty group.
+CommandTree tree_of(const CLI::App& app) {
+  CommandTree tree{
+      .name = app.get_name(), .description = app.get_description(), .footer = app.get_footer()};
+  for (const CLI::Option* option : app.get_options()) {
+    if (option->get_group().empty()) continue;
+    if (option == app.get_help_ptr() && app.get_parent() != nullptr) continue;
+    if (option->nonpositional()) tree.options.push_back(parameter_of(*option));
+    if (option->get_positional()) tree.arguments.push_back(parameter_of(*option));
+  }
+  for (const CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
+    if (!command->get_group().empty()) tree.commands.push_back(tree_of(*command));
+  }
+  return tree;
+}
+
+int write_man_pages(const CLI::App& app, const std::filesystem::path& folder) {
+  std::error_code shown_below;
+  std::filesystem::create_directories(folder, shown_below);
+  for (const auto& [name, text] : man_pages(tree_of(app))) {
+    std::ofstream file(folder / name);
+    if (file << text << std::flush) continue;
+    std::cerr << "quorate: cannot write " << (folder / name).string() << "\n";
+    return kExitFailed;
+  }
+  return kExitOk;
+}
+
+}  // namespace
+
+void add_manual_commands(CLI::App& app, int& result) {
+  const auto word = std::make_shared<std::string>();
+  auto* completion = app.add_subcommand("completion", "print the completion script for a shell");
+  completion->add_option("shell", *word, "the shell")
+      ->required()
+      ->check(CLI::IsMember({"bash", "zsh", "fish"}));
+  completion->footer(
+      "The packages install these scripts. Without a package, add a line to the shell's file:\n"
+      "  bash, zsh:  source <(quorate completion bash)     (or zsh, after compinit)\n"
+      "  fish:       quorate completion fish | source");
+  completion->callback([word] { std::cout << completion_script(*word); });
+
+  auto* manual = app.add_subcommand("manual", "write the man pages into a folder");
+  manual->add_option("folder", *word, "such as /usr/local/share/man/man1")->required();
+  manual->callback([&app, &result, word] { result = write_man_pages(app, *word); });
+}
+
+bool answer_completion(const CLI::App& app, int argc, char** argv) {
+  if (argc < 2 || argv[1] != kCompleteWord) return false;
+  std::cout << complete_words(tree_of(app), std::vector<std::string>(argv + 2, argv + argc));
+  return true;
+}
+
+}  // namespace quorate::cli

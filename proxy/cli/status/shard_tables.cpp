@@ -1,0 +1,94 @@
+#include "proxy/cli/status/shard_tables.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <ctime>
+#include <ostream>
+#include <vector>
+
+#include "proxy/admin/replies.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/table.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string followers_text(const admin::ShardReply& shard) {
+  std::string text;
+  for (const admin::ReplicaReply& follower : shard.followers) {
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", follower.address, follower.stage);
+  }
+  return text.empty() ? "-" : text;
+}
+
+std::string shard_note(const admin::ShardReply& shard) {
+  if (!shard.heir.empty()) return shard.heir + " takes over";
+  if (shard.copies == 0) return "does not serve";
+  if (shard.only_one_copy) return "only one copy";
+  return shard.fencing ? "fences proxies with an old map" : "-";
+}
+
+std::string utc_text(std::optional<uint64_t> unix_seconds) {
+  if (!unix_seconds) return "-";
+  const auto time = static_cast<std::time_t>(*unix_seconds);
+  std::tm parts{};
+  char text[64];
+  if (::gmtime_r(&time, &parts) == nullptr) return "-";
+  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+}
+
+}  // namespace
+
+bool lacks_primary(const Json& pool, const Json& shard) {
+  for (const Json& follower : shard.at("followers")) {
+    if (at(follower, "stage") == "counts") return false;
+  }
+  for (const Json& backend : pool.at("backends")) {
+    if (backend.at("address") != shard.at("primary")) continue;
+    return at(backend, "state") == "failing" || at(backend, "state") == "ejected";
+  }
+  return false;
+}
+
+std::string add_copies(const Json& pool, Json& row) {
+  std::vector<uint32_t> copies;
+  for (const Json& shard : pool.at("shards")) copies.push_back(shard.at("copies"));
+  if (copies.empty()) return "-";
+  const auto [fewest, most] = std::ranges::minmax(copies);
+  row["shards"] = copies.size();
+  row["fewest_copies"] = fewest;
+  row["most_copies"] = most;
+  return fewest == most ? std::to_string(most) : fmt::format("{}-{}", fewest, most);
+}
+
+void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
+  if (std::ranges::all_of(status.pools, [](const auto& pool) { return pool.shards.empty(); }))
+    return;
+  Table shards({"POOL", "SHARD", "VIEW", "PRIMARY", "FOLLOWERS", "COPIES", "NOTE"});
+  Table failovers({"POOL", "FAILOVER", "TIME", "SHARD", "CAUSE", "FROM", "TO", "LOST"});
+  bool has_failovers = false;
+  for (const admin::PoolReply& pool : status.pools) {
+    for (const admin::ShardReply& shard : pool.shards) {
+      shards.add({pool.name, shard.name, std::to_string(shard.view), shard.primary,
+                  followers_text(shard), std::to_string(shard.copies), shard_note(shard)});
+    }
+    if (!pool.failovers) continue;
+    for (const admin::FailoverReply& one : pool.failovers->newest) {
+      has_failovers = true;
+      failovers.add({pool.name, std::to_string(one.number), utc_text(one.time), one.shard,
+                     one.cause, shown(one.from), shown(one.to), shown(one.lost)});
+    }
+  }
+  out << "\n";
+  shards.write(form, out);
+  if (!has_failovers) return;
+  out << "\n";
+  failovers.write(form, out);
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,66 @@
+#include "proxy/client/blocking_faults.h"
+
+#include <atomic>
+#include <cerrno>
+#include <chrono>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include "proxy/client/blocking_socket.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::client {
+
+namespace {
+
+constexpr std::chrono::milliseconds kLookForThaw{5};
+
+std::atomic<std::shared_ptr<const link::FaultTable>> table_of_process;
+
+}  // namespace
+
+void BlockingFaults::set_table(std::shared_ptr<const link::FaultTable> table) {
+  table_of_process.store(std::move(table));
+}
+
+BlockingFaults::BlockingFaults(std::string address, base::Duration timeout)
+    : address_(std::move(address)),
+      timeout_(timeout),
+      random_(static_cast<uint64_t>(common::monotonic_now().time_since_epoch().count())) {}
+
+link::ImitatedFault BlockingFaults::current() const {
+  const auto table = table_of_process.load();
+  return table != nullptr ? table->on_connection(address_, false) : link::ImitatedFault{};
+}
+
+std::string BlockingFaults::before_connect() const {
+  const link::ImitatedFault fault = current();
+  if (!fault.resets()) return {};
+  const bool is_dead = fault.kind == link::ImitatedFault::Kind::kDead;
+  return std::generic_category().message(is_dead ? ECONNREFUSED : ENETUNREACH);
+}
+
+std::string BlockingFaults::before_send() {
+  has_asked_ = true;
+  return current().fails(random_.next()) ? std::generic_category().message(ECONNRESET) : wait({});
+}
+
+std::string BlockingFaults::before_receive() {
+  const bool is_first = std::exchange(has_asked_, false);
+  return wait(is_first ? current().delay_for(random_.next()) : base::Duration{});
+}
+
+std::string BlockingFaults::wait(base::Duration delay) const {
+  using Kind = link::ImitatedFault::Kind;
+  for (const base::Instant began = common::monotonic_now();;
+       std::this_thread::sleep_for(kLookForThaw)) {
+    const link::ImitatedFault fault = current();
+    const base::Duration waited = common::monotonic_now() - began;
+    if (fault.resets()) return std::generic_category().message(ECONNRESET);
+    if (fault.kind != Kind::kFrozen && (fault.kind != Kind::kSlow || waited >= delay)) return {};
+    if (waited >= timeout_) return no_answer_within(timeout_);
+  }
+}
+
+}  // namespace quorate::client

@@ -1,0 +1,248 @@
+#include "proxy/client/blocking_socket.h"
+
+#include <netdb.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <sys/time.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <functional>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+#include "proxy/client/blocking_tls.h"
+
+namespace quorate::client {
+
+timeval timeval_of(base::Duration duration) {
+  const auto microseconds = std::chrono::duration_cast<std::chrono::microseconds>(duration).count();
+  return {microseconds / 1'000'000, microseconds % 1'000'000};
+}
+
+namespace {
+
+using base::Failure;
+
+std::string reason(int error, base::Duration timeout) {
+  // These errors mean that SO_RCVTIMEO expired, or SO_SNDTIMEO during a connect.
+  if (error == EAGAIN || error == EINPROGRESS || error == ETIMEDOUT) {
+    return no_answer_within(timeout);
+  }
+  return std::generic_category().message(error);
+}
+
+/// Returns a connected descriptor, or -errno.
+int connect_to(int family, const sockaddr* address, socklen_t size, base::Duration timeout) {
+  const int descriptor = ::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (descriptor < 0) return -errno;
+  const timeval limit = timeval_of(timeout);
+  ::setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
+  ::setsockopt(descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+  if (::connect(descriptor, address, size) == 0) return descriptor;
+  const int error = errno;
+  ::close(descriptor);
+  return -error;
+}
+
+int connect_unix(const std::string& path, base::Duration timeout) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  if (path.size() >= sizeof address.sun_path) return -ENAMETOOLONG;
+  std::memcpy(address.sun_path, path.data(), path.size());
+  return connect_to(AF_UNIX, reinterpret_cast<const sockaddr*>(&address), sizeof address, timeout);
+}
+
+base::Result<int, std::string> connect_tcp(const config::Address& address, base::Duration timeout) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* list = nullptr;
+  const int result =
+      ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &list);
+  if (result != 0) return Failure{std::string(::gai_strerror(result))};
+  const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> owner(list, ::freeaddrinfo);
+  int descriptor = -ECONNREFUSED;
+  for (const addrinfo* one = list; one != nullptr && descriptor < 0; one = one->ai_next) {
+    descriptor = connect_to(one->ai_family, one->ai_addr, one->ai_addrlen, timeout);
+  }
+  return descriptor;
+}
+
+/// `get_name` is getpeername or getsockname.
+std::string numeric_host(int descriptor, auto get_name) {
+  sockaddr_storage storage{};
+  auto* address = reinterpret_cast<sockaddr*>(&storage);
+  socklen_t size = sizeof storage;
+  char host[NI_MAXHOST] = "";
+  if (get_name(descriptor, address, &size) == 0) {
+    ::getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+  }
+  return host;
+}
+
+}  // namespace
+
+std::string no_answer_within(base::Duration timeout) {
+  const auto limit = std::chrono::duration_cast<std::chrono::milliseconds>(timeout).count();
+  return "no answer within " + std::to_string(limit) + "ms";
+}
+
+base::Result<BlockingSocket, std::string> BlockingSocket::connect(const config::Address& address,
+                                                                  base::Duration timeout,
+                                                                  tls::Party party) {
+  int descriptor = -1;
+  if (address.is_unix()) {
+    descriptor = connect_unix(address.path, timeout);
+  } else {
+    const auto connected = connect_tcp(address, timeout);
+    if (!connected) return Failure{connected.error()};
+    descriptor = connected.value();
+  }
+  if (descriptor < 0) return Failure{reason(-descriptor, timeout)};
+  BlockingSocket socket(descriptor, timeout);
+  if (!address.tls) return socket;
+  // The first request follows the last bytes of the handshake, and must not wait for their ACK.
+  const int on = 1;
+  ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+  auto secured = std::make_unique<BlockingTls>();
+  std::string problem = secured->shake_hands(
+      address.tls, party, address.host, std::bind_front(&BlockingSocket::send_below, &socket),
+      std::bind_front(&BlockingSocket::receive_below, &socket));
+  if (!problem.empty()) return Failure{std::move(problem)};
+  socket.tls_ = std::move(secured);
+  return socket;
+}
+
+BlockingSocket::BlockingSocket(int descriptor, base::Duration timeout)
+    : descriptor_(descriptor), timeout_(timeout) {}
+
+BlockingSocket::BlockingSocket(BlockingSocket&& other) noexcept
+    : descriptor_(std::exchange(other.descriptor_, -1)),
+      timeout_(other.timeout_),
+      tls_(std::move(other.tls_)) {}
+
+BlockingSocket::~BlockingSocket() {
+  if (tls_ != nullptr) {
+    tls_->say_goodbye([this](std::string_view alert) {
+      ::send(descriptor_, alert.data(), alert.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+      return std::string();
+    });
+  }
+  if (descriptor_ >= 0) ::close(descriptor_);
+}
+
+const tls::Peer* BlockingSocket::peer() const { return tls_ != nullptr ? &tls_->peer() : nullptr; }
+
+std::string BlockingSocket::peer_ip() const { return numeric_host(descriptor_, ::getpeername); }
+
+bool BlockingSocket::ends_on_this_host() const {
+  const std::string other = peer_ip();
+  return other.starts_with("127.") ||
+         (!other.empty() && other == numeric_host(descriptor_, ::getsockname));
+}
+
+bool BlockingSocket::has_input() const {
+  if (tls_ == nullptr) return has_input_below();
+  while (tls_->plain().empty() && tls_->end().empty()) {
+    if (!has_input_below()) return false;
+    if (!receive_records().empty()) break;
+  }
+  return true;
+}
+
+bool BlockingSocket::has_input_below() const {
+  pollfd wanted{descriptor_, POLLIN, 0};
+  return ::poll(&wanted, 1, 0) != 0;
+}
+
+std::string BlockingSocket::send(std::string_view bytes) {
+  if (tls_ == nullptr) return send_below(bytes);
+  const std::string problem = tls_->seal(bytes, std::bind_front(&BlockingSocket::send_below, this));
+  // A server that refuses our certificate sends an alert, and closes.
+  return !problem.empty() && has_input() && !tls_->end().empty() ? tls_->end() : problem;
+}
+
+std::string BlockingSocket::send_below(std::string_view bytes) const {
+  while (!bytes.empty()) {
+    const ssize_t count = ::send(descriptor_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return reason(errno, timeout_);
+    bytes.remove_prefix(static_cast<size_t>(count));
+  }
+  return {};
+}
+
+std::string BlockingSocket::receive_records() const {
+  std::string bytes;
+  std::string problem = receive_below(bytes);
+  tls_->open(bytes);
+  return problem;
+}
+
+std::string BlockingSocket::await_plain(size_t size) {
+  while (tls_->plain().size() < size) {
+    std::string problem = tls_->end();
+    if (problem.empty()) problem = receive_records();
+    if (!problem.empty()) return problem;
+  }
+  return {};
+}
+
+std::string BlockingSocket::receive(size_t size, std::string& bytes) {
+  if (tls_ != nullptr) {
+    std::string problem = await_plain(size);
+    bytes.assign(tls_->plain(), 0, size);
+    tls_->plain().erase(0, size);
+    return problem;
+  }
+  bytes.resize(size);
+  size_t filled = 0;
+  while (filled < size) {
+    const ssize_t count = ::recv(descriptor_, bytes.data() + filled, size - filled, 0);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return reason(errno, timeout_);
+    if (count == 0) return "the connection was closed";
+    filled += static_cast<size_t>(count);
+  }
+  return {};
+}
+
+std::string BlockingSocket::receive_more(std::string& bytes) {
+  if (tls_ == nullptr) return receive_below(bytes);
+  std::string problem = await_plain(1);
+  bytes += tls_->plain();
+  tls_->plain().clear();
+  return problem;
+}
+
+std::string BlockingSocket::receive_below(std::string& bytes) const {
+  std::array<char, 16384> buffer;
+  while (true) {
+    const ssize_t count = ::recv(descriptor_, buffer.data(), buffer.size(), 0);
+    if (count < 0 && errno == EINTR) continue;
+    if (count < 0) return reason(errno, timeout_);
+    if (count == 0) return "the connection was closed";
+    bytes.append(buffer.data(), static_cast<size_t>(count));
+    return {};
+  }
+}
+
+std::string BlockingSocket::receive_line(size_t most, std::string& line) {
+  line.clear();
+  // Reading byte by byte is fast enough for one short line.
+  for (std::string byte; !line.ends_with("\r\n"); line += byte) {
+    if (line.size() > most) return "a line of the reply is too long";
+    if (std::string problem = receive(1, byte); !problem.empty()) return problem;
+  }
+  line.resize(line.size() - 2);
+  return {};
+}
+
+}  // namespace quorate::client

@@ -1,0 +1,63 @@
+#include "proxy/client/blocking_tls.h"
+
+#include "backends/tls/handshake.h"
+#include "backends/tls/tally.h"
+
+namespace quorate::client {
+
+std::string BlockingTls::shake_hands(const tls::Choice& choice, tls::Party party,
+                                     const std::string& host, const Send& send,
+                                     const Receive& receive) {
+  using Outcome = tls::Handshake::Outcome;
+  tls::Handshake handshake(choice, party, host);
+  for (Outcome outcome = Outcome::kGoesOn; outcome != Outcome::kDone;) {
+    std::string problem;
+    if (handshake.can_step()) {
+      outcome = handshake.step();
+      problem = send(handshake.take_output());
+    } else {
+      std::string bytes;
+      problem = receive(bytes);
+      handshake.add_input(bytes);
+    }
+    if (outcome == Outcome::kFailed) {
+      tls::Tally::of_process().add_failure(party, handshake.failure(), host);
+      return "TLS: " + handshake.failure().why;
+    }
+    if (!problem.empty()) return "TLS: " + problem + " in the handshake";
+  }
+  tls::Tally::of_process().add_handshake(party, false);
+  records_ = std::make_unique<tls::Records>(handshake.keys());
+  peer_ = handshake.peer();
+  open(handshake.input());
+  return {};
+}
+
+std::string BlockingTls::seal(std::string_view bytes, const Send& send) {
+  const auto out = std::make_unique_for_overwrite<char[]>(tls::Records::kSealedBytes);
+  const iovec piece{const_cast<char*>(bytes.data()), bytes.size()};
+  for (size_t done = 0; done < bytes.size();) {
+    const auto [taken, size] = records_->seal({&piece, 1}, done, out.get());
+    if (std::string problem = send({out.get(), size}); !problem.empty()) return problem;
+    done += taken;
+  }
+  return {};
+}
+
+void BlockingTls::say_goodbye(const Send& send) {
+  char alert[tls::Records::kGoodbyeBytes];
+  send({alert, records_->seal_goodbye(alert)});
+}
+
+void BlockingTls::open(std::string_view bytes) {
+  const size_t before = plain_.size();
+  plain_.resize(before + bytes.size() + tls::kMostRecordBytes);
+  plain_.resize(before + records_->open(bytes, plain_.data() + before));
+}
+
+std::string BlockingTls::end() const {
+  if (records_->failure() != nullptr) return "TLS: " + records_->failure()->why;
+  return records_->has_ended() ? "the connection was closed" : "";
+}
+
+}  // namespace quorate::client

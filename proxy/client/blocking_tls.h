@@ -1,0 +1,43 @@
+// BlockingTls: the TLS of one BlockingSocket. It has the same handshake and records as a Stream.
+//
+// The functions return an error message, or an empty string.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "backends/tls/choice.h"
+#include "backends/tls/peer.h"
+#include "backends/tls/records.h"
+
+namespace quorate::client {
+
+class BlockingTls {
+ public:
+  /// Sends all bytes on the socket.
+  using Send = std::function<std::string(std::string_view)>;
+  /// Appends at least one byte from the socket.
+  using Receive = std::function<std::string(std::string&)>;
+
+  std::string shake_hands(const tls::Choice& choice, tls::Party party, const std::string& host,
+                          const Send& send, const Receive& receive);
+  const tls::Peer& peer() const { return peer_; }
+
+  std::string seal(std::string_view bytes, const Send& send);
+  void say_goodbye(const Send& send);
+  /// Adds the content of the socket's bytes to plain().
+  void open(std::string_view bytes);
+  /// The bytes that have arrived. The caller removes those that it has used.
+  std::string& plain() { return plain_; }
+  /// Says why no more bytes will arrive.
+  std::string end() const;
+
+ private:
+  std::unique_ptr<tls::Records> records_;
+  tls::Peer peer_;
+  std::string plain_;
+};
+
+}  // namespace quorate::client

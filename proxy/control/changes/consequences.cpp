@@ -1,0 +1,202 @@
+#include "proxy/control/changes/consequences.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+#include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/slot_members.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kComparedKeys = 20'000;
+
+/// Returns the owner of each sampled key: its shard, or else its server.
+std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
+                                        cluster::PoolSerial serial) {
+  const auto pool = map.pools.find(serial);
+  if (pool == map.pools.end()) return {};
+  const cluster::PoolView view = cluster::view_of(map, pool->second);
+  std::vector<ring::PlacementMember> members;
+  for (const cluster::BackendView& one : view.members) members.push_back(one.member);
+  const auto placement = ring::Placement::build(view.rules, members);
+  if (placement.empty()) return {};
+  const bool has_shards = !pool->second.shards.empty();
+  std::vector<std::string> owners;
+  for (size_t i = 0; i < kComparedKeys; ++i) {
+    const auto member = placement.explain(fmt::format("key:{}", i)).member;
+    if (!member) return {};
+    const cluster::BackendView& owner = view.members[*member];
+    owners.push_back(has_shards ? owner.member.name : map.backends.at(owner.server).rules.name);
+  }
+  return owners;
+}
+
+/// Returns the share of the pool's keys that get another server, from 0 to 1.
+double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap& after,
+                   cluster::PoolSerial pool) {
+  const auto was = sampled_owners(before, pool);
+  const auto is = sampled_owners(after, pool);
+  if (was.empty() || is.empty()) return was.size() == is.size() ? 0 : 1;
+  size_t moved = 0;
+  for (size_t i = 0; i < was.size(); ++i) moved += was[i] != is[i] ? 1 : 0;
+  return static_cast<double>(moved) / static_cast<double>(was.size());
+}
+
+/// Numbers of recovered slots, by the replicas that are left.
+struct RecoveredSlots {
+  uint32_t with_majority = 0;
+  uint32_t with_minority = 0;
+  uint32_t empty = 0;
+};
+
+RecoveredSlots count_recovered(const cluster::Pool& before, const cluster::Pool& after) {
+  RecoveredSlots slots;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    const cluster::SlotRun& was = cluster::run_of(before, slot);
+    const cluster::SlotRun& is = cluster::run_of(after, slot);
+    if (is.configuration == was.configuration) continue;
+    bool has_majority = true;
+    bool is_any_left = false;
+    for (const uint16_t set : {was.members, was.next}) {
+      if (set == cluster::SlotRun::kNowhere) continue;
+      const cluster::SlotMembers& members = before.member_sets[set];
+      const auto left = std::ranges::count_if(members.all(), [&](const auto& place) {
+        const auto holder =
+            place.backend != cluster::BackendSerial{} ? place.backend : place.former;
+        const bool is_move_target =
+            is.next != cluster::SlotRun::kNowhere && after.member_sets[is.next].contains(holder);
+        return holder != cluster::BackendSerial{} &&
+               (after.member_sets[is.members].contains(holder) || is_move_target);
+      });
+      is_any_left = is_any_left || left > 0;
+      has_majority = has_majority && left > members.count / 2;
+    }
+    ++(!is_any_left ? slots.empty : has_majority ? slots.with_majority : slots.with_minority);
+  }
+  return slots;
+}
+
+}  // namespace
+
+std::optional<std::string> describe_moved_keys(const cluster::ClusterMap& before,
+                                               const cluster::ClusterMap& after,
+                                               cluster::PoolSerial pool) {
+  const double share = moved_share(before, after, pool);
+  if (share == 0) return std::nullopt;
+  return fmt::format("moves {:.1f} % of the keys of pool {}", share * 100,
+                     before.pools.at(pool).rules.name);
+}
+
+std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
+                                           const cluster::ClusterMap& after,
+                                           const cluster::Pool& pool) {
+  const auto was = cluster::places_of_slots(before, pool);
+  const auto is = cluster::places_of_slots(after, after.pools.at(pool.serial));
+  if (was == is) return std::nullopt;
+  size_t places = 0;
+  size_t moved = 0;
+  for (size_t slot = 0; slot < is.size(); ++slot) {
+    places += is[slot].size();
+    for (const cluster::BackendSerial one : is[slot]) {
+      moved += std::ranges::binary_search(was[slot], one) ? 0 : 1;
+    }
+  }
+  const double share = places == 0 ? 0 : static_cast<double>(moved) / static_cast<double>(places);
+  return fmt::format("copies {:.1f} % of the data of pool {}", share * 100, pool.rules.name);
+}
+
+std::string describe_rule_changes(const cluster::PoolRules& before,
+                                  const cluster::PoolRules& after) {
+  std::string text;
+  const auto compare = [&text](const char* key, const auto& was, const auto& is) {
+    if (was != is)
+      text += fmt::format("{}{} from {} to {}", text.empty() ? "" : ", ", key, was, is);
+  };
+  compare("consistency", std::string(to_string(before.consistency)), to_string(after.consistency));
+  compare("bounded_loss", before.bounded_loss, after.bounded_loss);
+  compare("probe_interval_ms", before.detection.interval_ms, after.detection.interval_ms);
+  compare("probe_timeout_ms", before.detection.deadline_ms, after.detection.deadline_ms);
+  compare("probe_failures", before.detection.count, after.detection.count);
+  compare("readmit_after", before.detection.readmit_count, after.detection.readmit_count);
+  compare("min_up", before.min_up, after.min_up);
+  compare("on_eject", std::string(to_string(before.on_eject)), to_string(after.on_eject));
+  return text;
+}
+
+std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                          cluster::Consistency next) {
+  if (next == pool.rules.consistency) return {};
+  if (!has_followers(next)) {
+    return {"the primaries keep their data and go on; no server follows, and no shard fails over"};
+  }
+  std::vector<std::string> lines = {
+      next == cluster::Consistency::kAll
+          ? "replies wait until the followers have the write; no key moves"
+          : "replies do not wait for followers, so a failover may lose the last writes; no key "
+            "moves"};
+  if (pool.rules.protocol == cluster::Protocol::kMemcached) {
+    lines = {"the primaries keep their items; every other server of a shard is emptied"};
+  }
+  std::map<std::string_view, size_t> servers;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;
+    ++servers[shard_name_of(backend.rules)];
+  }
+  const auto alone =
+      std::ranges::count_if(servers, [](const auto& one) { return one.second == 1; });
+  if (alone > 0) {
+    lines.push_back(fmt::format(
+        "{} of {} shards have one server, and so one copy: add followers with quorate backend add "
+        "ADDRESS --shard PRIMARY",
+        alone, servers.size()));
+  }
+  return lines;
+}
+
+std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,
+                                           const cluster::ClusterMap& after,
+                                           cluster::PoolSerial pool) {
+  std::vector<std::string> lines;
+  bool is_of_other_cluster = false;
+  for (const auto& [serial, is] : after.backends) {
+    if (is.pool != pool) continue;
+    const cluster::Backend& was = before.backends.at(serial);
+    if (was.rules.address != is.rules.address) {
+      lines.push_back(
+          fmt::format("backend {} is at {} from now on", is.rules.name, is.rules.address));
+    }
+    if (was.adopted == is.adopted || !was.obstacle.foreign.origin) continue;
+    lines.push_back(fmt::format("{} serves the data of {}", is.rules.address,
+                                to_string(is.adopted, after.cluster)));
+    is_of_other_cluster = is_of_other_cluster || is.adopted.cluster != after.cluster;
+  }
+  if (is_of_other_cluster) {
+    lines.emplace_back("no proxy of the other cluster may ever run again");
+  }
+  lines.emplace_back("quorate pool export then shows the backends for the configuration file");
+  return lines;
+}
+
+RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster::Pool& after) {
+  const RecoveredSlots slots = count_recovered(before, after);
+  RecoveryDescription description;
+  description.text =
+      fmt::format("recover {} slots of {} from the copies that are left",
+                  slots.with_majority + slots.with_minority + slots.empty, before.rules.name);
+  const auto add = [&description](uint32_t count, const char* loss) {
+    if (count == 0) return;
+    description.losses.push_back(fmt::format("{} of {} slots{}", count, cluster::kSlots, loss));
+  };
+  add(slots.with_majority,
+      " have a majority again: only writes that their servers had not yet stored on disk are lost "
+      "(none with appendfsync always)");
+  add(slots.with_minority, ": acknowledged writes that no remaining copy has are lost for good");
+  add(slots.empty, " begin empty: all their keys are lost");
+  return description;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,66 @@
+#include "proxy/control/changes/io/operator_steps.h"
+
+#include <utility>
+
+#include "proxy/common/log.h"
+#include "proxy/control/changes/io/outcome_page.h"
+#include "proxy/member/group_log.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr int kStepAttempts = 50;
+constexpr uint64_t kStepPauseMs = 100;
+
+void call_later(uv_loop_t* loop, uint64_t milliseconds, std::function<void()> callback) {
+  struct Timer {
+    uv_timer_t handle{};
+    std::function<void()> callback;
+  };
+  auto* timer = new Timer{.handle = {}, .callback = std::move(callback)};
+  uv_timer_init(loop, &timer->handle);
+  timer->handle.data = timer;
+  uv_timer_start(
+      &timer->handle,
+      [](uv_timer_t* handle) {
+        static_cast<Timer*>(handle->data)->callback();
+        uv_close(reinterpret_cast<uv_handle_t*>(handle),
+                 [](uv_handle_t* closed) { delete static_cast<Timer*>(closed->data); });
+      },
+      milliseconds, 0);
+}
+
+}  // namespace
+
+void OperatorSteps::carry_out(OperatorCommand command, Answer answer) {
+  if (command.dry_run) return answer(200, outcome_json(command, "planned", {}));
+  // A command has no steps if the change is already made or in progress.
+  if (command.steps.empty()) return answer(200, outcome_json(command, "done", {}));
+  send_step({.command = std::move(command), .next = 0, .attempts = 0, .answer = std::move(answer)});
+}
+
+void OperatorSteps::send_step(Progress progress) {
+  if (phase_ == Phase::kStopping) return;
+  const group::Request request = progress.command.steps[progress.next];
+  membership_.request(request, [this, sent = std::move(progress)](const group::Outcome& outcome) {
+    on_outcome(sent, outcome);
+  });
+}
+
+void OperatorSteps::on_outcome(Progress progress, const group::Outcome& outcome) {
+  if (std::holds_alternative<group::Done>(outcome)) {
+    progress.attempts = 0;
+    if (++progress.next < progress.command.steps.size()) return send_step(std::move(progress));
+  } else if (std::holds_alternative<group::Refused>(outcome) && progress.next > 0 &&
+             ++progress.attempts < kStepAttempts) {
+    return call_later(loop_, kStepPauseMs,
+                      [this, retry = std::move(progress)] { send_step(retry); });
+  }
+  common::log_info("operator's change",
+                   {{"what", progress.command.text}, {"outcome", member::text_of(outcome)}});
+  const auto [status, text] = page_of(progress.command, outcome);
+  progress.answer(status, text);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,155 @@
+#include "proxy/control/changes/io/server_check.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "backends/redis/requirements.h"
+#include "consensus/failover/admission.h"
+#include "proxy/client/blocking_socket.h"
+#include "proxy/config/address.h"
+#include "proxy/config/login.h"
+#include "proxy/control/incidents/backend_book.h"
+#include "proxy/control/inspection/io/shard_inspection.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Gathers the failures of one check, whose parts end in any order.
+struct CheckResults {
+  std::shared_ptr<const bool> is_closed;
+  ServerCheck::OnDone on_done;
+  size_t parts_left = 1;
+  std::vector<ServerCheck::Failure> failures{};
+
+  void end_part(ServerCheck::Failure failure = {}) {
+    if (!failure.text.empty()) failures.push_back(std::move(failure));
+    if (--parts_left == 0 && !*is_closed) on_done(failures);
+  }
+};
+
+config::BackendSettings settings_of_server(const config::PoolSettings& pool,
+                                           const cluster::BackendRules& rules) {
+  const auto address = config::parse_address(rules.address);
+  config::BackendSettings server =
+      discovered_backend(pool, address.ok() ? address.value() : config::Address{});
+  server.name = rules.name;
+  server.shard = rules.shard;
+  server.replicate_from.reset();
+  if (const auto from = config::parse_address(rules.replicate_from); from.ok()) {
+    server.replicate_from = from.value();
+  }
+  return server;
+}
+
+/// The inspection of one new server. run() blocks, and uses only this object.
+struct InspectionJob {
+  uv_work_t work{};
+  std::shared_ptr<CheckResults> results;
+  std::shared_ptr<const cluster::ClusterMap> map;
+  const cluster::Backend* backend = nullptr;  ///< in `map`
+  config::PoolSettings file;
+  ServerCheck::Failure failure{};
+
+  void run() {
+    const cluster::Pool& agreed = map->pools.at(backend->pool);
+    config::PoolSettings pool = file;
+    pool.consistency = agreed.rules.consistency;
+    pool.backends.clear();
+    for (const auto& [serial, one] : map->backends) {
+      if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.rules));
+    }
+    const config::BackendSettings server = settings_of_server(file, backend->rules);
+    Inspection found = inspect_server(pool, server);
+    if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
+    if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
+      std::string twin =
+          failover::objection_to_twin(*map, backend->serial, {.run_id = found.run_id});
+      if (!twin.empty()) found.problem = std::move(twin);
+    }
+    if (found.ok() && !found.warning().empty()) {
+      failure = {.text = backend->rules.address + " " + found.warning(), .is_warning = true};
+    }
+    if (found.ok() || (found.problem == redis::kNeedsReplicas && is_being_released(agreed))) return;
+    const std::string why = failure_text(found.problem);
+    failure.is_absent =
+        !is_mismatch(why) &&
+        (found.problem.starts_with("cannot connect") || why.find("LOADING") != std::string::npos ||
+         why.ends_with(client::no_answer_within(pool.limits.connect_timeout)));
+    add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
+    failure.text = backend->rules.address + " fails its check: " + failure_text(found.problem);
+  }
+
+  /// A server that has just left its shard refuses writes until the leader has released it.
+  bool is_being_released(const cluster::Pool& pool) const {
+    return std::ranges::any_of(pool.shards, [this](const cluster::Shard& shard) {
+      return std::ranges::count(shard.enlisted, backend->rules.address,
+                                &cluster::Enlisted::address) > 0;
+    });
+  }
+
+  void compare_with_primary(const config::PoolSettings& pool, Inspection& found) const {
+    const cluster::Shard* shard = shard_of(*map, *backend);
+    if (shard == nullptr || shard->primary.backend == backend->serial) return;
+    Inspection primary = inspect_server(
+        pool, settings_of_server(file, map->backends.at(shard->primary.backend).rules));
+    if (!primary.ok()) return;
+    compare_servers_of_shard(std::array{&primary, &found}, &primary);
+  }
+};
+
+/// Asks the members that this proxy reaches. The others report `proxy_impaired` later.
+void ask_members_for_login(member::Membership& membership, const cluster::ClusterMap& map,
+                           const member::NewServer& server,
+                           const std::shared_ptr<CheckResults>& results) {
+  const auto table = membership.connectivity();
+  const auto unreached = membership.unreached_members();
+  const std::string self = membership.standing().member;
+  for (const auto& [id, member] : map.members) {
+    if (member.name == self || table->find(id) == nullptr || unreached.contains(member.name)) {
+      continue;
+    }
+    ++results->parts_left;
+    membership.check_login(member.address, server,
+                           [results, name = member.name](const std::string& objection) {
+                             if (objection.empty()) return results->end_part();
+                             results->end_part({fmt::format("at proxy {}, {}", name, objection)});
+                           });
+  }
+}
+
+}  // namespace
+
+void ServerCheck::check(const config::Settings& settings, member::Membership& membership,
+                        const cluster::ClusterMap& before, cluster::ClusterMap after,
+                        OnDone on_done) {
+  const auto results = std::make_shared<CheckResults>(CheckResults{is_closed_, std::move(on_done)});
+  const auto map = std::make_shared<const cluster::ClusterMap>(std::move(after));
+  for (const auto& [serial, backend] : map->backends) {
+    const cluster::BackendRules& rules = backend.rules;
+    const auto known = before.backends.find(serial);
+    if (known != before.backends.end() && known->second.rules.address == rules.address) continue;
+    const auto pool = std::ranges::find(settings.pools, map->pools.at(backend.pool).rules.name,
+                                        &config::PoolSettings::name);
+    if (pool == settings.pools.end()) continue;
+    if (!settings_of_server(*pool, rules).password.empty()) {
+      ask_members_for_login(membership, *map, {pool->name, rules.name, rules.address}, results);
+    }
+    ++results->parts_left;
+    auto* job =
+        new InspectionJob{.results = results, .map = map, .backend = &backend, .file = *pool};
+    job->work.data = job;
+    uv_queue_work(
+        loop_, &job->work, [](uv_work_t* work) { static_cast<InspectionJob*>(work->data)->run(); },
+        [](uv_work_t* work, int) {
+          const std::unique_ptr<InspectionJob> done(static_cast<InspectionJob*>(work->data));
+          done->results->end_part(std::move(done->failure));
+        });
+  }
+  results->end_part();
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,480 @@
+#include "proxy/control/changes/operator_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "consensus/base/text.h"
+#include "consensus/cluster/changes/adoption.h"
+#include "consensus/cluster/slot_members.h"
+#include "proxy/config/address.h"
+#include "proxy/control/changes/consequences.h"
+#include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/changes/prefix_commands.h"
+#include "proxy/control/changes/ramp_command.h"
+#include "proxy/control/changes/shard_commands.h"
+
+namespace quorate::control {
+
+namespace {
+
+using base::Failure;
+
+OrMessage<const cluster::Member*> member_named(const cluster::ClusterMap& map,
+                                               const std::string& name) {
+  if (const cluster::Member* member = map.find_member(name)) return member;
+  for (const auto& [id, member] : map.members) {
+    if (std::to_string(raft::number(id)) == name) return &member;
+  }
+  return Failure{"there is no member \"" + name + "\""};
+}
+
+/// Plans one command. A method that returns a string returns an error message, or "" on success.
+class Planner {
+ public:
+  Planner(const OperatorRequest& request, const cluster::ClusterMap& map,
+          const std::vector<cluster::ThawSlots::Returned>& returned)
+      : request_(request), map_(map), returned_(returned) {}
+
+  OrMessage<OperatorCommand> plan() {
+    if (request_.error) return Failure{*request_.error};
+    command_.dry_run = request_.dry_run;
+    const std::string& what = request_.action;
+    const size_t space = what.find(' ');
+    const std::string noun = what.substr(0, space);
+    const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
+    if (what == "backend ramp") return plan_ramp_step(request_, map_);
+    if (noun == "backend") {
+      if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
+    }
+    if (what == "pool rule add") return plan_rule_addition(request_, map_);
+    if (what == "pool rule remove") return plan_rule_removal(request_, map_);
+    std::string problem = "\"" + what + "\" is not known to this version";
+    if (noun == "backend") problem = plan_backend(verb, problem);
+    if (noun == "member") problem = plan_member(verb, problem);
+    if (noun == "pool" && verb == "replicas") problem = set_replicas();
+    if (noun == "pool" && verb == "set") problem = set_rules();
+    if (noun == "pool" && verb == "recover") problem = recover();
+    if (noun == "pool" && verb == "adopt") problem = adopt();
+    if (noun == "pool" && verb == "remove") problem = remove_pool();
+    if (what == "script allow") problem = allow_script();
+    if (!problem.empty()) return Failure{problem};
+    return std::move(command_);
+  }
+
+ private:
+  std::string plan_backend(const std::string& verb, const std::string& unknown) {
+    if (verb == "add") return add_backend();
+    const auto found = backend_named(map_, request_.pool, request_.name);
+    if (!found.ok()) return found.error();
+    const cluster::BackendSerial serial = found.value()->serial;
+    command_.pool = map_.pools.at(found.value()->pool).rules.name;
+    const bool force = request_.force;
+    const auto cause = force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
+    if (verb == "eject") return eject(*found.value(), cause);
+    if (verb == "ready") return add_step(cluster::ReadyBackend{serial, cause, {}});
+    if (verb == "drain") return add_step(cluster::DrainBackend{serial, force});
+    if (verb == "weight") return set_weight(*found.value());
+    if (verb == "replace") return replace(*found.value(), force);
+    if (verb == "remove" && cluster::holds_slots(map_.pools.at(found.value()->pool), serial)) {
+      return drain_and_remove(*found.value(), force);
+    }
+    if (verb == "remove") {
+      // A backend that is up is drained first, because draining checks min_up.
+      if (found.value()->state != cluster::BackendState::kUp) {
+        return add_step(cluster::RemoveBackend{serial});
+      }
+      std::string problem = add_step(cluster::DrainBackend{serial, force});
+      command_.steps.emplace_back(cluster::Change(cluster::RemoveBackend{serial}));
+      command_.text += ", then remove it";
+      return problem;
+    }
+    return unknown;
+  }
+
+  std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
+    const cluster::PoolRules& rules = map_.pools.at(backend.pool).rules;
+    if (!rules.versioned() && rules.on_eject == cluster::OnEject::kKeep) {
+      command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
+    }
+    return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
+  }
+
+  /// Removes a backend from a replicated pool, after its slots have moved to other backends.
+  std::string drain_and_remove(const cluster::Backend& backend, bool force) {
+    remove_afterwards(command_, map_, backend);
+    if (backend.state != cluster::BackendState::kDraining) {
+      std::string problem = add_step(cluster::DrainBackend{backend.serial, force});
+      command_.text += ", and remove it when its slots have moved";
+      return problem;
+    }
+    const cluster::Pool& pool = map_.pools.at(backend.pool);
+    command_.text =
+        "remove " + pool.rules.name + "/" + backend.rules.name + " when its slots have moved";
+    command_.moves_slots_of = pool.rules.name;
+    return {};
+  }
+
+  /// Replaces a backend in a pool without replicas. The new server inherits the place on the ring,
+  /// unless the request gives a new name.
+  std::string change_address(const cluster::Backend& old, const config::Address& address) {
+    const cluster::Pool& pool = map_.pools.at(old.pool);
+    cluster::DefinePool definition = definition_of(map_, pool);
+    const auto rules =
+        std::ranges::find(definition.backends, old.rules.name, &cluster::BackendRules::name);
+    rules->address = address.text();
+    if (!request_.new_name.empty()) rules->name = request_.new_name;
+    command_.consequences.push_back("its name on the ring is " + rules->name +
+                                    ": use this name in the configuration file, too");
+    std::string problem = add_step(definition);
+    command_.text = fmt::format("change the address of {}/{} from {} to {}", pool.rules.name,
+                                rules->name, old.rules.address, rules->address);
+    return problem;
+  }
+
+  /// Adds the new backend and drains the old backend together, so that data moves only once.
+  std::string replace(const cluster::Backend& old, bool force) {
+    const cluster::Pool& pool = map_.pools.at(old.pool);
+    const auto parsed = config::parse_address(request_.address);
+    if (!parsed.ok()) return parsed.error();
+    if (!pool.rules.versioned()) return change_address(old, parsed.value());
+    cluster::BackendRules rules = old.rules;
+    rules.address = parsed.value().text();
+    rules.name = request_.new_name.empty() ? config::default_backend_name(
+                                                 parsed.value(), pool.rules.placement.distribution)
+                                           : request_.new_name;
+    if (std::string problem = add_step(cluster::AddBackend{old.pool, rules}); !problem.empty()) {
+      return problem;
+    }
+    remove_afterwards(command_, map_, old);
+    command_.moves_slots_of = pool.rules.name;
+    // The drain is not checked here: the group checks it after the new backend is added. An earlier
+    // replacement, whose server did not fit, may have begun it.
+    if (old.state != cluster::BackendState::kDraining) {
+      command_.steps.emplace_back(cluster::Change(cluster::DrainBackend{old.serial, force}));
+    }
+    // The addition alone would copy less.
+    if (auto line = describe_copies(map_, map_after(command_, map_), pool)) {
+      command_.consequences = {std::move(*line)};
+    }
+    command_.text += ", drain " + pool.rules.name + "/" + old.rules.name + ", then remove it";
+    return {};
+  }
+
+  std::string set_weight(const cluster::Backend& backend) {
+    const cluster::Pool& pool = map_.pools.at(backend.pool);
+    cluster::DefinePool definition = definition_of(map_, pool);
+    const auto rules =
+        std::ranges::find(definition.backends, backend.rules.name, &cluster::BackendRules::name);
+    rules->weight = request_.number_or("weight", 0);
+    std::string problem = add_step(definition);
+    command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.rules.name,
+                                backend.rules.name, backend.rules.weight, rules->weight);
+    return problem;
+  }
+
+  /// Without a pool, allows the script in every pool.
+  std::string allow_script() {
+    const std::string name = base::lower(request_.name);
+    std::set<std::string> pools;
+    for (const cluster::BusyScripts& record : map_.busy_scripts) {
+      if (record.names(request_.pool.empty() ? record.pool : request_.pool, name))
+        pools.insert(record.pool);
+    }
+    for (const std::string& pool : pools) {
+      command_.steps.emplace_back(cluster::Change(cluster::AllowScript{pool, name}));
+    }
+    command_.text = "allow script " + name;
+    return pools.empty()
+               ? "no script \"" + name + "\" is refused; quorate status lists those that are"
+               : "";
+  }
+
+  std::string remove_pool() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const cluster::PoolRules& rules = pool.value()->rules;
+    for (const auto& [serial, other] : map_.pools) {
+      if (std::ranges::count(other.rules.prefixes, rules.name, &cluster::PrefixRule::pool) != 0) {
+        return "a rule of pool " + other.rules.name + " sends keys to pool " + rules.name +
+               ": run quorate pool rule remove first";
+      }
+    }
+    command_.text = "remove pool " + rules.name;
+    command_.removed_pool = rules.name;
+    command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.value()->serial}));
+    command_.consequences.emplace_back(
+        "no proxy serves the pool any more; a member whose file still has it creates it anew");
+    command_.consequences.emplace_back(
+        keeps_copies(rules.consistency)
+            ? "the keys stay on the servers; a new pool uses them only after quorate pool adopt"
+            : "the keys stay on the servers");
+    return {};
+  }
+
+  std::string adopt() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const cluster::PoolSerial serial = pool.value()->serial;
+    const auto after = cluster::adopt_servers(map_, serial);
+    if (!after.ok()) return after.error();
+    command_.text = "adopt the servers of pool " + pool.value()->rules.name;
+    command_.consequences = describe_adoption(map_, after.value(), serial);
+    command_.steps.emplace_back(
+        cluster::Change(cluster::AdoptServers{serial, cluster::foreign_servers(map_, serial)}));
+    return {};
+  }
+
+  std::string set_replicas() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const cluster::PoolRules& before = pool.value()->rules;
+    if (!pool.value()->shards.empty()) {
+      return "each server of a shard keeps one copy: add one with quorate backend add --shard";
+    }
+    cluster::DefinePool definition = definition_of(map_, *pool.value());
+    definition.rules.replicas = request_.number_or("replicas", 0);
+    std::string problem = add_step(definition);
+    command_.text = fmt::format("change the replicas of pool {} from {} to {}", before.name,
+                                before.replicas, definition.rules.replicas);
+    return problem;
+  }
+
+  /// Recovers slots that lost their quorum from the copies that are left.
+  std::string recover() {
+    const auto named = pool_named(map_, request_.pool);
+    if (!named.ok()) return named.error();
+    const cluster::PoolSerial pool = named.value()->serial;
+    const cluster::PoolRules& rules = named.value()->rules;
+    if (has_followers(rules.consistency)) {
+      return "pool " + rules.name +
+             " has no quorum to recover: start a dead primary again, or give it up with quorate "
+             "backend remove --force";
+    }
+    if (!rules.versioned()) return "pool " + rules.name + " has no replicas";
+    cluster::ThawSlots thaw{.pool = pool, .returned = {}};
+    for (const cluster::ThawSlots::Returned& one : returned_) {
+      if (map_.backends.at(one.backend).pool == pool) thaw.returned.push_back(one);
+    }
+    cluster::ClusterMap after = map_;
+    for (const std::string& name : request_.without) {
+      const auto gone = backend_named(map_, rules.name, name);
+      if (!gone.ok()) return gone.error();
+      std::erase_if(thaw.returned, [serial = gone.value()->serial](const auto& returned) {
+        return returned.backend == serial;
+      });
+      command_.consequences.push_back(gone.value()->rules.name +
+                                      " is given up with all its data: stop the server first, or a "
+                                      "proxy that is cut off may keep using it");
+      const cluster::Change dismissal =
+          cluster::DismissBackend{gone.value()->serial, gone.value()->incarnation, true};
+      if (cluster::objection_to(after, dismissal)) continue;  // the backend held no replicas
+      command_.steps.emplace_back(dismissal);
+      static_cast<void>(cluster::apply(after, after.index + 1, dismissal));
+    }
+    if (const auto refusal = cluster::objection_to(after, thaw)) {
+      return refusal->text +
+             (request_.without.empty() ? "; name backends that are gone for good (--without)" : "");
+    }
+    for (const cluster::ThawSlots::Returned& one : thaw.returned) {
+      command_.consequences.push_back("keeps the data that " +
+                                      map_.backends.at(one.backend).rules.name +
+                                      " loaded at its restart");
+    }
+    command_.moves_slots_of = rules.name;
+    command_.steps.emplace_back(cluster::Change(thaw));
+    const cluster::Pool before = after.pools.at(pool);
+    static_cast<void>(cluster::apply(after, after.index + 1, cluster::Change(thaw)));
+    const RecoveryDescription description = describe_recovery(before, after.pools.at(pool));
+    command_.text = description.text;
+    for (const std::string& loss : description.losses) command_.consequences.push_back(loss);
+    return {};
+  }
+
+  /// Changes the pool's promise, and its rules for health checks and ejection.
+  std::string set_rules() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    cluster::DefinePool definition = definition_of(map_, *pool.value());
+    cluster::PoolRules& rules = definition.rules;
+    const auto set = [this](const char* key, uint32_t& value) {
+      value = request_.number_or(key, value);
+    };
+    set("probe_interval_ms", rules.detection.interval_ms);
+    set("probe_timeout_ms", rules.detection.deadline_ms);
+    set("probe_failures", rules.detection.count);
+    set("readmit_after", rules.detection.readmit_count);
+    set("min_up", rules.min_up);
+    if (const std::string& word = request_.on_eject; !word.empty()) {
+      if (rules.versioned()) {
+        return "pool " + rules.name +
+               " keeps replicas: an ejected backend's keys stay where they are";
+      }
+      const auto known = {cluster::OnEject::kKeep, cluster::OnEject::kRehash,
+                          cluster::OnEject::kSpare};
+      const auto* const wanted =
+          std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
+      if (wanted == known.end()) return "on_eject must be \"keep\", \"rehash\" or \"spare\"";
+      rules.on_eject = *wanted;
+    }
+    if (std::string problem = set_consistency(*pool.value(), rules); !problem.empty())
+      return problem;
+    const auto regular =
+        !pool.value()->shards.empty()
+            ? std::ssize(pool.value()->shards)
+            : std::ranges::count(definition.backends, false, &cluster::BackendRules::spare);
+    if (rules.min_up != pool.value()->rules.min_up &&
+        rules.min_up > static_cast<uint64_t>(regular)) {
+      return fmt::format("min_up is {}, but the pool has {} {}", rules.min_up, regular,
+                         pool.value()->shards.empty() ? "backends" : "shards");
+    }
+    // A repeated command waits again, if the first one has given up.
+    command_.pool = rules.name;
+    if (!request_.consistency.empty() && has_followers(rules.consistency) &&
+        rules.consistency >= pool.value()->rules.consistency) {
+      command_.awaits.fenced_pool = rules.name;
+    }
+    const std::string differences = describe_rule_changes(pool.value()->rules, rules);
+    if (differences.empty()) {
+      command_.text = "pool " + rules.name + " already has these settings";
+      return {};
+    }
+    std::string problem = add_step(definition);
+    command_.text = "pool " + rules.name + ": change " + differences;
+    return problem;
+  }
+
+  std::string set_consistency(const cluster::Pool& pool, cluster::PoolRules& rules) {
+    using enum cluster::Consistency;
+    if (const std::string& word = request_.consistency; !word.empty()) {
+      const auto known = {kNone, kAsync, kAll};
+      const auto* const wanted =
+          std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
+      if (wanted == known.end() || rules.versioned()) {
+        return R"(a pool changes only between "none", "async" and "all": a quorum needs a new pool)";
+      }
+      rules.consistency = *wanted;
+    }
+    rules.bounded_loss =
+        request_.bounded_loss.value_or(rules.bounded_loss && rules.consistency == kAsync);
+    command_.consequences = describe_promise(map_, pool, rules.consistency);
+    return {};
+  }
+
+  std::string add_backend() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    command_.pool = pool.value()->rules.name;
+    const auto parsed = config::parse_address(request_.address);
+    if (!parsed.ok()) return parsed.error();
+    cluster::BackendRules rules;
+    rules.address = parsed.value().text();
+    rules.name = request_.name.empty()
+                     ? config::default_backend_name(parsed.value(),
+                                                    pool.value()->rules.placement.distribution)
+                     : request_.name;
+    rules.zone = request_.zone;
+    rules.weight = request_.number_or("weight", rules.weight);
+    rules.spare = request_.spare;
+    command_.consequences.emplace_back(
+        pool.value()->rules.versioned()
+            ? "the server must be empty; the backend is ready when its slots have moved to it"
+            : "the backend joins the ring when it passes its health checks");
+    std::string problem = add_step(cluster::AddBackend{pool.value()->serial, rules});
+    if (!problem.empty() || !command_.dry_run || pool.value()->rules.versioned()) return problem;
+    // Keys move only when the new backend has joined the ring.
+    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
+    if (line) command_.consequences.push_back(*line);
+    return {};
+  }
+
+  std::string plan_member(const std::string& verb, const std::string& unknown) {
+    if (verb == "raise-rules") return raise_rules();
+    if (verb == "add") {
+      const auto address = config::parse_address(request_.address);
+      if (!address.ok()) return address.error();
+      command_.consequences.push_back("start the proxy with [cluster] member = \"" + request_.name +
+                                      "\" and join = [\"…\"]; it votes once it has caught up");
+      return add_step(cluster::AddMember{request_.name, address.value().text()});
+    }
+    const auto found = member_named(map_, request_.name);
+    if (!found.ok()) return found.error();
+    const cluster::Member& member = *found.value();
+    const std::string who = member.name + " (" + std::to_string(raft::number(member.id)) + ")";
+    if (verb == "promote") {
+      command_.text = "promote member " + who + " to voter";
+      command_.steps.emplace_back(raft::Change{raft::Promote{member.id}});
+      return {};
+    }
+    if (verb == "transfer-leader") {
+      command_.text = "transfer leadership to " + who;
+      command_.steps.emplace_back(group::TransferLeadership{member.id});
+      return {};
+    }
+    if (verb == "remove") {
+      remove_member(member, who);
+      return {};
+    }
+    return unknown;
+  }
+
+  std::string raise_rules() {
+    if (map_.rules == cluster::kNewestRules) {
+      command_.text = fmt::format("the cluster already uses rules {}", map_.rules);
+      return {};
+    }
+    command_.consequences.emplace_back("no proxy can return to a release with older rules");
+    command_.consequences.emplace_back(
+        "observers with older rules are cut off until they are upgraded: they keep their last map, "
+        "and cannot write to replicated pools");
+    return add_step(cluster::RaiseRules{cluster::kNewestRules});
+  }
+
+  void remove_member(const cluster::Member& member, const std::string& who) {
+    command_.text = "remove member " + who;
+    const auto voters = std::ranges::count_if(map_.members, [](const auto& entry) {
+      return entry.second.role == cluster::MemberRole::kVoter;
+    });
+    if (member.role == cluster::MemberRole::kVoter) {
+      command_.consequences.push_back(
+          fmt::format("{} voters are left; {} of them have to agree from then on", voters - 1,
+                      (voters - 1) / 2 + 1));
+      command_.consequences.emplace_back(
+          "the member's number is never reused: to come back, the proxy must join with an empty "
+          "data_dir");
+    }
+    if (member.role != cluster::MemberRole::kObserver) {
+      command_.steps.emplace_back(raft::Change{raft::Remove{member.id}});
+    }
+    command_.steps.emplace_back(cluster::Change(cluster::RemoveMember{member.id}));
+  }
+
+  std::string add_step(const cluster::Change& change) {
+    return control::add_step(command_, map_, change);
+  }
+
+  const OperatorRequest& request_;
+  const cluster::ClusterMap& map_;
+  const std::vector<cluster::ThawSlots::Returned>& returned_;
+  OperatorCommand command_;
+};
+
+}  // namespace
+
+base::Result<OperatorCommand, std::string> plan_operator_command(
+    const OperatorRequest& request, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned) {
+  return Planner(request, map, returned).plan();
+}
+
+base::Result<OperatorCommand, std::string> parse_operator_command(
+    const std::string& json, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned) {
+  const auto request = parse_operator_request(json);
+  if (!request) return Failure{std::string("the body is not a JSON object")};
+  return plan_operator_command(*request, map, returned);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,53 @@
+// Plans an operator's command: resolves its names in the map and lists the requests to the group.
+//
+//   JSON ──► parse ──────────────► plan ──────► describe ────────► carry out
+//            operator_request.h    this file    consequences.h     operator_steps.h
+//
+// The map may be out of date, so the group validates each step again. Pure.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "consensus/cluster/cluster_change.h"
+#include "consensus/group/output.h"
+#include "proxy/control/changes/operator_request.h"
+
+namespace quorate::control {
+
+struct OperatorCommand {
+  std::string text;                       ///< the change in one line
+  std::vector<std::string> consequences;  ///< lines that the operator sees before confirming
+  bool dry_run = false;
+  std::vector<group::Request> steps;  ///< each step starts when the step before is done
+  std::string moves_slots_of;         ///< the replicated pool whose slots will move, or empty
+  /// What the operator waits for in a shard after the last step. Servers are named by address.
+  struct Awaits {
+    std::vector<std::string> counting;  ///< servers that are to lead or to count
+    std::string not_leading;            ///< a primary that is to hand over the lead, or empty
+    /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
+    /// to be fenced at the servers of this pool.
+    std::string fenced_pool;
+
+    bool any() const { return !counting.empty() || !not_leading.empty() || !fenced_pool.empty(); }
+  } awaits;
+  /// True if keys of a pool with followers get other owners, where they are not found. The request
+  /// must then say "moves_keys_away".
+  bool hides_keys = false;
+  std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty
+  std::string pool;  ///< the backend's pool; empty if the command names no backend
+  std::string removed_pool;  ///< the pool that the command removes, or empty
+};
+
+/// Returns the plan, or an error message for the operator. `returned` is Admission::returned().
+base::Result<OperatorCommand, std::string> plan_operator_command(
+    const OperatorRequest& request, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned);
+
+/// Parses `json` and returns the result of plan_operator_command().
+base::Result<OperatorCommand, std::string> parse_operator_command(
+    const std::string& json, const cluster::ClusterMap& map,
+    const std::vector<cluster::ThawSlots::Returned>& returned = {});
+
+}  // namespace quorate::control

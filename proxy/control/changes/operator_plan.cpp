@@ -1,0 +1,103 @@
+#include "proxy/control/changes/operator_plan.h"
+
+#include <variant>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/control/changes/consequences.h"
+
+namespace quorate::control {
+
+OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map,
+                                           const std::string& name) {
+  if (name.empty() && map.pools.size() == 1) return &map.pools.begin()->second;
+  const cluster::Pool* pool = map.find_pool(name);
+  if (pool != nullptr) return pool;
+  std::string known;
+  for (const auto& [serial, one] : map.pools) known += (known.empty() ? "" : ", ") + one.rules.name;
+  return base::Failure{(name.empty() ? std::string("which pool? Name it with --pool.")
+                                     : "there is no pool \"" + name + "\".") +
+                       " Known pools: " + (known.empty() ? "none" : known)};
+}
+
+OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
+                                                 const std::string& pool_name,
+                                                 const std::string& name) {
+  if (!pool_name.empty() && map.find_pool(pool_name) == nullptr) {
+    return base::Failure{"there is no pool \"" + pool_name + "\""};
+  }
+  std::vector<const cluster::Backend*> found;
+  for (const auto& [serial, backend] : map.backends) {
+    const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).rules.name == pool_name;
+    const bool named = backend.rules.name == name || backend.rules.address == name;
+    if (in_pool && named && backend.state != cluster::BackendState::kRemoved) {
+      found.push_back(&backend);
+    }
+  }
+  // After `pool adopt`, one backend's address may be the name of another one in its pool.
+  if (found.size() == 2 && found[0]->pool == found[1]->pool) {
+    std::erase_if(found, [&](const cluster::Backend* one) { return one->rules.address != name; });
+  }
+  if (found.size() == 1) return found.front();
+  if (found.empty()) return base::Failure{"there is no backend \"" + name + "\""};
+  return base::Failure{"\"" + name + "\" matches " + std::to_string(found.size()) +
+                       " backends: give --pool and the backend's name in that pool"};
+}
+
+cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  cluster::DefinePool definition{.rules = pool.rules, .backends = {}};
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool == pool.serial && backend.state != cluster::BackendState::kRemoved) {
+      definition.backends.push_back(backend.rules);
+    }
+  }
+  return definition;
+}
+
+cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map) {
+  cluster::ClusterMap after = map;
+  for (const group::Request& step : command.steps) {
+    const auto* change = std::get_if<cluster::Change>(&step);
+    if (change != nullptr) static_cast<void>(cluster::apply(after, after.index + 1, *change));
+  }
+  for (auto& [serial, backend] : after.backends) {
+    if (map.backends.contains(serial) || backend.state != cluster::BackendState::kJoining) continue;
+    backend.state = cluster::BackendState::kUp;
+    ++after.pools.at(backend.pool).epoch;  // the builder makes a new ring only for a new epoch
+  }
+  return after;
+}
+
+std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                     const cluster::Change& change) {
+  if (const auto refusal = cluster::objection_to(map, change)) {
+    const bool can_force = refusal->kind == cluster::RefusalKind::kFloor &&
+                           !std::holds_alternative<cluster::DefinePool>(change);
+    return can_force ? "refused: " + refusal->text + "; --force does it anyway" : refusal->text;
+  }
+  command.text = cluster::describe(map, change);
+  command.steps.emplace_back(change);
+  cluster::ClusterMap after = map;
+  if (!cluster::apply(after, after.index + 1, change)) return {};
+  for (const auto& [serial, pool] : map.pools) {
+    if (!pool.rules.versioned()) {
+      const auto line = command.dry_run ? describe_moved_keys(map, after, serial) : std::nullopt;
+      if (line) command.consequences.push_back(*line);
+    } else if (const auto line = describe_copies(map, after, pool)) {
+      command.moves_slots_of = pool.rules.name;
+      command.consequences.push_back(*line);
+    }
+  }
+  return {};
+}
+
+void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
+                       const cluster::Backend& backend) {
+  command.then = nlohmann::json{{"do", "backend remove"},
+                                {"pool", map.pools.at(backend.pool).rules.name},
+                                {"name", backend.rules.name}}
+                     .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+}
+
+}  // namespace quorate::control

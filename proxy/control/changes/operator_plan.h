@@ -1,0 +1,39 @@
+// What the planners of all operator commands share: finding things by an operator's names, and
+// adding a checked change to a command. Pure.
+#pragma once
+
+#include <string>
+
+#include "consensus/base/result.h"
+#include "proxy/control/changes/operator_command.h"
+
+namespace quorate::control {
+
+/// A value, or an error message for the operator.
+template <class Value>
+using OrMessage = base::Result<Value, std::string>;
+
+/// An empty name stands for the only pool.
+OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map, const std::string& name);
+/// Finds a backend by its name or its address, in any pool if `pool_name` is empty. Fails if
+/// several backends match.
+OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
+                                                 const std::string& pool_name,
+                                                 const std::string& name);
+
+/// Returns the change that leaves the pool as it is.
+cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool);
+
+/// Returns the map as it will be when the command is done, and new backends have joined.
+cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map);
+
+/// Checks `change` against the map and adds it as a step, with its text and its consequences.
+/// Returns an error message, or "" on success.
+std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
+                     const cluster::Change& change);
+
+/// Makes `backend remove` the command that follows when the wait is over.
+void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
+                       const cluster::Backend& backend);
+
+}  // namespace quorate::control

@@ -1,0 +1,50 @@
+// OperatorRequest: the body of POST /api/v1/change, parsed but not yet checked against the map.
+//
+//   {"do":"backend eject","pool":"cache","name":"a","force":false,"dry_run":true}
+//
+// A field that is missing or has the wrong type keeps its default. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace quorate::control {
+
+struct OperatorRequest {
+  std::string action;  ///< the field "do", such as "backend eject"
+  std::string pool;
+  std::string name;  ///< name of the backend or member
+  std::string address;
+  std::string new_name;
+  std::string zone;
+  std::string shard;  ///< the shard that a new server joins, or one of its servers
+  std::string replicate_from;
+  std::string on_eject;
+  std::string consistency;
+  std::string prefix;
+  std::string to_pool;                      ///< the pool that a new rule names
+  std::vector<std::string> followers;       ///< addresses of further new servers of the same shard
+  std::vector<std::string> without;         ///< backends that "pool recover" gives up
+  std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
+  std::optional<std::string> error;         ///< describes a field with an invalid value
+  std::optional<bool> bounded_loss;
+  bool spare = false;
+  bool whole_shard = false;
+  bool moves_keys_away = false;
+  bool skips_check = false;  ///< new servers are not inspected first
+  bool force = false;
+  bool dry_run = false;
+
+  uint32_t number_or(const std::string& key, uint32_t fallback) const;
+};
+
+/// Returns nullopt if `json` is not a JSON object.
+std::optional<OperatorRequest> parse_operator_request(const std::string& json);
+
+/// Returns true if the request changes members, pools or shards, which only a cluster can do.
+bool needs_cluster(const std::string& json);
+
+}  // namespace quorate::control

@@ -1,0 +1,426 @@
+#include "proxy/control/changes/shard_commands.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/config/address.h"
+#include "proxy/control/changes/consequences.h"
+
+namespace quorate::control {
+
+namespace {
+
+using cluster::Backend;
+using cluster::BackendState;
+using cluster::Shard;
+
+/// Returns the shard with this name on the ring, or the only one that is shown under this name.
+const Shard* shard_named(const cluster::Pool& pool, const std::string& name) {
+  if (const Shard* shard = pool.find_shard(name)) return shard;
+  const auto is_meant = [&](const Shard& one) {
+    return cluster::shown_shard_name(one.name) == name;
+  };
+  if (std::ranges::count_if(pool.shards, is_meant) != 1) return nullptr;
+  return &*std::ranges::find_if(pool.shards, is_meant);
+}
+
+/// Plans one command. A method that returns a string returns an error message, or "" on success.
+class ShardPlanner {
+ public:
+  ShardPlanner(const OperatorRequest& request, const cluster::ClusterMap& map,
+               const cluster::Pool& pool)
+      : request_(request), map_(map), pool_(pool), after_(map) {
+    command_.dry_run = request.dry_run;
+    command_.pool = pool.rules.name;
+  }
+
+  OrMessage<OperatorCommand> add() {
+    return finish(request_.shard.empty() ? add_shard() : add_servers());
+  }
+
+  OrMessage<OperatorCommand> change(const std::string& verb, const Backend& server) {
+    const Shard& shard = *cluster::shard_of(map_, server);
+    if (verb == "eject") return finish(eject(shard, server));
+    if (verb == "drain") return finish(drain(shard, server));
+    if (verb == "weight") return finish(set_weight(shard, server));
+    if (verb == "replace") return finish(replace(shard, server));
+    const bool is_alone = cluster::servers_of(map_, pool_, shard).size() == 1;
+    return finish(request_.whole_shard || is_alone ? remove_shard(shard) : remove(shard, server));
+  }
+
+ private:
+  OrMessage<OperatorCommand> finish(const std::string& problem) {
+    if (!problem.empty()) return base::Failure{problem};
+    if (command_.hides_keys && !request_.dry_run && !request_.moves_keys_away) {
+      return base::Failure{"keys of pool " + pool_.rules.name +
+                           " would get other owners without their data, and would not be found; "
+                           "--moves-keys-away does it anyway"};
+    }
+    return std::move(command_);
+  }
+
+  /// Adds a step, after checking it against the map that the earlier steps leave.
+  std::string then_do(const cluster::Change& change) {
+    if (const auto refusal = cluster::objection_to(after_, change)) return refusal->text;
+    command_.steps.emplace_back(change);
+    static_cast<void>(cluster::apply(after_, after_.index + 1, change));
+    return {};
+  }
+
+  void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
+  bool follows() const { return has_followers(pool_.rules.consistency); }
+  std::string name_of(const Backend& server) const {
+    return pool_.rules.name + "/" + server.rules.name;
+  }
+
+  std::string how_to_get_followers() const {
+    return "quorate pool set -p " + pool_.rules.name + " --consistency async";
+  }
+  std::string how_it_joins() const {
+    return pool_.rules.protocol == cluster::Protocol::kMemcached
+               ? "the new server is emptied, and gets only items that are written or read later"
+               : "the new server must be empty; it counts when it has the data of the primary";
+  }
+
+  void note_moved_keys() {
+    const auto line = describe_moved_keys(map_, map_after(command_, map_), pool_.serial);
+    if (!line) return;
+    tell(*line + " to other shards, without their data");
+    command_.hides_keys = follows();
+    if (follows() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+      command_.awaits.fenced_pool = pool_.rules.name;
+    }
+  }
+
+  void note_copies_without(const Shard& shard, const Backend& server) {
+    const auto counts = [&](const cluster::Follower& follower) {
+      return follower.stage == cluster::FollowerStage::kCounts;
+    };
+    const cluster::Follower* follower = shard.find_follower(server.serial);
+    const bool is_copy =
+        server.serial == shard.primary.backend || (follower != nullptr && counts(*follower));
+    if (is_copy && std::ranges::count_if(shard.followers, counts) == 1) {
+      tell("shard " + cluster::shown_shard_name(shard.name) +
+           " then has only one copy of its keys, and cannot fail over");
+    }
+  }
+
+  // ---- Adding.
+
+  /// Adds the server at `address` with `rules`, which get its address and, if they lack one, a
+  /// name.
+  std::string add_server(const std::string& address, cluster::BackendRules& rules) {
+    const auto parsed = config::parse_address(address);
+    if (!parsed.ok()) return parsed.error();
+    rules.address = parsed.value().text();
+    if (rules.name.empty()) {
+      rules.name = config::default_backend_name(parsed.value(), pool_.rules.placement.distribution);
+    }
+    if (rules.shard == rules.name) rules.shard.clear();
+    if (!rules.replicate_from.empty()) {
+      const auto from = config::parse_address(rules.replicate_from);
+      if (!from.ok() || from.value().is_unix()) return "--replicate-from takes host:port";
+      rules.replicate_from = from.value().text();
+    } else if (parsed.value().is_unix() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+      return "Redis cannot replicate over a unix socket: give --replicate-from host:port";
+    }
+    return then_do(cluster::AddBackend{pool_.serial, rules});
+  }
+
+  /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
+  std::string add_listed(std::string& shard, uint32_t weight) {
+    std::vector<std::string> addresses = {request_.address};
+    addresses.insert(addresses.end(), request_.followers.begin(), request_.followers.end());
+    const bool names_one = !request_.zone.empty() || !request_.replicate_from.empty() ||
+                           (!shard.empty() && !request_.name.empty());
+    if (names_one && addresses.size() > 1) {
+      return "--name, --zone and --replicate-from describe one server: add the others with --shard";
+    }
+    for (const std::string& address : addresses) {
+      cluster::BackendRules rules{.name = command_.steps.empty() ? request_.name : "",
+                                  .zone = request_.zone,
+                                  .weight = weight,
+                                  .spare = request_.spare,
+                                  .shard = shard,
+                                  .replicate_from = request_.replicate_from};
+      if (std::string problem = add_server(address, rules); !problem.empty()) return problem;
+      if (shard.empty()) shard = rules.name;
+      if (follows()) command_.awaits.counting.push_back(rules.address);
+    }
+    return {};
+  }
+
+  std::string add_shard() {
+    std::string name;
+    if (std::string problem = add_listed(name, request_.number_or("weight", 1)); !problem.empty()) {
+      return problem;
+    }
+    if (pool_.find_shard(name) != nullptr) {
+      const std::string shown = cluster::shown_shard_name(name);
+      return "shard " + shown + " has this name on the ring: give --shard " + shown +
+             " to add the server to it, or another --name for a new shard";
+    }
+    command_.text =
+        fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.rules.name);
+    tell("the shard joins the ring when " + request_.address + " passes its health checks");
+    if (request_.followers.empty() && follows()) {
+      tell(
+          "the shard has one server, and so one copy of its keys. To add a follower to an "
+          "existing shard instead, give --shard");
+    }
+    note_moved_keys();
+    return {};
+  }
+
+  std::string add_servers() {
+    // A backend of a pool without shards becomes the first server of its shard.
+    const Shard* shard = shard_named(pool_, request_.shard);
+    const auto named = backend_named(map_, pool_.rules.name, request_.shard);
+    if (shard == nullptr && !named.ok()) {
+      return "pool " + pool_.rules.name + " has no shard and no backend \"" + request_.shard + "\"";
+    }
+    const Backend& known =
+        shard != nullptr ? map_.backends.at(shard->primary.backend) : *named.value();
+    std::string name = shard_name_of(known.rules);
+    if (std::string problem = add_listed(name, known.rules.weight); !problem.empty())
+      return problem;
+    command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
+                                request_.followers.empty() ? "" : " and the others",
+                                cluster::shown_shard_name(name), pool_.rules.name);
+    tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_followers());
+    return {};
+  }
+
+  // ---- One server of a shard.
+
+  /// Returns true if the leader has noted that the shard does not serve until `replica` is repaired
+  /// or removed. No new server can be filled meanwhile.
+  bool waits_for(const Shard& shard, const Backend& replica) const {
+    const Backend& primary = map_.backends.at(shard.primary.backend);
+    const bool is_ejected = primary.state == BackendState::kEjected;
+    const bool has_restarted = !primary.run_id.starts_with(shard.primary.run_id);
+    if (replica.serial == primary.serial || !(is_ejected || has_restarted)) return false;
+    if (primary.obstacle.text.find(" " + replica.rules.address + " ") != std::string::npos)
+      return true;
+    const cluster::Follower* role = shard.find_follower(replica.serial);
+    return role != nullptr && role->stage == cluster::FollowerStage::kCounts &&
+           (!replica.obstacle.text.empty() || (is_ejected && !primary.obstacle.text.empty()));
+  }
+
+  /// A dead replica may still be in service in the map, because min_up forbids its ejection.
+  bool can_fail_over(const Shard& shard) const {
+    const bool is_down = map_.backends.at(shard.primary.backend).state == BackendState::kEjected;
+    Shard able = shard;
+    std::erase_if(able.followers, [&](const cluster::Follower& one) {
+      return is_down && waits_for(shard, map_.backends.at(one.server.backend));
+    });
+    return cluster::has_successor(map_, able);
+  }
+
+  std::string eject(const Shard& shard, const Backend& server) {
+    const auto cause = request_.force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
+    std::string problem =
+        add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
+    note_copies_without(shard, server);
+    if (server.serial != shard.primary.backend) return problem;
+    if (cluster::has_successor(map_, shard)) {
+      tell(
+          "a follower takes the lead as after a failure: writes in flight may be lost or end "
+          "-INDETERMINATE. `backend drain` moves the lead without errors");
+    } else if (pool_.rules.on_eject == cluster::OnEject::kKeep) {
+      tell("its keys get errors until it is back: no follower can take the lead");
+    }
+    return problem;
+  }
+
+  std::string drain(const Shard& shard, const Backend& server) {
+    command_.text = "drain " + name_of(server);
+    note_copies_without(shard, server);
+    if (server.serial == shard.primary.backend) {
+      tell("a follower takes the lead of shard " + cluster::shown_shard_name(shard.name) +
+           "; clients see no error");
+      command_.awaits.not_leading = server.rules.address;
+      if (server.state == BackendState::kDraining) return {};
+    }
+    return then_do(cluster::DrainBackend{server.serial, request_.force});
+  }
+
+  std::string remove(const Shard& shard, const Backend& server) {
+    if (server.serial != shard.primary.backend) {
+      command_.text =
+          "remove " + name_of(server) + " from shard " + cluster::shown_shard_name(shard.name);
+      note_copies_without(shard, server);
+      if (server.state == BackendState::kUp) {
+        if (auto problem = then_do(cluster::DrainBackend{server.serial, true}); !problem.empty()) {
+          return problem;
+        }
+      }
+      return then_do(cluster::RemoveBackend{server.serial});
+    }
+    if (!can_fail_over(shard)) return give_up(shard, server);
+    remove_afterwards(command_, map_, server);
+    command_.awaits.not_leading = server.rules.address;
+    std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
+    command_.text = "remove " + name_of(server) + " when a follower has taken the lead";
+    return problem;
+  }
+
+  /// Removes a primary that no follower can replace. Another server leads with whatever it has.
+  std::string give_up(const Shard& shard, const Backend& primary) {
+    const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
+    const auto heir = std::ranges::find_if(servers, [&](const Backend* one) {
+      const cluster::Follower* replica = shard.find_follower(one->serial);
+      return one->serial != primary.serial && !one->obstacle.foreign.origin &&
+             !waits_for(shard, *one) && (replica == nullptr || replica->is_promotable) &&
+             (one->state == BackendState::kUp || one->state == BackendState::kJoining);
+    });
+    if (!request_.force || heir == servers.end()) {
+      return name_of(primary) + " leads its shard, and no follower counts. " +
+             (heir == servers.end()
+                  ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
+                  : "Wait for a follower, or give up the shard's data with --force") +
+             "; --whole-shard removes the shard";
+    }
+    command_.text = "give up " + name_of(primary) + ", and let " + (*heir)->rules.name + " lead";
+    tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
+         " are lost, except for those that " + (*heir)->rules.name +
+         " has. Stop the old server first, or a proxy that is cut off may "
+         "keep using it");
+    Shard next = shard;
+    next.primary = {.backend = (*heir)->serial};
+    next.followers.clear();
+    next.heir = {};
+    if (next.is_open()) next.since = ++next.view;
+    std::string problem = then_do(cluster::SetShard{pool_.serial, next});
+    if (problem.empty() && primary.state == BackendState::kUp) {
+      problem = then_do(cluster::DrainBackend{primary.serial, true});
+    }
+    return problem.empty() ? then_do(cluster::RemoveBackend{primary.serial}) : problem;
+  }
+
+  /// The new server follows first, so that the shard never has fewer copies than before.
+  std::string replace(const Shard& shard, const Backend& old) {
+    if (!follows() && old.serial == shard.primary.backend && !request_.force) {
+      return "the data of " + name_of(old) + " moves only with followers: run " +
+             how_to_get_followers() + " first, or give up the data with --force";
+    }
+    const bool is_only_copy = old.serial == shard.primary.backend && !can_fail_over(shard);
+    // An earlier attempt without --force has added the new server, and has waited in vain.
+    const auto added = backend_named(map_, pool_.rules.name, request_.address);
+    const bool was_added =
+        added.ok() && added.value() != &old && cluster::shard_of(map_, *added.value()) == &shard;
+    if (is_only_copy && request_.force && was_added) return give_up(shard, old);
+    cluster::BackendRules rules{.name = request_.new_name,
+                                .zone = old.rules.zone,
+                                .weight = old.rules.weight,
+                                .shard = shard.name,
+                                .replicate_from = request_.replicate_from};
+    if (std::string problem = add_server(request_.address, rules); !problem.empty()) return problem;
+    if (is_only_copy && request_.force) return give_up(shard, old);
+    if (is_only_copy && old.state == BackendState::kEjected) {
+      return name_of(old) + " is down, and has the only copy of shard " +
+             cluster::shown_shard_name(shard.name) +
+             ": start it again, or give up its data with --force";
+    }
+    if (follows()) tell(how_it_joins());
+    if (follows()) command_.awaits.counting.push_back(rules.address);
+    if (waits_for(shard, old)) {
+      if (!request_.force) {
+        return name_of(old) + " may have the only copy of shard " +
+               cluster::shown_shard_name(shard.name) +
+               ": repair it, or give up its data with --force";
+      }
+      tell("the keys that only " + old.rules.name + " has are lost");
+      std::string problem = remove(shard, old);
+      command_.text += ", and add " + rules.address;
+      return problem;
+    }
+    command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
+                                rules.address, cluster::shown_shard_name(shard.name), name_of(old));
+    tell("no key moves, and clients see no error");
+    remove_afterwards(command_, map_, old);
+    return {};
+  }
+
+  // ---- A whole shard.
+
+  std::string remove_shard(const Shard& shard) {
+    command_.text = fmt::format("remove shard {} from {}, with all its servers",
+                                cluster::shown_shard_name(shard.name), pool_.rules.name);
+    std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
+    note_moved_keys();
+    return problem;
+  }
+
+  std::string set_weight(const Shard& shard, const Backend& server) {
+    const uint32_t weight = request_.number_or("weight", 0);
+    cluster::DefinePool definition = definition_of(map_, pool_);
+    for (cluster::BackendRules& rules : definition.backends) {
+      if (shard_name_of(rules) == shard.name) rules.weight = weight;
+    }
+    command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
+                                cluster::shown_shard_name(shard.name), pool_.rules.name,
+                                server.rules.weight, weight);
+    std::string problem = then_do(definition);
+    note_moved_keys();
+    return problem;
+  }
+
+  const OperatorRequest& request_;
+  const cluster::ClusterMap& map_;
+  const cluster::Pool& pool_;
+  cluster::ClusterMap after_;  // the map after the steps so far
+  OperatorCommand command_;
+};
+
+/// With --whole-shard, the name of a shard stands for its primary.
+OrMessage<const Backend*> server_named(const OperatorRequest& request,
+                                       const cluster::ClusterMap& map) {
+  const auto pool = pool_named(map, request.pool);
+  const Shard* shard =
+      request.whole_shard && pool.ok() ? shard_named(*pool.value(), request.name) : nullptr;
+  if (shard != nullptr) return &map.backends.at(shard->primary.backend);
+  return backend_named(map, request.pool, request.name);
+}
+
+/// With --shard, the only pool that has this shard or backend needs no name.
+OrMessage<const cluster::Pool*> pool_of_new_server(const OperatorRequest& request,
+                                                   const cluster::ClusterMap& map) {
+  std::vector<const cluster::Pool*> found;
+  if (request.pool.empty() && !request.shard.empty()) {
+    for (const auto& [serial, pool] : map.pools) {
+      if (shard_named(pool, request.shard) != nullptr ||
+          backend_named(map, pool.rules.name, request.shard).ok()) {
+        found.push_back(&pool);
+      }
+    }
+  }
+  if (found.size() == 1) return found.front();
+  return pool_named(map, request.pool);
+}
+
+}  // namespace
+
+std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& verb,
+                                                             const OperatorRequest& request,
+                                                             const cluster::ClusterMap& map) {
+  if (verb == "add") {
+    const auto pool = pool_of_new_server(request, map);
+    const bool asks =
+        !request.shard.empty() || !request.followers.empty() || !request.replicate_from.empty();
+    if (!pool.ok() || (pool.value()->shards.empty() && !asks)) return std::nullopt;
+    return ShardPlanner(request, map, *pool.value()).add();
+  }
+  const auto verbs = {"eject", "drain", "weight", "replace", "remove"};
+  if (std::ranges::find(verbs, verb) == verbs.end()) return std::nullopt;
+  const auto server = server_named(request, map);
+  if (!server.ok() || cluster::shard_of(map, *server.value()) == nullptr) return std::nullopt;
+  return ShardPlanner(request, map, map.pools.at(server.value()->pool))
+      .change(verb, *server.value());
+}
+
+}  // namespace quorate::control

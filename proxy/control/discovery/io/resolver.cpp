@@ -1,0 +1,168 @@
+#include "proxy/control/discovery/io/resolver.h"
+
+#include <algorithm>
+#include <chrono>
+#include <memory>
+#include <utility>
+#include <variant>
+
+#include "proxy/common/log.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/control/discovery/io/lookup.h"
+#include "proxy/control/plan/seed.h"
+#include "proxy/member/group_log.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr base::Duration kPauseAfterRefusal = std::chrono::seconds(2);
+
+/// Returns true if the two pools give the map the same rules and the same entries.
+bool define_alike(const config::PoolSettings& a, const config::PoolSettings& b) {
+  return seed_of(a, {}).rules == seed_of(b, {}).rules &&
+         std::ranges::equal(a.backends, b.backends, {}, rules_of, rules_of);
+}
+
+}  // namespace
+
+struct Resolver::Query {
+  uv_getaddrinfo_t request{};
+  Resolver* owner = nullptr;  ///< nullptr if nobody waits for the result
+  std::string name;
+};
+
+void Resolver::on_tick(member::Membership& membership, base::Instant now) {
+  if (settings_.cluster.role == config::MemberRole::kObserver) return;
+  look_up_names(now);
+  problems_.clear();
+  std::optional<cluster::Change> change;
+  for (const config::PoolSettings& pool : settings_.pools) {
+    if (pool.resolve != config::Resolve::kAll) continue;
+    DnsStep step = next_dns_step(pool, settings_.cluster, names_, topology_.map());
+    if (!step.problem.empty()) problems_[pool.name] = std::move(step.problem);
+    if (!change) change = std::move(step.change);
+  }
+  if (now < next_proposal_) return;
+  if (!settings_.cluster.grouped()) {
+    if (auto of_file = next_change_of_file()) change = std::move(of_file);
+  }
+  if (change && membership.standing().leads) propose(membership, std::move(*change), now);
+}
+
+void Resolver::look_up_names(base::Instant now) {
+  std::map<std::string, base::Duration> intervals;
+  for (const config::PoolSettings& pool : settings_.pools) {
+    for (const config::BackendSettings& entry : pool.backends) {
+      if (!config::is_expanded(pool, entry)) continue;
+      base::Duration& interval =
+          intervals.try_emplace(entry.address.host, pool.resolve_interval).first->second;
+      interval = std::min(interval, pool.resolve_interval);
+    }
+  }
+  for (auto it = asking_.begin(); it != asking_.end();) {
+    if (intervals.contains(it->first)) {
+      ++it;
+      continue;
+    }
+    abandon(it->second);
+    names_.erase(it->first);
+    it = asking_.erase(it);
+  }
+  for (const auto& [name, interval] : intervals) {
+    const auto [place, is_new] = asking_.try_emplace(name);
+    Asking& asking = place->second;
+    if (asking.query != nullptr || (!is_new && now - asking.began < interval)) continue;
+    asking.began = now;
+    begin_lookup(name, asking);
+  }
+}
+
+void Resolver::begin_lookup(const std::string& name, Asking& asking) {
+  auto query = std::make_unique<Query>(Query{.owner = this, .name = name});
+  query->request.data = query.get();
+  const int status =
+      uv_getaddrinfo(loop_, &query->request, on_resolved, name.c_str(), nullptr, &lookup_hints());
+  if (status == 0) {
+    asking.query = query.release();
+  } else {
+    names_[name].on_lookup(base::Failure{std::string(uv_strerror(status))});
+  }
+}
+
+void Resolver::on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* found) {
+  const std::unique_ptr<Query> query(static_cast<Query*>(request->data));
+  if (Resolver* self = query->owner) {
+    self->asking_.at(query->name).query = nullptr;
+    self->names_[query->name].on_lookup(
+        status == 0 ? lookup_of(found) : base::Failure{std::string(uv_strerror(status))});
+  }
+  uv_freeaddrinfo(found);
+}
+
+void Resolver::abandon(Asking& asking) {
+  if (asking.query == nullptr) return;
+  asking.query->owner = nullptr;
+  uv_cancel(reinterpret_cast<uv_req_t*>(&asking.query->request));
+  asking.query = nullptr;
+}
+
+/// Returns the change for one pool that a reload has added, changed or removed.
+std::optional<cluster::Change> Resolver::next_change_of_file() {
+  const cluster::ClusterMap& map = topology_.map();
+  for (auto it = applied_.begin(); it != applied_.end(); ++it) {
+    const auto pool = std::ranges::find(settings_.pools, it->first, &config::PoolSettings::name);
+    const bool stays = pool != settings_.pools.end() && pool->protocol == it->second.protocol;
+    if (stays && pool->resolve == config::Resolve::kAll) continue;
+    const cluster::Pool* agreed = map.find_pool(it->first);
+    const bool is_gone = agreed == nullptr || agreed->rules.protocol != it->second.protocol;
+    applied_.erase(it);
+    if (is_gone) return std::nullopt;
+    if (!stays) return cluster::RemovePool{agreed->serial};
+    cluster::DefinePool plain = seed_of(*pool, settings_.cluster);
+    plain.only_if_absent = false;
+    return plain;
+  }
+  for (const config::PoolSettings& pool : settings_.pools) {
+    if (pool.resolve != config::Resolve::kAll) continue;
+    const auto before = applied_.find(pool.name);
+    if (before != applied_.end() && define_alike(before->second, pool)) continue;
+    auto definition = resolved_pool(pool, settings_.cluster, names_, map);
+    if (!definition) continue;
+    applied_[pool.name] = pool;
+    definition->only_if_absent = false;
+    return std::move(*definition);
+  }
+  return std::nullopt;
+}
+
+void Resolver::propose(member::Membership& membership, cluster::Change change, base::Instant now) {
+  next_proposal_ = base::kNever;
+  std::string text = cluster::describe(topology_.map(), change);
+  membership.request(std::move(change), [this, now,
+                                         what = std::move(text)](const group::Outcome& outcome) {
+    if (std::holds_alternative<group::Done>(outcome)) {
+      next_proposal_ = now;
+      common::log_info("following DNS", {{"what", what}});
+    } else {
+      next_proposal_ = now + kPauseAfterRefusal;
+      common::log_warn("cannot follow DNS", {{"what", what}, {"why", member::text_of(outcome)}});
+    }
+  });
+}
+
+std::string Resolver::objection_to(const OperatorCommand& command) const {
+  for (const group::Request& step : command.steps) {
+    const auto* change = std::get_if<cluster::Change>(&step);
+    if (change == nullptr) continue;
+    std::string why = dns_objection(settings_, names_, topology_.map(), *change);
+    if (!why.empty()) return why;
+  }
+  return {};
+}
+
+void Resolver::close() {
+  for (auto& [name, asking] : asking_) abandon(asking);
+}
+
+}  // namespace quorate::control

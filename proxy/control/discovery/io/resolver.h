@@ -1,0 +1,64 @@
+// Resolver: keeps the pools with resolve = "all" in step with DNS; dns_changes.h decides.
+//
+// Lookups run on libuv's thread pool, one at a time for each name. Every voter looks the names up,
+// but only the leader proposes changes, one at a time, so all proxies place a key alike. A proxy
+// without a cluster also applies its file to these pools, as Alone::define() does for the others.
+//
+// Runs on the control loop. Called by Process.
+#pragma once
+
+#include <uv.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proxy/control/changes/operator_command.h"
+#include "proxy/control/discovery/dns_changes.h"
+#include "proxy/control/plan/io/topology.h"
+
+namespace quorate::control {
+
+class Resolver {
+ public:
+  /// All arguments must outlive this object, which uses none of them before on_tick().
+  Resolver(uv_loop_t* loop, const config::Settings& settings, const Topology& topology)
+      : loop_(loop), settings_(settings), topology_(topology) {}
+  Resolver(const Resolver&) = delete;
+  Resolver& operator=(const Resolver&) = delete;
+
+  void on_tick(member::Membership& membership, base::Instant now);
+  /// Returns why a pool does not follow DNS, by pool.
+  const std::map<std::string, std::string>& problems() const { return problems_; }
+  /// Returns why an operator may not do this, or "".
+  std::string objection_to(const OperatorCommand& command) const;
+  /// The map of the process that this one replaces has the pool already, from the same entries.
+  void keep(const config::PoolSettings& pool) { applied_[pool.name] = pool; }
+  /// The loop must keep running until the lookups have ended.
+  void close();
+
+ private:
+  struct Query;
+  struct Asking {
+    base::Instant began{};
+    Query* query = nullptr;  ///< while a lookup runs; its callback frees it
+  };
+
+  void look_up_names(base::Instant now);
+  void begin_lookup(const std::string& name, Asking& asking);
+  static void on_resolved(uv_getaddrinfo_t* request, int status, addrinfo* found);
+  static void abandon(Asking& asking);
+  std::optional<cluster::Change> next_change_of_file();
+  void propose(member::Membership& membership, cluster::Change change, base::Instant now);
+
+  uv_loop_t* loop_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  std::map<std::string, Asking> asking_;  ///< by name
+  NameHistories names_;
+  std::map<std::string, std::string> problems_;
+  std::map<std::string, config::PoolSettings> applied_;  ///< without a cluster: the file's pools
+  base::Instant next_proposal_{};                        ///< kNever while a change is under way
+};
+
+}  // namespace quorate::control

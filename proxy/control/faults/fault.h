@@ -1,0 +1,59 @@
+// Fault: a failure that the proxies imitate for a drill. The servers are not touched.
+//
+// A fault travels as the text of a lease in the cluster map (cluster::LeaseKind::kFault). Each
+// proxy reads it there, and counts the fault's time itself.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/base/time.h"
+
+namespace quorate::control {
+
+enum class FaultKind : uint8_t {
+  kDead,    ///< open connections are reset, and new ones are refused
+  kFrozen,  ///< connections are accepted, and nothing is answered
+  kSlow,    ///< replies come late, by `delay` with jitter
+  kFlaky,   ///< the share `failing` of the requests fails
+};
+
+struct Fault {
+  uint64_t drill = 0;  ///< the number of the drill
+  FaultKind kind = FaultKind::kDead;
+  base::Duration delay{};  ///< only for kSlow
+  double failing = 0;      ///< only for kFlaky; 0 to 1
+  double clients = 1;      ///< the share of client connections that notice the fault; 0 to 1
+
+  // The targets. A fault has one kind of target.
+  std::vector<std::string> backends;  ///< addresses; in every pool that has the server
+  std::string zone;                   ///< the backends and the proxies of this zone
+  std::vector<std::string> proxies;   ///< names; these proxies fail for clients and members
+  std::vector<std::string> side_a;    ///< names of proxies that do not hear those of `side_b`
+  std::vector<std::string> side_b;
+
+  base::Duration length{};
+  /// The end in the cluster's time, in ms since 1970. It bounds the fault at a proxy that hears of
+  /// the fault late, or reads it from its disk.
+  int64_t ends_ms = 0;
+
+  bool operator==(const Fault&) const = default;
+};
+
+const char* to_string(FaultKind kind);
+/// Returns words such as "backend 10.0.1.1:6379 slow by 200ms", without the fault's length.
+std::string describe(const Fault& fault);
+
+/// Returns the fault that counts if both hit one target: a fault for all clients before one for a
+/// share, then dead, frozen, slow, flaky, then `first`. `first` may be nullptr.
+const Fault* worse_of(const Fault* first, const Fault& second);
+
+/// Returns a JSON object on one line.
+std::string encode(const Fault& fault);
+/// Returns nullopt if `text` is not a valid fault. The text may come from any member.
+std::optional<Fault> decode_fault(std::string_view text);
+
+}  // namespace quorate::control

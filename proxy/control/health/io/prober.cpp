@@ -1,0 +1,494 @@
+#include "proxy/control/health/io/prober.h"
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "backends/link/link.h"
+#include "backends/memcached/handshake.h"
+#include "backends/redis/handshake.h"
+#include "backends/redis/identity.h"
+#include "backends/wire/resp_write.h"
+#include "proxy/client/endpoints.h"
+#include "proxy/common/clock.h"
+#include "proxy/control/control_link.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// The prober stops asking for the run_id after this many unanswered requests in a row.
+constexpr uint32_t kAsksForIdentity = 3;
+/// Time from the start of a round to the start of a hurried round.
+constexpr base::Duration kHurriedInterval = std::chrono::milliseconds(50);
+/// Connecting may take this many rounds, so that a slow name server causes no permanent outage.
+constexpr int kRoundsToConnect = 5;
+/// The connection to a failed backend is replaced after this much silence.
+constexpr base::Duration kFailedSilence = std::chrono::seconds(1);
+constexpr std::string_view kUnkillable = "UNKILLABLE: it is busy with a script that has written";
+/// Open connections are given up after this many failed rounds without a successful knock.
+constexpr uint64_t kFailuresUntilUnreachable = 2;
+
+/// Returns true if a connection's first bytes are the error for too many clients. Such a server is
+/// healthy. (memcached sends this error as text in the binary protocol, too.)
+bool is_client_limit_error(std::string_view bytes) {
+  return bytes.starts_with("-ERR max number of clients") ||
+         bytes.starts_with("ERROR Too many open connections");
+}
+
+}  // namespace
+
+// One backend's probe. Freed when its timer is closed.
+struct Prober::Probe {
+  Prober* prober;
+  ProbeTarget target;
+  // The links do the handshake and the framing. A memcached accepts a login in only one of its two
+  // protocols, so a failed handshake switches to the other link.
+  link::Link first;
+  link::Link binary;
+  bool speaks_binary = false;
+  io::Stream* stream = nullptr;
+  uv_timer_t timer{};
+  uint64_t round = 0;  // round counter, to detect late results of earlier rounds
+  bool in_round = false;
+  uint64_t order = 0;  // the order that started this round, or 0
+  base::Instant began{};
+  std::string server_version;
+  std::string run_id;  // the server process behind this connection
+  bool awaits_run_id = false;
+  std::string busy_reply;   // the reply to PING, while ask_if_killable() is unanswered
+  uint32_t unanswered = 0;  // unanswered requests for the run_id in a row
+
+  Outage outage;
+  bool has_missed = false;             // a round or connection failed since the last reply
+  base::Instant asked = base::kNever;  // send time of the unanswered request
+  enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
+  bool is_accepting = false;  // a knock has succeeded while a TLS connection was being made
+
+  bool lacks_dns = false;   // the last dial has ended in its lookup, perhaps after its round
+  bool reconnects = false;  // true if the next round opens a new connection
+  bool seeks_replacement = false;
+  std::string former_run_id;  // the run_id before reconnecting, to detect a replacement
+
+  Probe(Prober& owner, ProbeTarget to)
+      : prober(&owner),
+        target(std::move(to)),
+        first(target.backend->id,
+              target.protocol == cluster::Protocol::kRedis ? link::Flavor::kResp2
+                                                           : link::Flavor::kMemcachedText,
+              link::LinkKind::kMain),
+        binary(target.backend->id, link::Flavor::kMemcachedBinary, link::LinkKind::kMain) {}
+
+  link::Link& link() { return speaks_binary ? binary : first; }
+};
+
+Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult on_result,
+               OnNews on_news)
+    : loop_(loop),
+      dialer_(loop, *this, buffer),
+      random_(seed),
+      on_result_(std::move(on_result)),
+      on_news_(std::move(on_news)) {}
+
+Prober::~Prober() { ASSERT(probes_.empty()); }
+
+void Prober::schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*)) {
+  // libuv counts whole milliseconds, so the timer may fire up to 1 ms early.
+  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(wait).count() + 1;
+  uv_update_time(probe.prober->loop_);
+  uv_timer_start(&probe.timer, then, static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);
+}
+
+void Prober::schedule_round(Probe& probe, base::Duration wait) {
+  schedule(probe, wait, [](uv_timer_t* timer) {
+    auto& due = *static_cast<Probe*>(timer->data);
+    due.prober->begin_round(due);
+  });
+}
+
+void Prober::schedule_expiry(Probe& probe, base::Duration wait) {
+  schedule(probe, wait, [](uv_timer_t* timer) {
+    auto& late = *static_cast<Probe*>(timer->data);
+    late.prober->on_round_expired(late);
+  });
+}
+
+void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
+  std::map<cluster::BackendId, Probe*> kept;
+  for (const ProbeTarget& target : targets) {
+    const auto existing = probes_.find(target.backend->id);
+    if (existing != probes_.end()) {
+      Probe& known = *existing->second;
+      // Another proxy has found another process at this address. Without a new connection, the two
+      // proxies would contradict each other forever.
+      const std::string& agreed = target.backend->run_id;
+      if (agreed != known.target.backend->run_id && !agreed.starts_with(known.run_id)) {
+        known.reconnects = true;
+      }
+      const base::Duration ordered_timeout = known.target.timeout;
+      known.target = target;
+      if (known.order != 0) known.target.timeout = ordered_timeout;
+      kept.insert(*existing);
+      probes_.erase(existing);
+      continue;
+    }
+    auto* probe = new Probe(*this, target);
+    uv_timer_init(loop_, &probe->timer);
+    probe->timer.data = probe;
+    kept[target.backend->id] = probe;
+    if (target.interval == base::Duration::zero()) continue;
+    // The first round starts at once. Later rounds spread out, as each follows its own reply.
+    schedule_round(*probe, base::Duration::zero());
+  }
+  for (auto& [id, probe] : probes_) {
+    if (probe->stream != nullptr) probe->stream->close();
+    probe->link().close(chunks_);
+    uv_close(reinterpret_cast<uv_handle_t*>(&probe->timer),
+             [](uv_handle_t* handle) { delete static_cast<Probe*>(handle->data); });
+  }
+  probes_ = std::move(kept);
+}
+
+void Prober::ask(cluster::BackendId id, uint64_t order, base::Duration timeout) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end()) return;
+  Probe& probe = *found->second;
+  if (probe.in_round) on_round_expired(probe);
+  probe.order = order;
+  probe.target.timeout = timeout;
+  begin_round(probe);
+}
+
+void Prober::hurry(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end()) return;
+  Probe& probe = *found->second;
+  if (probe.in_round || probe.target.interval == base::Duration::zero()) return;
+  const base::Instant due = probe.began + std::min(kHurriedInterval, probe.target.interval);
+  schedule_round(probe, due - common::monotonic_now());
+}
+
+void Prober::give_up(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end()) return;
+  disconnect(*found->second);
+  found->second->outage.on_broken_link();
+  on_news_(id, relay::BackendNews::kUnreachable);
+}
+
+void Prober::look_for_replacement(cluster::BackendId id) {
+  const auto found = probes_.find(id);
+  if (found != probes_.end()) found->second->reconnects = found->second->seeks_replacement = true;
+}
+
+void Prober::close() {
+  dialer_.close();
+  set_targets({});
+}
+
+void Prober::begin_round(Probe& probe) {
+  ++probe.round;
+  probe.in_round = true;
+  probe.began = common::monotonic_now();
+  schedule_expiry(probe, probe.target.timeout);
+  if (probe.asked != base::kNever) {
+    if (probe.knock != Probe::Knock::kAccepted) knock(probe);
+    return;
+  }
+  if (std::exchange(probe.reconnects, false)) {
+    if (probe.former_run_id.empty()) probe.former_run_id = probe.run_id;
+    disconnect(probe);
+  }
+  probe.stream != nullptr ? ping(probe) : dial(probe);
+}
+
+void Prober::on_round_expired(Probe& probe) {
+  if (probe.stream == nullptr ? !probe.is_accepting : probe.knock == Probe::Knock::kTried) {
+    return miss(
+        probe, Symptom::kUnreachable,
+        probe.lacks_dns ? std::string(io::kDnsTimedOut) : "no answer to a new connection in time");
+  }
+  miss(probe, Symptom::kSilent, "no answer in time");
+}
+
+void Prober::ping(Probe& probe) {
+  probe.asked = common::monotonic_now();
+  std::string request = probe.target.is_large ? redis::large_probe() : std::string(redis::kProbe);
+  if (probe.target.protocol != cluster::Protocol::kRedis) {
+    request = memcached::greeting(probe.link().flavor(), {}).bytes;
+  }
+  queue_requests(probe.link(), chunks_, request);
+  send(probe);
+}
+
+/// Dials the IP address of the open connection: DNS may be slow, or may have changed.
+void Prober::knock(Probe& probe) {
+  probe.knock = Probe::Knock::kTried;
+  const relay::BackendPlan& backend = *probe.target.backend;
+  const auto done = [this, id = backend.id, asked = probe.asked](io::Stream* stream,
+                                                                 const std::string& why) {
+    // A local lack of file descriptors is no evidence about the server.
+    const bool may_live = stream != nullptr || why.ends_with(uv_strerror(UV_EMFILE));
+    if (stream != nullptr) stream->close();
+    const auto found = probes_.find(id);
+    if (may_live && found != probes_.end() && found->second->asked == asked) {
+      found->second->knock = Probe::Knock::kAccepted;
+    }
+  };
+  dialer_.dial_backend(
+      {.host = probe.stream->peer_ip(), .port = backend.port, .path = backend.path},
+      probe.target.timeout * kRoundsToConnect, done);
+}
+
+void Prober::knock_during_dial(Probe& probe) {
+  schedule_expiry(probe, probe.began + probe.target.timeout - common::monotonic_now());
+  if (probe.stream != nullptr || probe.is_accepting) return;
+  io::Endpoint port = client::endpoint_of(*probe.target.backend);
+  port.tls = {};
+  dialer_.dial_backend(
+      port, probe.target.timeout,
+      [this, id = probe.target.backend->id](io::Stream* stream, const std::string&) {
+        if (stream == nullptr) return;
+        stream->close();
+        const auto found = probes_.find(id);
+        if (found != probes_.end() && found->second->stream == nullptr)
+          found->second->is_accepting = true;
+      });
+}
+
+void Prober::dial(Probe& probe) {
+  const relay::BackendPlan& backend = *probe.target.backend;
+  const io::Endpoint endpoint = client::endpoint_of(backend);
+  if (endpoint.tls) {
+    schedule(probe, probe.began + probe.target.timeout / 2 - common::monotonic_now(),
+             [](uv_timer_t* timer) {
+               auto& slow = *static_cast<Probe*>(timer->data);
+               slow.prober->knock_during_dial(slow);
+             });
+  }
+  dialer_.dial_backend(
+      endpoint, probe.target.timeout * kRoundsToConnect,
+      [this, id = backend.id, round = probe.round](io::Stream* stream, std::string why) {
+        on_dialed(id, round, stream, std::move(why));
+      });
+}
+
+void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why) {
+  const auto found = probes_.find(id);
+  if (found == probes_.end() || found->second->stream != nullptr) {
+    if (stream != nullptr) stream->close();
+    return;
+  }
+  Probe& probe = *found->second;
+  probe.lacks_dns = why == io::kDnsTimedOut;
+  if (!client::is_tls_failure(why)) probe.is_accepting = false;
+  if (stream == nullptr) {
+    if (probe.round != round) return;
+    return refuse(probe, std::move(why));
+  }
+  probe.stream = stream;
+  probe.asked = common::monotonic_now();
+  probe.knock = Probe::Knock::kAccepted;
+  probe.link().open(probe.asked, round);
+  stream->owner = &probe;
+  stream->tune(0);
+  const relay::BackendPlan& backend = *probe.target.backend;
+  const link::Credentials credentials{
+      .user = backend.user, .password = backend.password, .database = backend.database};
+  const auto greeting = probe.target.protocol == cluster::Protocol::kRedis
+                            ? redis::greeting(probe.link().flavor(), credentials)
+                            : memcached::greeting(probe.link().flavor(), credentials);
+  probe.link().on_connected(chunks_, greeting.bytes, greeting.replies);
+  stream->want_reading(true);
+  send(probe);
+}
+
+void Prober::send(Probe& probe) {
+  std::string bytes = unsent_bytes(probe.link());
+  const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
+  const ssize_t written = probe.stream->is_writing() ? 0 : probe.stream->try_write(&buffer, 1);
+  if (written < 0) return;  // closed by the server: on_read() and on_end() will follow
+  // A socket that cannot take a few bytes counts as a failed server.
+  if (written != static_cast<ssize_t>(bytes.size())) return refuse(probe, "cannot write");
+  probe.link().on_sent(chunks_, bytes.size());
+}
+
+void Prober::on_read(io::Stream& stream, const char* bytes, size_t count) {
+  auto& probe = *static_cast<Probe*>(stream.owner);
+  link::Link& link = probe.link();
+  if (link.state() == link::LinkState::kHandshake && is_client_limit_error({bytes, count})) {
+    disconnect(probe);
+    return succeed(probe);
+  }
+  const uint64_t opening = link.opening();
+  const auto on_piece = [&](const link::ReplyPiece& piece) {
+    if (!piece.whole()) return AfterPiece::kInvalid;
+    judge(probe, piece.view());
+    const bool is_open = probe.stream == &stream && link.opening() == opening;
+    return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
+  };
+  if (!read_replies(link, chunks_, {bytes, count}, on_piece)) {
+    refuse(probe, "does not speak the pool's protocol");
+  }
+}
+
+void Prober::judge(Probe& probe, std::string_view reply) {
+  link::Link& link = probe.link();
+  const bool redis = probe.target.protocol == cluster::Protocol::kRedis;
+  if (link.state() == link::LinkState::kHandshake) {
+    const auto verdict = redis ? redis::judge_greeting_reply(link.flavor(), reply)
+                               : memcached::judge_greeting_reply(link.flavor(), reply);
+    if (verdict.refusal.starts_with("BUSY ")) {
+      probe.reconnects = true;  // PING gets the same reply, and the next round tries the handshake
+    } else if (!verdict.refusal.empty()) {
+      return refuse(probe, verdict.refusal);
+    }
+    if (!verdict.server_version.empty()) probe.server_version = verdict.server_version;
+    link.greeting_answered();
+    if (link.greeting_replies_left() != 0) return;
+    link.become_ready();
+    if (!redis) return succeed(probe);
+    probe.outage.on_progress(common::monotonic_now());
+    // Redis answers HELLO while it still loads data. Only PING shows that commands work.
+    return ping(probe);
+  }
+  if (link.pendings().empty()) return refuse(probe, "unexpected reply");
+  link.pop();
+  if (std::exchange(probe.awaits_run_id, false)) {  // INFO was sent before any pending PING
+    return on_identity(probe, redis::read_identity(reply).run_id);
+  }
+  if (!probe.busy_reply.empty()) {
+    std::string why = std::exchange(probe.busy_reply, {});
+    if (reply.starts_with("-UNKILLABLE ")) why = kUnkillable;
+    probe.asked = base::kNever;
+    probe.knock = Probe::Knock::kNotTried;
+    return miss(probe, Symptom::kSilent, std::move(why));
+  }
+  // NOPERM counts as healthy: the server replied, although the user may not run PING.
+  if (redis && !reply.starts_with("+PONG") && !reply.starts_with('$') &&
+      !reply.starts_with("-NOPERM ")) {
+    std::string error(reply.substr(0, reply.find("\r\n")));
+    if (!error.starts_with("-BUSY ")) return refuse(probe, std::move(error));
+    return ask_if_killable(probe, std::move(error));
+  }
+  if (redis && probe.run_id.empty()) request_run_id(probe);
+  succeed(probe);
+}
+
+/// Sends the kill command that does not fit the script. It kills nothing, but a server gives it
+/// -UNKILLABLE if the script has written. No other command tells that.
+void Prober::ask_if_killable(Probe& probe, std::string busy_reply) {
+  const bool is_eval = busy_reply.find("SCRIPT KILL") != std::string::npos;
+  const bool is_function = busy_reply.find("FUNCTION KILL") != std::string::npos;
+  std::string request(redis::kProbe);
+  if (is_eval || is_function) {
+    request.clear();
+    wire::append_command(request, {is_eval ? "FUNCTION" : "SCRIPT", "KILL"});
+  }
+  probe.busy_reply = std::move(busy_reply);
+  queue_requests(probe.link(), chunks_, request);
+  send(probe);
+}
+
+/// Requests the run_id. This request is not part of a round, so a missing reply is no failure.
+void Prober::request_run_id(Probe& probe) {
+  if (probe.unanswered >= kAsksForIdentity) return;
+  probe.awaits_run_id = true;
+  queue_requests(probe.link(), chunks_, "*2\r\n$4\r\nINFO\r\n$6\r\nserver\r\n");
+  send(probe);
+}
+
+void Prober::on_identity(Probe& probe, std::string run_id) {
+  probe.run_id = std::move(run_id);
+  probe.unanswered = 0;
+  if (probe.reconnects || !std::exchange(probe.seeks_replacement, false)) return;
+  const std::string left = std::exchange(probe.former_run_id, {});
+  if (!left.empty() && !probe.run_id.empty() && left != probe.run_id) {
+    on_news_(probe.target.backend->id, relay::BackendNews::kReplaced);
+  }
+}
+
+void Prober::disconnect(Probe& probe) {
+  if (probe.stream != nullptr) probe.stream->close();
+  probe.stream = nullptr;
+  const bool wants_login = probe.target.protocol != cluster::Protocol::kRedis &&
+                           !probe.target.backend->password.empty() &&
+                           probe.link().state() == link::LinkState::kHandshake;
+  probe.link().close(chunks_);
+  if (wants_login) probe.speaks_binary = !probe.speaks_binary;
+  probe.asked = base::kNever;
+  probe.knock = Probe::Knock::kNotTried;
+  probe.run_id.clear();
+  probe.busy_reply.clear();
+  if (std::exchange(probe.awaits_run_id, false)) ++probe.unanswered;
+}
+
+void Prober::on_end(io::Stream& stream, int status) {
+  auto& probe = *static_cast<Probe*>(stream.owner);
+  std::string why = client::why_server_ended(stream, status);
+  // A close between two rounds is no failure: the next round reconnects and decides.
+  probe.has_missed = true;
+  hurry(probe.target.backend->id);
+  refuse(probe, std::move(why));
+}
+
+void Prober::succeed(Probe& probe) {
+  probe.asked = base::kNever;
+  probe.knock = Probe::Knock::kNotTried;
+  probe.outage.on_answer();
+  if (std::exchange(probe.has_missed, false)) {
+    on_news_(probe.target.backend->id, relay::BackendNews::kAnswers);
+  }
+  if (probe.in_round) end_round(probe, {});
+}
+
+void Prober::refuse(Probe& probe, std::string why) {
+  disconnect(probe);
+  miss(probe, Symptom::kRefused, std::move(why));
+}
+
+void Prober::miss(Probe& probe, Symptom symptom, std::string why) {
+  if (!probe.in_round) return;
+  probe.has_missed = true;
+  const base::Instant now = common::monotonic_now();
+  const ProbeTarget& target = probe.target;
+  // In a cluster, an ejection needs several failures seen by a majority. Without a cluster one
+  // failure may move keys, so the grace is longer.
+  const base::Duration grace = target.timeout * (probe.order != 0 ? 1 : 2);
+  const bool failed =
+      probe.outage.on_symptom(symptom, probe.began, now, {grace, target.busy_timeout});
+  if (probe.knock == Probe::Knock::kTried) {
+    if (probe.outage.failures() >= kFailuresUntilUnreachable) {
+      disconnect(probe);
+      on_news_(target.backend->id, relay::BackendNews::kUnreachable);
+    }
+  } else if (probe.asked != base::kNever) {
+    const bool is_stuck = failed ? now - probe.asked >= kFailedSilence
+                                 : probe.outage.length(now) >= target.busy_timeout;
+    if (is_stuck) disconnect(probe);
+  }
+  end_round(probe, std::move(why));
+}
+
+void Prober::end_round(Probe& probe, std::string failure) {
+  probe.in_round = false;
+  // Jitter keeps many proxies from probing at the same instant.
+  const int64_t interval = probe.target.interval.count();
+  uv_timer_stop(&probe.timer);
+  if (interval > 0) {
+    schedule_round(probe, base::Duration{interval - random_.between(0, interval / 10)});
+  }
+  const base::Instant now = common::monotonic_now();
+  const bool answered = failure.empty();
+  on_result_({.backend = probe.target.backend->id,
+              .order = std::exchange(probe.order, 0),
+              .answered = answered,
+              .undecided = !answered && probe.outage.failures() == 0,
+              .failure = std::move(failure),
+              .server_version = probe.server_version,
+              .run_id = answered ? probe.run_id : std::string(),
+              .latency = now - probe.began,
+              .outage = probe.outage.length(now)});
+}
+
+}  // namespace quorate::control

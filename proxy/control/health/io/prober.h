@@ -1,0 +1,116 @@
+// Prober: the health check. Sends PING or `version` to every backend in rounds, over a separate
+// connection, on the control loop. Outage decides if a round without a reply is a failure, and
+// Health decides about ejection. A new connection to Redis also reads the run_id from INFO.
+//
+// An unanswered request stays on its connection for several rounds, because a busy server replies
+// later. Meanwhile the prober opens and closes one more connection, the *knock*. The host of a busy
+// server accepts the knock; a dead host does not. More knocks would fill the listen queue.
+// A knock never has TLS, because a busy server does not shake hands. For the same reason, a TLS
+// connection that is not made in half a round is followed by a knock.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "backends/io/dialer.h"
+#include "backends/io/stream.h"
+#include "consensus/base/byte_chain.h"
+#include "consensus/base/random.h"
+#include "proxy/control/health/outage.h"
+#include "proxy/relay/shared/backend_news.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::control {
+
+struct ProbeResult {
+  cluster::BackendId backend;
+  uint64_t order;  ///< the argument of ask(); 0 for a periodic round
+  bool answered;
+  bool undecided;              ///< not answered, but no failure yet: see Outage
+  std::string failure;         ///< why the probe got no valid reply
+  std::string server_version;  ///< empty if unknown
+  std::string run_id;          ///< empty if unknown, and for memcached
+  base::Duration latency{};    ///< duration of the whole round
+  base::Duration outage{};     ///< time since probes began to go unanswered
+};
+
+struct ProbeTarget {
+  std::shared_ptr<const relay::BackendPlan> backend;
+  cluster::Protocol protocol{};
+  base::Duration interval{};  ///< zero means that only ask() starts a round
+  base::Duration timeout{};   ///< time limit of one round
+  base::Duration busy_timeout{};
+  bool is_large =
+      false;  ///< sends redis::large_probe(), which other proxies as backends may refuse
+};
+
+class Prober : public io::Stream::Listener {
+ public:
+  using OnResult = std::function<void(const ProbeResult&)>;
+  using OnNews = std::function<void(cluster::BackendId, relay::BackendNews)>;
+
+  Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult on_result,
+         OnNews on_news);
+  ~Prober() override;
+
+  /// Sets the backends to probe. Backends that stay keep their connections.
+  void set_targets(const std::vector<ProbeTarget>& targets);
+  bool has_target(cluster::BackendId id) const { return probes_.contains(id); }
+  /// Starts one round now; its result carries `order`, which must not be 0. A round in progress
+  /// ends as unanswered.
+  void ask(cluster::BackendId id, uint64_t order, base::Duration timeout);
+  /// Begins the next round at once, but at most 20 times a second. Does nothing during a round, or
+  /// for a backend without an interval.
+  void hurry(cluster::BackendId id);
+  /// Treats the silence of a server that answers others as a broken link: closes the connection,
+  /// reports kUnreachable, and fails each round until a reply comes.
+  void give_up(cluster::BackendId id);
+  /// Resolves and reconnects in the next round. Reports kReplaced if another process answers.
+  void look_for_replacement(cluster::BackendId id);
+  /// The loop must keep running until the handles are closed.
+  void close();
+
+  void on_connected(io::Stream&, int) override {}
+  void on_read(io::Stream& stream, const char* bytes, size_t count) override;
+  void on_end(io::Stream& stream, int status) override;
+  void on_written(io::Stream&, size_t) override {}
+
+ private:
+  struct Probe;
+
+  void begin_round(Probe& probe);
+  void on_round_expired(Probe& probe);
+  void dial(Probe& probe);
+  void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why);
+  void knock(Probe& probe);
+  void knock_during_dial(Probe& probe);
+  static void schedule_expiry(Probe& probe, base::Duration wait);
+  void ping(Probe& probe);
+  void send(Probe& probe);
+  void judge(Probe& probe, std::string_view reply);
+  void ask_if_killable(Probe& probe, std::string busy_reply);
+  void request_run_id(Probe& probe);
+  void on_identity(Probe& probe, std::string run_id);
+  void disconnect(Probe& probe);
+  void succeed(Probe& probe);
+  void refuse(Probe& probe, std::string why);
+  void miss(Probe& probe, Symptom symptom, std::string why);
+  void end_round(Probe& probe, std::string failure);
+  static void schedule_round(Probe& probe, base::Duration wait);
+  static void schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*));
+
+  uv_loop_t* loop_;
+  io::Dialer dialer_;
+  base::ChunkPool chunks_;
+  base::Random random_;
+  OnResult on_result_;
+  OnNews on_news_;
+  std::map<cluster::BackendId, Probe*> probes_;
+};
+
+}  // namespace quorate::control

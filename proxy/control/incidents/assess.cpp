@@ -1,0 +1,416 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "consensus/cluster/pool_access.h"
+#include "consensus/cluster/stop_reasons.h"
+#include "proxy/control/incidents/fleet.h"
+#include "proxy/control/incidents/pool_assessment.h"
+#include "proxy/control/incidents/situation.h"
+#include "proxy/control/incidents/wording.h"
+#include "proxy/quorum/repair/copy_problems.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kMostUnreached = 7;
+constexpr size_t kPrefixBytes = 64;
+
+/// Returns nullptr if the pool serves every command.
+const Finding* refusal_of(const std::vector<Finding>& findings, const std::string& pool) {
+  const auto found = std::ranges::find_if(findings, [&](const Finding& one) {
+    return one.incident.pool == pool && one.incident.severity == Severity::kDown;
+  });
+  return found != findings.end() ? &*found : nullptr;
+}
+
+/// REQUIRES: `findings` has those of the pools that the rules name.
+void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
+                     std::vector<Finding>& findings) {
+  std::vector<std::string> prefixes;
+  Finding finding;
+  for (const relay::PrefixPlan& rule : pool.prefixes) {
+    if (rule.pool.empty()) continue;
+    const Finding* holder = rule.refuser ? nullptr : refusal_of(findings, rule.pool);
+    if (holder == nullptr && !rule.refuser) continue;
+    prefixes.push_back("'" + quorum::printable(rule.prefix, kPrefixBytes) + "'");
+    if (prefixes.size() > 1) continue;
+    Incident& incident = finding.incident;
+    if (holder != nullptr) {
+      finding = *holder;
+      incident.details.clear();
+      incident.why = fmt::format("they live in pool {}, which {}", rule.pool, incident.what);
+    } else {
+      incident.why =
+          fmt::format("they live in pool {}, which this proxy does not serve", rule.pool);
+      incident.advice =
+          fmt::format("add that pool to {}, and restart this proxy", situation.config_file);
+    }
+  }
+  if (prefixes.empty()) return;
+  finding.incident.kind = IncidentKind::kPrefixRefused;
+  finding.incident.severity = Severity::kDown;
+  finding.incident.pool = pool.name;
+  finding.incident.what = "refuses keys that begin with " + listed(prefixes);
+  findings.push_back(std::move(finding));
+}
+
+void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
+                  std::vector<Finding>& findings) {
+  const auto locked = situation.locked_keys.find(pool.name);
+  // A pool without a quorum or with full servers says so already.
+  if (locked == situation.locked_keys.end() || refusal_of(findings, pool.name) != nullptr) return;
+  findings.push_back(
+      {{.kind = IncidentKind::kKeyLocked,
+        .severity = Severity::kDown,
+        .pool = pool.name,
+        .what = "keeps a key locked, because a committed transaction cannot write it",
+        .why = locked->second,
+        .advice = "remove the reason at the servers; the transaction is then finished",
+        .hits_all_proxies = true}});
+}
+
+void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
+                    std::vector<Finding>& findings) {
+  constexpr size_t kMostScripts = 7;
+  Incident incident{.kind = IncidentKind::kScriptRefused, .pool = pool.name};
+  std::set<std::string_view> names;
+  for (const cluster::BusyScripts& record : situation.busy_scripts) {
+    if (record.pool != pool.name || !record.refuses()) continue;
+    for (const cluster::ScriptPattern& pattern : record.patterns) {
+      if (!names.insert(pattern.name).second || names.size() > kMostScripts) continue;
+      incident.details.push_back(
+          fmt::format("{}  {}  {}", pattern.name, record.backend,
+                      pattern.arguments == 0 ? "every call" : "only some arguments"));
+      if (names.size() > 1) continue;
+      incident.why = fmt::format("script {} has kept {} busy", pattern.name, record.backend);
+      incident.command = fmt::format("quorate script allow {} -p {}{}", pattern.name, pool.name,
+                                     situation.admin_option);
+    }
+  }
+  if (names.empty()) return;
+  incident.what = "refuses " + counted(names.size(), "script");
+  incident.advice = "correct the script; then, or if it may run that long";
+  findings.push_back({std::move(incident), Certainty::kAgreed});
+}
+
+/// Returns false unless `text` tells why the member runs and does not vote. Else explains that.
+bool explain_stop(std::string_view text, const std::string& name, const Situation& situation,
+                  Incident& incident) {
+  // The member is stopped before its removal, so another proxy must take that command.
+  const std::string admin_option =
+      name == situation.cluster.self ? " --admin ANOTHER-PROXY" : situation.admin_option;
+  if (text.find(cluster::kSetBack) != std::string_view::npos) {
+    incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
+    incident.advice = fmt::format(
+        "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + admin_option;
+  } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
+    incident.why = cluster::kDataDirIsEmpty;
+    incident.advice = fmt::format(
+        "mount the disk of {0} again; if it is lost, stop {0}, remove it, and start it with `join` "
+        "in place of `bootstrap`",
+        name);
+    incident.command = "quorate member remove " + name + admin_option;
+  } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
+    incident.why = text.substr(at);
+    incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
+                          ? "repair the disk of " + name
+                          : "make room in the data_dir of " + name + ", or repair its disk";
+    incident.advice += "; it then votes again by itself";
+    incident.command.clear();
+  } else if (text.find("secrets differ") != std::string_view::npos) {
+    incident.why = "its secret differs";
+    incident.advice =
+        "give all members the same [cluster] secret, and restart only those whose secret changes";
+    incident.command.clear();
+  } else if (text.find(cluster::kStopped) != std::string_view::npos) {
+    incident.why = cluster::kStopped;
+    incident.advice = "run `quorate status` at " + name + ", which tells the reason";
+    incident.command.clear();
+  } else {
+    return false;
+  }
+  incident.what = "does not vote";
+  return true;
+}
+
+/// Returns the explanation of the first member that runs, unless that begins with its removal.
+std::optional<Incident> first_stop(const Situation& situation) {
+  for (const auto& [name, reason] : situation.cluster.unreached) {
+    Incident incident;
+    if (explain_stop(reason, name, situation, incident) && incident.command.empty())
+      return incident;
+  }
+  return std::nullopt;
+}
+
+Finding lost_quorum(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  Incident incident{.kind = IncidentKind::kNoQuorum,
+                    .severity = Severity::kDown,
+                    .what = "has no quorum, or this proxy is cut off",
+                    .why = "no leader answers, so nothing fails over"};
+  size_t voters = 0;
+  size_t reached = 0;
+  for (const auto& [id, member] : situation.map.members) {
+    if (member.role != cluster::MemberRole::kVoter) continue;
+    ++voters;
+    reached += sight.unreached.contains(member.name) ? 0 : 1;
+  }
+  if (sight.problem.empty() && voters != 0 && reached <= voters / 2) {
+    incident.why =
+        fmt::format("this proxy reaches {} of {} voters, and nothing fails over without a majority",
+                    reached, voters);
+  }
+  if (!sight.problem.empty()) incident.details.push_back(sight.problem);
+  for (const auto& [name, reason] : sight.unreached) {
+    if (incident.details.size() == kMostUnreached) break;
+    incident.details.push_back(fmt::format("member {}  {}", name, reason));
+  }
+  if (sight.in_touch_ms != 0) {
+    incident.details.push_back(
+        "what this proxy knows about roles, ejections and other proxies is " +
+        length_text(elapsed_ms(sight.in_touch_ms, situation.now_ms)) + " old");
+  }
+  incident.advice = "start the voters again, or mend the network";
+  const auto is_about_certificate = [](const std::string& detail) {
+    return detail.find("certificate") != std::string::npos;
+  };
+  const auto is_running = [&](const auto& unreached) {
+    const cluster::Member* member = situation.map.find_member(unreached.first);
+    return member != nullptr && sight.connectivity.find(member->id) != nullptr;
+  };
+  if (std::ranges::any_of(incident.details, is_about_certificate)) {
+    incident.advice = "correct the certificates or the ca of [cluster] tls, then";
+    incident.command = "quorate reload" + situation.admin_option;
+  } else if (sight.problem.ends_with(cluster::kSetBack)) {
+    incident.why = fmt::format("the only voter's {}", cluster::kSetBack);
+    incident.advice =
+        "stop that voter, run `quorate member recover` on its host, and start it again";
+  } else if (const auto stop = first_stop(situation)) {
+    incident.advice = stop->advice + "; also start any voter that is down";
+  } else if (reached > voters / 2 && reached < voters &&
+             std::ranges::all_of(sight.unreached, is_running)) {
+    incident.why = "this proxy reaches no leader, although the other members run";
+    incident.advice =
+        "check the network between this proxy and member " + sight.unreached.begin()->first;
+  } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
+    incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
+    incident.command = "quorate member recover --config " + situation.config_file;
+  }
+  const std::set<std::string>& imitated = situation.imitated.proxies;
+  const auto is_imitated = [&imitated](const auto& one) { return imitated.contains(one.first); };
+  if (imitated.contains(sight.self) ||
+      (!imitated.empty() && std::ranges::all_of(sight.unreached, is_imitated)))
+    incident.drill = situation.imitated.drill;
+  return {std::move(incident), Certainty::kPassing};
+}
+
+Finding out_of_touch(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
+    return Finding{{.kind = kind,
+                    .severity = Severity::kDown,
+                    .what = "gets no more changes from its cluster",
+                    .why = std::move(why),
+                    .advice = std::move(advice)},
+                   Certainty::kAgreed};
+  };
+  if (!sight.stopped.empty()) {
+    Finding finding =
+        agreed(IncidentKind::kStopped, sight.stopped, "remove the reason, and restart this proxy");
+    Incident told{.kind = IncidentKind::kStopped};
+    if (!explain_stop(sight.stopped, sight.self, situation, told)) return finding;
+    if (!sight.in_touch) {
+      told.severity = Severity::kDown;
+      told.what = finding.incident.what;
+    }
+    finding.incident = std::move(told);
+    return finding;
+  }
+  if (!sight.outdated.empty()) {
+    return agreed(IncidentKind::kOutdated, sight.outdated, "upgrade this proxy");
+  }
+  if (sight.is_removed) {
+    return agreed(IncidentKind::kRemoved, "this member was removed", "stop this proxy");
+  }
+  return lost_quorum(situation);
+}
+
+Finding member_down(const Situation& situation, const cluster::Member& member) {
+  const ClusterSight& sight = situation.cluster;
+  Incident incident{.kind = IncidentKind::kMemberDown,
+                    .member = member.name,
+                    .what = "is down",
+                    .why = "the leader does not hear it",
+                    .advice = "start it again; if it is lost for good",
+                    .command = "quorate member remove " + member.name + situation.admin_option};
+  if (explain_stop(cause_told_as_observer(situation, member.name), member.name, situation,
+                   incident)) {
+    return {std::move(incident), Certainty::kAgreed, !sight.in_touch};
+  }
+  if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
+    if (explain_stop(reason->second, member.name, situation, incident)) {
+      return {std::move(incident), Certainty::kAgreed};
+    }
+    incident.details.push_back(member.address + "  " + reason->second);
+  }
+  const cluster::Member* leader = situation.map.find_member(sight.leader);
+  const group::LinkState* state = sight.connectivity.find(member.id);
+  if (leader != nullptr && state != nullptr && !state->reaches(leader->id)) {
+    incident.what = "is cut off from the leader";
+    incident.why = "it runs, and reaches other members";
+    incident.advice = fmt::format("check the network and the firewall between {} and {}",
+                                  member.address, leader->address);
+    incident.command.clear();
+  }
+  if (situation.imitated.proxies.contains(member.name)) incident.drill = situation.imitated.drill;
+  // Without a leader, the sessions in the map say nothing.
+  return {std::move(incident), Certainty::kPassing, !sight.in_touch};
+}
+
+void assess_file(const Situation& situation, const cluster::Member& voter,
+                 std::vector<Finding>& findings) {
+  std::vector<std::string> lacking;
+  bool keeps_from_starting = false;
+  for (const auto& [serial, pool] : situation.map.pools) {
+    if (cluster::may_connect(situation.map, voter.id, pool)) continue;
+    lacking.push_back(pool.rules.name);
+    keeps_from_starting =
+        keeps_from_starting || std::ranges::any_of(pool.shards, &cluster::Shard::is_new);
+  }
+  if (lacking.empty()) return;
+  Incident incident{
+      .kind = IncidentKind::kPoolMissing,
+      .member = voter.name,
+      .what = fmt::format("does not connect to the servers of pool {}", fmt::join(lacking, ", ")),
+      .why = "they need TLS, and its file lacks the pool",
+      .advice = "add the pool to that file and reload; if no file has the pool any more",
+      .command = "quorate pool remove -p " + lacking.front() + situation.admin_option,
+      .details = {"only the other voters check these servers and own slots"}};
+  if (voter.name == situation.cluster.leader) {
+    incident.details.emplace_back(
+        "while it leads, no server of the pool is admitted, and no replica is promoted");
+    if (keeps_from_starting) incident.severity = Severity::kDown;
+  }
+  findings.push_back({std::move(incident), Certainty::kPassing});
+}
+
+Finding stalled_disk() {
+  return {
+      {.kind = IncidentKind::kDiskStalled,
+       .what = "cannot store the cluster's changes",
+       .why = "its disk is stalled",
+       .advice = "repair the disk; nothing fails over unless a majority of the voters can write"}};
+}
+
+std::vector<Finding> assess_cluster(const Situation& situation) {
+  const ClusterSight& sight = situation.cluster;
+  std::vector<Finding> findings;
+  if (sight.is_alone) return findings;
+  if (!sight.in_touch || sight.is_removed || !sight.stopped.empty())
+    findings.push_back(out_of_touch(situation));
+  if (sight.is_disk_stalled) findings.push_back(stalled_disk());
+  // The leader ends the session of a member that it does not hear.
+  std::set<cluster::MemberId> heard;
+  for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);
+  for (const auto& [id, member] : situation.map.members) {
+    if (member.role == cluster::MemberRole::kVoter) assess_file(situation, member, findings);
+    if (member.role == cluster::MemberRole::kObserver || heard.contains(id)) continue;
+    if (member.name.empty()) {
+      cluster::Member founder = member;  // it has never run, so only its address is known
+      founder.name = member.address;
+      Finding finding = member_down(situation, founder);
+      finding.incident.advice = "start it";
+      finding.incident.command.clear();
+      findings.push_back(std::move(finding));
+    } else if (member.name != sight.self && member.name != sight.leader) {
+      findings.push_back(member_down(situation, member));
+    }
+  }
+  return findings;
+}
+
+Finding overload() {
+  return {{.kind = IncidentKind::kOverloaded,
+           .what = "runs late",
+           .why = "this host is overloaded",
+           .advice = "move other work away from this host, or give the proxy more CPU",
+           .details = {"a slow proxy waits longer before it accuses a server or a member"}}};
+}
+
+Finding descriptor_shortage() {
+  return {{.kind = IncidentKind::kNoDescriptors,
+           .severity = Severity::kDown,
+           .what = "closes new clients, and opens no connection",
+           .why = "it is at its limit of open files",
+           .advice = "raise that limit (LimitNOFILE, ulimit -n), or lower max_clients"}};
+}
+
+/// A proxy without a leader can make no change, and may be the only one that misses the servers.
+void withhold_changes(std::vector<Finding>& findings) {
+  for (Finding& finding : findings) {
+    Incident& incident = finding.incident;
+    const bool needs_leader = incident.command.starts_with("quorate backend replace") ||
+                              incident.command.starts_with("quorate pool recover");
+    if (needs_leader) {
+      incident.advice =
+          std::string("start the servers that are down; for any change, ") + kRestoreLeader;
+    } else if (incident.advice.starts_with("wait, because")) {
+      incident.advice = kRestoreLeader;
+    } else {
+      continue;
+    }
+    incident.command.clear();
+  }
+}
+
+Finding expired_certificate(const Situation& situation) {
+  const std::vector<std::string>& expired = situation.expired_certificates;
+  return {{.kind = IncidentKind::kCertificate,
+           .severity = Severity::kDown,
+           .what = "fails new TLS handshakes",
+           .why = expired.front(),
+           .advice = "put new certificates into the files, then",
+           .command = "quorate reload" + situation.admin_option,
+           .details = {expired.begin() + 1, expired.end()}},
+          Certainty::kAgreed};
+}
+
+}  // namespace
+
+std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
+  std::vector<Finding> findings;
+  for (const auto& pool : situation.plan.pools) {
+    if (pool == nullptr) continue;
+    PoolAssessment(situation, *pool, shares, findings).run();
+    assess_locks(situation, *pool, findings);
+    assess_scripts(situation, *pool, findings);
+  }
+  for (const auto& pool : situation.plan.pools) {
+    if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
+  }
+  if (!situation.cluster.in_touch) withhold_changes(findings);
+  std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
+  if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
+  if (situation.is_overloaded) findings.push_back(overload());
+  if (situation.lacks_descriptors) findings.push_back(descriptor_shortage());
+  assess_fleet(situation, findings);
+  for (Finding& finding : findings) {
+    Incident& incident = finding.incident;
+    if (incident.drill == 0) continue;
+    incident.why += fmt::format(" (imitated by drill {})", incident.drill);
+    incident.advice = "nothing, because the drill ends by itself; to end it now";
+    incident.command = "quorate drill stop" + situation.admin_option;
+  }
+  return findings;
+}
+
+}  // namespace quorate::control

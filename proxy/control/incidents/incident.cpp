@@ -1,0 +1,138 @@
+#include "proxy/control/incidents/incident.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+
+#include "proxy/control/incidents/wording.h"
+#include "proxy/control/metrics/metrics_page.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
+    {"unavailable", "pool refuses writes", "pool accepts writes again"},
+    {"not_served", "pool is not served", "pool is served"},
+    {"writes_refused", "servers refuse writes", "servers refuse no more writes"},
+    {"prefix_refused", "prefix is refused", "prefix is served again"},
+    {"discovery", "discovery failed", "discovery works again"},
+    {"one_copy", "only one copy", "second copy counts"},
+    {"fewer_copies", "pool lacks copies", "pool has all copies again"},
+    {"damage", "backend has damaged data", "damage is mended"},
+    {"server_setup", "servers are not set up for the pool", "servers are set up for the pool"},
+    {"silent", "pool waits for a backend", "pool waits no longer"},
+    {"backends_out", "pool lacks backends", "pool lacks no more backends"},
+    {"key_locked", "key stays locked", "no key stays locked"},
+    {"script_refused", "script is refused", "scripts are allowed again"},
+    {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
+    {"commands_fail", "commands fail", "commands succeed again"},
+    {"no_quorum", "quorum lost", "quorum regained"},
+    {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
+    {"overloaded", "host is overloaded", "host is no longer overloaded"},
+    {"no_descriptors", "no file descriptor is left", "file descriptors are free again"},
+    {"outdated", "proxy is outdated", "proxy is no longer outdated"},
+    {"stopped", "member stopped", "member runs again"},
+    {"removed", "member was removed", "member is in the cluster again"},
+    {"link_down", "link between members is down", "link between members is up again"},
+    {"member_down", "member down", "member no longer down"},
+    {"proxy_impaired", "another proxy is impaired", "proxy is no longer impaired"},
+    {"pool_missing", "voter lacks a pool", "voter lacks no pool"},
+    {"certificate", "certificate expired", "certificate renewed"},
+}};
+
+constexpr uint64_t kDayMs = 86'400'000;
+
+std::string since_text(uint64_t since_ms, uint64_t now_ms) {
+  const uint64_t length = elapsed_ms(since_ms, now_ms);
+  if (length >= kDayMs) return "for " + length_text(length);
+  const uint64_t second = since_ms % kDayMs / 1000;
+  return fmt::format("since {:02}:{:02}:{:02} UTC", second / 3600, second / 60 % 60, second % 60);
+}
+
+}  // namespace
+
+const KindWords& words_of(IncidentKind kind) { return kKindWords.at(static_cast<size_t>(kind)); }
+
+const char* to_string(Severity severity) {
+  return severity == Severity::kDown ? "down" : "degraded";
+}
+
+std::string Incident::id() const {
+  const std::string& owner = pool.empty() ? member : pool;
+  return fmt::format("{}{}{}", words_of(kind).name, owner.empty() ? "" : ":", owner);
+}
+
+std::string Incident::subject() const {
+  if (!pool.empty()) return pool;
+  if (!member.empty()) return "member " + member;
+  return kind == IncidentKind::kNoQuorum ? "the cluster" : "this proxy";
+}
+
+std::string Incident::sentence() const { return fmt::format("{} {}: {}", subject(), what, why); }
+
+std::string Incident::next() const { return command.empty() ? advice : advice + ": " + command; }
+
+const char* Account::state() const {
+  return incidents.empty() ? "well" : to_string(incidents.front().severity);
+}
+
+std::string Account::headline(uint64_t now_ms) const {
+  if (incidents.empty()) return "All is well";
+  const Incident& worst = incidents.front();
+  const size_t others = incidents.size() - 1;
+  return fmt::format("{} {} {}: {}{}", worst.subject(), worst.what,
+                     since_text(worst.since_ms, now_ms), worst.why,
+                     others == 0 ? "" : " (and " + counted(others, "more incident") + ")");
+}
+
+const Incident* Account::worst_of(std::string_view pool) const {
+  const auto found = std::ranges::find(incidents, pool, &Incident::pool);
+  return found != incidents.end() ? &*found : nullptr;
+}
+
+std::map<std::string, std::string> Account::by_pool() const {
+  std::map<std::string, std::string> worst;
+  for (const Incident& one : incidents) {
+    if (one.pool.empty()) continue;
+    worst.try_emplace(one.pool, fmt::format("{}: {}", to_string(one.severity), one.sentence()));
+  }
+  return worst;
+}
+
+std::vector<std::string> readiness_lines(const Account& account) {
+  std::vector<std::string> lines;
+  for (const Incident& incident : account.incidents) {
+    lines.push_back((incident.pool.empty() ? "[!]" : "[!]pool ") + incident.sentence());
+    for (const std::string& detail : incident.details) lines.push_back("   " + detail);
+  }
+  return lines;
+}
+
+std::string render_account_metrics(const Account& account, const std::vector<std::string>& pools) {
+  MetricsPage page;
+  const auto sample_kinds = [&](const std::string& pool, const std::string& labels) {
+    for (size_t number = 0; number < kIncidentKinds; ++number) {
+      const auto kind = static_cast<IncidentKind>(number);
+      if (is_of_pool(kind) == pool.empty()) continue;
+      page.sample(fmt::format("{}kind=\"{}\"", labels, words_of(kind).name),
+                  std::ranges::count_if(account.incidents, [&](const Incident& one) {
+                    return one.kind == kind && one.pool == pool;
+                  }));
+    }
+  };
+  const auto label_of = [](const std::string& pool) { return "pool=\"" + escaped(pool) + "\""; };
+  page.family("quorate_pool_down", "gauge", "1 while the pool refuses some or all commands.");
+  for (const std::string& pool : pools) {
+    const Incident* worst = account.worst_of(pool);
+    page.sample(label_of(pool), worst != nullptr && worst->severity == Severity::kDown ? 1 : 0);
+  }
+  page.family("quorate_pool_incident", "gauge", "1 while the pool has an incident of this kind.");
+  for (const std::string& pool : pools) sample_kinds(pool, label_of(pool) + ",");
+  page.family("quorate_cluster_incidents", "gauge", "Incidents of the cluster that last now.");
+  sample_kinds({}, {});
+  return page.take();
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,447 @@
+#include "proxy/control/incidents/pool_assessment.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/control/incidents/wording.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Commands wait while a shard fails over, or drops a follower. A longer wait is an outage.
+constexpr uint64_t kFailoverMs = 5000;
+/// The result of an older health check is told with its age.
+constexpr uint64_t kOldCheckMs = 3000;
+
+const char* advice_on_write_error(std::string_view code, cluster::Protocol protocol) {
+  if (code == "OOM") {
+    return protocol == cluster::Protocol::kRedis
+               ? "raise the server's maxmemory, or delete keys"
+               : "give the server more memory (-m), or let it evict (no -M)";
+  }
+  if (code == "READONLY") return "make the server a primary, or use its primary's address";
+  if (code == "MISCONF") return "mend the server's disk, so that it can save again";
+  if (code == "NOREPLICAS") return "bring the server's followers back, which it needs for writes";
+  return "wait until the server has loaded its data";
+}
+
+}  // namespace
+
+PoolAssessment::PoolAssessment(const Situation& situation, const relay::PoolPlan& pool,
+                               KeyShares& shares, std::vector<Finding>& findings)
+    : situation_(situation), pool_(pool), shares_(shares), findings_(findings) {
+  for (const auto& backend : situation.plan.backends) {
+    if (backend == nullptr || backend->pool != pool.id) continue;
+    const BackendSight* sight = situation.backends.find(backend->id);
+    if (sight == nullptr) continue;
+    backends_[backend->id] = sight;
+    ids_[backend->serial] = backend->id;
+  }
+}
+
+void PoolAssessment::run() {
+  if (!is_served()) return;
+  if (pool_.replica_table != nullptr) {
+    assess_slots(*situation_.map.find_pool(pool_.name));
+    assess_damage();
+  } else {
+    assess_members();
+  }
+  assess_write_errors();
+  assess_setup();
+  assess_other_backends();
+  assess_failed_commands();
+}
+
+/// Returns false if this proxy knows no server of the pool.
+bool PoolAssessment::is_served() {
+  if (const auto dns = situation_.dns_problems.find(pool_.name);
+      dns != situation_.dns_problems.end()) {
+    const bool serves = !backends_.empty();
+    Incident& incident =
+        add(IncidentKind::kDiscovery, serves ? Severity::kDegraded : Severity::kDown,
+            serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeys), Ids())
+            .incident;
+    incident.why = dns->second;
+    incident.advice = "mend the DNS records; to test them";
+    incident.command = "quorate check --online " + situation_.config_file;
+    return serves;
+  }
+  const auto problem = situation_.pool_problems.find(pool_.name);
+  if (problem == situation_.pool_problems.end()) return true;
+  const bool has_servers = !backends_.empty();
+  Finding& finding =
+      add(pool_.follows_servers ? IncidentKind::kDiscovery : IncidentKind::kNotServed,
+          has_servers ? Severity::kDegraded : Severity::kDown,
+          has_servers ? "would not notice a failover" : refusal_text(kAllKeys), Ids());
+  Incident& incident = finding.incident;
+  incident.why = problem->second;
+  if (pool_.follows_servers) {
+    finding.certainty = Certainty::kSeen;
+    incident.advice = "start a seed of the pool, or correct the seeds; to test them";
+    incident.command = "quorate check --online " + situation_.config_file;
+  } else if (situation_.cluster.in_touch) {
+    incident.advice = "give the pool to a voter's file, and upgrade old members; to see them";
+    incident.command = "quorate member list" + situation_.admin_option;
+  } else {
+    incident.advice = "bring this proxy in touch with its cluster";
+  }
+  return has_servers;
+}
+
+// ---- Pools in which a key has one server that serves it.
+
+bool PoolAssessment::is_unable(cluster::BackendId id) const {
+  const auto backend = backends_.find(id);
+  return backend == backends_.end() || backend->second->is_unable() ||
+         !situation_.workers.connection_problem(id).empty();
+}
+
+/// Returns true if the backend is unable, and the cluster does not go on without it.
+bool PoolAssessment::is_overdue(cluster::BackendId id) const {
+  if (!is_unable(id)) return false;
+  const BackendSight& backend = *backends_.at(id);
+  return !situation_.cluster.in_touch || !backend.is_unable() ||
+         fails_only_here(situation_, backend) ||
+         elapsed_ms(backend.unable_since_ms, situation_.now_ms) > kFailoverMs;
+}
+
+/// Returns true if the shard has a replica that is in sync and answers.
+bool PoolAssessment::can_fail_over(size_t member) const {
+  const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+  return pool_.shards[member].has_successor && std::ranges::any_of(pool_.replicas[member], is_able);
+}
+
+/// Returns the backends that keep a member of the ring from serving; none if it serves.
+PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
+  const cluster::BackendId server = pool_.members[member];
+  const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
+  if (!has_keys || std::ranges::count(pool_.without_slots, server) != 0) return {};
+  if (!pool_.has_followers()) return is_unable(server) ? Ids{server} : Ids{};
+  const relay::ShardPlan& shard = pool_.shards[member];
+  Ids blockers;
+  if (!is_unable(server)) {
+    for (const cluster::BackendId follower : shard.awaited) {
+      if (pool_.may_hold_replies() && is_overdue(follower)) blockers.insert(follower);
+    }
+    return blockers;
+  }
+  if (can_fail_over(member) && !is_overdue(server)) return {};
+  blockers.insert(server);
+  for (const cluster::BackendId follower : shard.followers) {
+    if (is_unable(follower)) blockers.insert(follower);
+  }
+  const bool has_restarted = backends_.contains(server) && backends_.at(server)->is_stranger;
+  for (const auto& [id, backend] : backends_) {
+    // The reason for which no server becomes the primary may lie at any server of the shard.
+    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
+    const bool may_block =
+        !backend->objection.empty() || (has_restarted && backend->reach == Reach::kFails);
+    if (may_block && shard_name_of(rules) == shard.name) blockers.insert(id);
+  }
+  return blockers;
+}
+
+std::string PoolAssessment::keys_text(const std::set<size_t>& members) {
+  Ids servers;
+  for (const size_t member : members) servers.insert(pool_.members[member]);
+  if (std::ranges::includes(servers, pool_.holders)) return kAllKeys;
+  const std::vector<double>& shares = shares_.of(pool_);
+  double share = 0;
+  for (const size_t member : members) share += shares[member];
+  return share_text(share);
+}
+
+void PoolAssessment::assess_members() {
+  std::set<size_t> refusing;
+  Ids blockers;
+  bool lacks_primary = false;
+  for (size_t member = 0; member < pool_.members.size(); ++member) {
+    Ids ids = blockers_of(member);
+    if (ids.empty()) continue;
+    refusing.insert(member);
+    lacks_primary = lacks_primary || ids.contains(pool_.members[member]);
+    blockers.merge(ids);
+  }
+  if (!refusing.empty()) {
+    const bool has_placeholder =
+        std::erase_if(blockers, [this](auto id) { return !backends_.contains(id); }) != 0;
+    for (const auto& [id, backend] : backends_) {
+      if (has_placeholder && !pool_.by_slot && !backend->in_use) blockers.insert(id);
+    }
+    const std::string keys = keys_text(refusing);
+    Incident& incident =
+        add(IncidentKind::kUnavailable, Severity::kDown,
+            lacks_primary ? refusal_text(keys) : "cannot confirm writes of " + keys, blockers)
+            .incident;
+    if (blockers.empty()) {
+      incident.why = pool_.by_slot ? "no node of the Redis Cluster serves their slots"
+                                   : "no backend is on the ring";
+      incident.advice = "give these keys a server; to see the ring";
+      incident.command =
+          fmt::format("quorate ring show -p {}{}", pool_.name, situation_.admin_option);
+    } else if (std::ranges::all_of(blockers, [this](auto id) {
+                 return fails_only_here(situation_, *backends_.at(id));
+               })) {
+      incident.why += "; other proxies do not see this failure";
+    } else if (pool_.has_followers()) {
+      incident.why += lacks_primary ? "; no follower has taken the lead"
+                                    : "; replies wait for a follower that is not dropped";
+      advise_of_shard(refusing, lacks_primary, incident);
+    }
+  }
+  // Only a leader could tell this proxy that the shard has changed.
+  if (refusing.empty() && !situation_.cluster.in_touch &&
+      situation_.unacked_pools.contains(pool_.id)) {
+    Incident& incident =
+        add(IncidentKind::kUnavailable, Severity::kDown, "cannot confirm writes", Ids()).incident;
+    incident.why = "replies wait in vain for their replicas, and this proxy's map may be old";
+    incident.advice = kRestoreLeader;
+  }
+  if (pool_.has_followers()) assess_shard_copies(refusing);
+}
+
+void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
+                                     Incident& incident) const {
+  if (!incident.command.starts_with("quorate backend replace")) return;
+  if (!situation_.cluster.in_touch) {
+    incident.advice = "start the server again, or restore the quorum, which a failover needs";
+    incident.command.clear();
+  } else if (lacks_primary &&
+             std::ranges::any_of(refusing, [this](size_t one) { return can_fail_over(one); })) {
+    incident.advice =
+        "start the server again, or end the voters' incidents, which delay the failover";
+    incident.command.clear();
+  } else if (lacks_primary) {
+    incident.advice = "start a server of the shard again; or give up the shard's data";
+    incident.command += " --force";
+  }
+}
+
+void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
+  std::set<std::string_view> lacking;
+  size_t last = 0;
+  for (size_t member = 0; member < pool_.shards.size(); ++member) {
+    const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+    const auto copies = std::ranges::count_if(pool_.replicas[member], is_able) +
+                        (is_able(pool_.shards[member].primary) ? 1 : 0);
+    if (copies >= 2 || refusing.contains(member)) continue;
+    lacking.insert(pool_.shards[member].name);
+    last = member;
+  }
+  if (lacking.empty()) {
+    if (refusing.empty()) return;
+    add(IncidentKind::kOneCopy, Severity::kDegraded, {}, Ids()).is_covered = true;
+    return;
+  }
+  Ids ids;
+  for (const auto& [id, backend] : backends_) {
+    if (backend->duty == Duty::kRests || (backend->in_use && !is_unable(id))) continue;
+    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
+    if (lacking.contains(shard_name_of(rules))) ids.insert(id);
+  }
+  Incident& incident =
+      add(IncidentKind::kOneCopy, Severity::kDegraded,
+          "has only one copy of " +
+              (lacking.size() == 1
+                   ? "shard " + cluster::shown_shard_name(pool_.shards[last].name)
+                   : fmt::format("{} of {} shards", lacking.size(), pool_.shards.size())),
+          ids)
+          .incident;
+  if (!ids.empty()) return;
+  incident.why = "no second server is in service";
+  incident.advice = "add a follower";
+  incident.command = fmt::format("quorate backend add NEW-ADDRESS --shard {} -p {}{}",
+                                 backends_.at(pool_.shards[last].primary)->address, pool_.name,
+                                 situation_.admin_option);
+}
+
+// ---- All pools.
+
+void PoolAssessment::assess_write_errors() {
+  Causes causes;
+  Ids refusers;
+  uint64_t first_ms = situation_.now_ms;
+  uint64_t last_ms = 0;
+  for (const auto& [id, backend] : backends_) {
+    const std::string_view code = situation_.workers.write_error(id);
+    if (code.empty() || !backend->in_use) continue;
+    causes.push_back({backend, fmt::format("answers writes with {}", code)});
+    refusers.insert(id);
+    first_ms = std::min(first_ms, situation_.workers.write_error_since_ms(id));
+    last_ms = std::max(last_ms, situation_.workers.last_write_error_ms(id));
+  }
+  if (causes.empty()) return;
+  std::string keys;
+  if (pool_.replica_table != nullptr) {
+    const cluster::Pool& agreed = *situation_.map.find_pool(pool_.name);
+    uint32_t slots = 0;
+    for (const cluster::SlotRun& run : agreed.slots) {
+      const cluster::SlotMembers& members = agreed.member_sets[run.members];
+      const auto writers = std::ranges::count_if(members.all(), [&](const auto& place) {
+        const auto id = ids_.find(place.backend);
+        return id != ids_.end() && !is_unable(id->second) && !refusers.contains(id->second);
+      });
+      if (writers <= members.count / 2) slots += run.count;
+    }
+    if (slots != 0) keys = slots_text(slots);
+  } else {
+    std::set<size_t> members;
+    for (size_t member = 0; member < pool_.members.size(); ++member) {
+      if (refusers.contains(pool_.members[member])) members.insert(member);
+    }
+    if (!members.empty()) keys = keys_text(members);
+  }
+  Finding& finding =
+      add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
+          keys.empty() ? "has copies that miss writes" : "refuses writes of " + keys, causes);
+  finding.last_sign_ms = last_ms;
+  Incident& incident = finding.incident;
+  incident.since_ms = first_ms;
+  incident.hits_all_proxies = true;
+  incident.advice =
+      advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
+  incident.command.clear();
+}
+
+void PoolAssessment::assess_setup() {
+  if (!pool_.has_followers()) return;
+  Causes causes;
+  for (const auto& [id, backend] : backends_) {
+    const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
+    if (!backend->in_use) continue;
+    const cluster::Shard& shard = *shard_of(situation_.map, agreed);
+    if (!agreed.obstacle.warning.empty()) {
+      causes.push_back({backend, agreed.obstacle.warning});
+    } else if (shard.find_follower(agreed.serial) != nullptr &&
+               std::ranges::none_of(shard.followers, &cluster::Follower::is_promotable)) {
+      causes.push_back(
+          {backend, "has replica-priority 0, and its shard has no replica to promote"});
+    }
+  }
+  if (causes.empty()) return;
+  Finding& finding = add(IncidentKind::kServerSetup, Severity::kDegraded,
+                         "has servers that are not set up for it", causes);
+  finding.certainty = Certainty::kAgreed;
+  finding.incident.advice = "change the servers' configuration; to test it";
+  finding.incident.command = "quorate check --online " + situation_.config_file;
+}
+
+/// Reports the troubled backends that cost no key its service, and no copy.
+void PoolAssessment::assess_other_backends() {
+  Ids silent;
+  Ids out;
+  bool has_any = false;
+  for (const auto& [id, backend] : backends_) {
+    if (!backend->is_troubled()) continue;
+    has_any = true;
+    if (explained_.contains(id)) continue;
+    (backend->reach == Reach::kSilent && backend->duty == Duty::kServes ? silent : out).insert(id);
+  }
+  if (!silent.empty()) {
+    add(IncidentKind::kSilent, Severity::kDegraded,
+        "waits for " + counted(silent.size(), "silent server"), silent);
+  }
+  if (!has_any) return;
+  const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
+  std::string what = fmt::format("runs without {} of {} backends", out.size(), backends_.size());
+  if (agreed != nullptr && pool_.shards.empty() && !pool_.versioned() &&
+      std::ranges::any_of(out, [this](auto id) {
+        return backends_.at(id)->duty == Duty::kEjected &&
+               !situation_.map.backends.at(backends_.at(id)->serial).rules.spare;
+      })) {
+    what += agreed->rules.on_eject == cluster::OnEject::kSpare
+                ? " (spares have their keys, and began empty)"
+                : " (other backends have their keys, and began without the values)";
+  }
+  add(IncidentKind::kBackendsOut, Severity::kDegraded, std::move(what), out).is_covered =
+      out.empty();
+}
+
+void PoolAssessment::assess_failed_commands() {
+  const FailureWatch::Streak* streak = situation_.failures.streak_of(pool_.id);
+  const auto is_refusal = [this](const Finding& one) {
+    return one.incident.pool == pool_.name && one.incident.severity == Severity::kDown;
+  };
+  if (std::ranges::any_of(findings_, is_refusal)) {
+    add(IncidentKind::kCommandsFail, Severity::kDegraded, {}, Ids()).is_covered = true;
+    return;
+  }
+  if (streak == nullptr) return;
+  Causes causes;
+  for (const auto& [id, deed] : streak->backends) {
+    if (backends_.contains(id)) causes.push_back({backends_.at(id), deed});
+  }
+  const double share = streak->failures / streak->commands;
+  Finding& finding =
+      add(IncidentKind::kCommandsFail, share >= 0.5 ? Severity::kDown : Severity::kDegraded,
+          fmt::format("fails about {:.0f} % of its commands", share * 100), causes);
+  finding.certainty = Certainty::kSeen;
+  finding.last_sign_ms = streak->last_ms;
+  Incident& incident = finding.incident;
+  const std::string kind = fmt::format("most failures are of the kind `{}`",
+                                       link::kFailureNames[static_cast<size_t>(streak->commonest)]);
+  if (causes.empty()) {
+    incident.why = kind;
+  } else {
+    incident.details.push_back(kind);
+  }
+  incident.since_ms = streak->since_ms;
+  incident.drill = streak->drill;
+  incident.advice = "look for a slow or failing backend, and for slow commands";
+  incident.command = fmt::format("quorate top -p {}{}", pool_.name, situation_.admin_option);
+}
+
+Causes PoolAssessment::causes_of(const Ids& ids) const {
+  Causes causes;
+  for (const cluster::BackendId id : ids) {
+    const BackendSight* backend = backends_.at(id);
+    causes.push_back(
+        {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
+    const uint64_t age_ms = elapsed_ms(backend->checked_ms, situation_.now_ms);
+    if (backend->in_use && !causes.back().reason.empty() && age_ms > kOldCheckMs) {
+      causes.back().reason = "the connections for commands fail; the last health check was " +
+                             length_text(age_ms) + " ago";
+    }
+    if (causes.back().reason.empty()) causes.back().reason = backend->objection;
+  }
+  // The advice is about the first cause. A replica cannot be replaced while its primary is gone.
+  std::stable_partition(causes.begin(), causes.end(), [this](const Cause& one) {
+    const auto agreed = situation_.map.backends.find(one.backend->serial);
+    const cluster::Shard* shard = agreed != situation_.map.backends.end()
+                                      ? shard_of(situation_.map, agreed->second)
+                                      : nullptr;
+    return shard != nullptr && shard->primary.backend == one.backend->serial;
+  });
+  return causes;
+}
+
+Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string what,
+                             const Ids& ids) {
+  explained_.insert(ids.begin(), ids.end());
+  return add(kind, severity, std::move(what), causes_of(ids));
+}
+
+Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string what,
+                             const Causes& causes) {
+  Finding& finding = findings_.emplace_back(finding_from(situation_, pool_, kind, causes));
+  Incident& incident = finding.incident;
+  incident.severity = severity;
+  incident.what = std::move(what);
+  if (causes.empty()) return finding;
+  incident.why = summary_of(causes, backends_.size());
+  advise(situation_, pool_, causes, incident);
+  const auto kept = std::ranges::find_if(causes, [](const Cause& one) {
+    return one.backend->reach == Reach::kFails && one.backend->duty == Duty::kServes;
+  });
+  if (kept == causes.end()) return finding;
+  std::string note = why_not_ejected(situation_, *kept->backend);
+  if (!note.empty()) incident.details.push_back(std::move(note));
+  return finding;
+}
+
+}  // namespace quorate::control

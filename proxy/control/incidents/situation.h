@@ -1,0 +1,82 @@
+// Situation: all that assess() looks at, and the findings that it returns. Pure.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "consensus/group/connectivity.h"
+#include "proxy/control/incidents/backend_book.h"
+#include "proxy/control/incidents/failure_watch.h"
+#include "proxy/control/incidents/imitated.h"
+#include "proxy/control/incidents/incident.h"
+#include "proxy/control/incidents/key_shares.h"
+#include "proxy/control/incidents/worker_signs.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::control {
+
+/// This proxy's place in its cluster; see member::Standing.
+struct ClusterSight {
+  bool is_alone = true;
+  bool in_touch = true;
+  bool is_removed = false;
+  bool is_disk_stalled = false;
+  std::string self{};
+  std::string leader{};
+  std::string stopped{};
+  std::string outdated{};
+  std::string problem{};  ///< why an observer follows no voter
+  std::map<std::string, std::string> voter_problems{};
+  /// The members to which this proxy has no connection, by name, with the reason.
+  std::map<std::string, std::string> unreached{};
+  group::Connectivity connectivity{};
+  uint64_t in_touch_ms = 0;  ///< the last time at which this proxy had a leader, or 0
+};
+
+struct Situation {
+  const cluster::ClusterMap& map;
+  const relay::ServingPlan& plan;
+  const BackendBook& backends;
+  const WorkerSigns& workers;
+  const FailureWatch& failures;
+  ClusterSight cluster{};
+  /// By pool: why the map does not have the pool, or why its discovery fails.
+  std::map<std::string, std::string> pool_problems{};
+  std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
+  std::vector<std::string> expired_certificates{};
+  std::vector<cluster::BusyScripts> busy_scripts{};
+  std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
+  std::set<std::string> dns_pools{};                 ///< those with `resolve = "all"`
+  std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
+  bool is_overloaded = false;
+  bool lacks_descriptors = false;
+  Imitated imitated{};
+  std::string config_file{};
+  std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"
+  uint64_t now_ms = 0;
+};
+
+/// How soon a finding may go into the log.
+enum class Certainty : uint8_t {
+  kAgreed,   ///< the cluster has decided it
+  kSeen,     ///< this proxy has seen a failure, which may pass at once
+  kPassing,  ///< the state is also part of each start, election or takeover
+};
+
+struct Finding {
+  Incident incident;  ///< `since_ms` is the time of the latest cause, or 0
+  Certainty certainty = Certainty::kSeen;
+  /// True if a worse incident says all about it. It then keeps an incident open, but begins none.
+  bool is_covered = false;
+  /// The last failed command, if the finding is kept for a while after it; otherwise 0.
+  uint64_t last_sign_ms = 0;
+};
+
+/// Returns everything that is wrong now.
+std::vector<Finding> assess(const Situation& situation, KeyShares& shares);
+
+}  // namespace quorate::control

@@ -1,0 +1,208 @@
+// The part of PoolAssessment for replicated pools.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <utility>
+#include <vector>
+
+#include "consensus/cluster/cluster_change.h"
+#include "consensus/cluster/stop_reasons.h"
+#include "proxy/control/incidents/pool_assessment.h"
+#include "proxy/control/incidents/wording.h"
+
+namespace quorate::control {
+
+/// Returns false also for a server that should serve and is not in use, such as a silent one. A
+/// server that is being filled is a copy of the slots that it has got.
+bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
+  const auto id = ids_.find(serial);
+  if (id == ids_.end() || is_unable(id->second)) return false;
+  const BackendSight& backend = *backends_.at(id->second);
+  return (backend.in_use || backend.duty != Duty::kServes) &&
+         situation_.map.backends.at(serial).incarnation;
+}
+
+void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
+  const auto able_in = [this](const cluster::SlotMembers& members) {
+    return std::ranges::count_if(members.all(), [this](const auto& place) {
+      const auto id = ids_.find(place.backend);
+      return id != ids_.end() && !is_unable(id->second) &&
+             situation_.map.backends.at(place.backend).incarnation;
+    });
+  };
+  // After a recovery, a slot has fewer members than `replicas`.
+  const auto copies_in = [this](const cluster::SlotMembers& members) {
+    return std::ranges::count_if(members.all(),
+                                 [this](const auto& one) { return is_copy(one.backend); });
+  };
+  // Thousands of runs share a few sets of members.
+  std::vector<uint8_t> has_majority;
+  std::vector<uint8_t> is_thin;
+  for (const cluster::SlotMembers& members : agreed.member_sets) {
+    has_majority.push_back(able_in(members) > members.count / 2 ? 1 : 0);
+    is_thin.push_back(std::cmp_less(copies_in(members), agreed.rules.replicas) ? 1 : 0);
+  }
+  uint32_t frozen = 0;
+  uint32_t lacking = 0;
+  uint32_t thin = 0;
+  for (const cluster::SlotRun& run : agreed.slots) {
+    const bool is_joint = run.phase == cluster::SlotPhase::kJoint;
+    if (is_frozen(agreed, run)) {
+      frozen += run.count;
+    } else if (has_majority[run.members] == 0 || (is_joint && has_majority[run.next] == 0)) {
+      lacking += run.count;
+    } else if (is_thin[run.members] != 0) {
+      thin += run.count;
+    }
+  }
+  Ids ids;
+  for (const auto& [id, backend] : backends_) {
+    if (backend->duty != Duty::kRests && (!backend->in_use || is_unable(id))) ids.insert(id);
+  }
+  if (frozen + lacking != 0) {
+    refuse_slots(agreed, frozen, lacking, ids);
+  } else {
+    assess_owners(agreed);
+  }
+  if (frozen + lacking + thin == 0) return;
+  Finding& finding = add(
+      IncidentKind::kFewerCopies, Severity::kDegraded,
+      fmt::format("has fewer than {} copies of {}", agreed.rules.replicas, slots_text(thin)), ids);
+  finding.is_covered = frozen + lacking != 0;
+  if (!ids.empty()) return;
+  finding.incident.why = "the copies of a former backend have no new server yet";
+  finding.incident.advice = "wait for the resync; if the pool has too few backends";
+  finding.incident.command =
+      fmt::format("quorate backend add NEW-ADDRESS -p {}{}", pool_.name, situation_.admin_option);
+}
+
+void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, uint32_t lacking,
+                                  const Ids& ids) {
+  Finding& finding = add(IncidentKind::kUnavailable, Severity::kDown,
+                         refusal_text(slots_text(frozen + lacking)), ids);
+  Incident& incident = finding.incident;
+  // A recovery needs a server that runs, if only an empty one.
+  const bool has_server = std::ranges::any_of(
+      backends_, [](const auto& one) { return one.second->reach != Reach::kFails; });
+  const std::string advice_on_servers = incident.advice;
+  std::string without;
+  for (const cluster::BackendId id : ids) {
+    if (backends_.at(id)->reach != Reach::kFails || ids.size() > cluster::kMaxReplicas) continue;
+    without += " --without " + backends_.at(id)->address;
+  }
+  if (frozen != 0) {
+    finding.certainty = Certainty::kAgreed;
+    incident.why =
+        fmt::format("{} of {} slots lost a majority of their copies", frozen, cluster::kSlots);
+    incident.advice = "start the servers with their data; or see what a recovery would lose";
+  } else {
+    incident.why += fmt::format("{}a majority of {} copies is needed", ids.empty() ? "" : "; ",
+                                agreed.rules.replicas);
+    const auto is_own_fault = [this](auto id) {
+      return fails_only_here(situation_, *backends_.at(id));
+    };
+    if (std::ranges::any_of(ids, is_own_fault)) {
+      incident.what = "reaches too few servers for " + slots_text(lacking);
+      incident.details.emplace_back(
+          "an owner that reaches the servers runs the commands on keys; SCAN and SUBSCRIBE fail "
+          "here");
+    }
+    const bool may_be_lost = incident.command.starts_with("quorate backend replace");
+    if (!ids.empty() && !may_be_lost) return;
+    incident.advice = "start the servers again; if they are lost for good";
+  }
+  if (!has_server) {
+    incident.advice = advice_on_servers;
+    return;
+  }
+  incident.command = fmt::format("quorate pool recover -p {}{} --dry-run{}", pool_.name, without,
+                                 situation_.admin_option);
+}
+
+void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
+  uint32_t unowned = 0;
+  for (const cluster::SlotRun& run : agreed.slots) {
+    if (run.owner == cluster::SessionId{}) unowned += run.count;
+  }
+  // A voter without a leader takes the slots of its clients' keys. Their owner takes them back for
+  // its next command.
+  const auto is_voter = [&members = situation_.map.members](cluster::MemberId id) {
+    return members.contains(id) && members.at(id).role == cluster::MemberRole::kVoter;
+  };
+  const auto is_cut_off = [&](const auto& one) {
+    const group::LinkState* state = situation_.cluster.connectivity.find(one.first);
+    return is_voter(one.first) &&
+           (state == nullptr || std::ranges::any_of(state->unreached_members, is_voter));
+  };
+  if (situation_.cluster.connectivity.members.empty() ||
+      std::ranges::none_of(situation_.map.members, is_cut_off)) {
+    unowned = std::max(unowned, situation_.workers.unowned_slots(pool_.id));
+  }
+  if (unowned == 0) return assess_owner_links(agreed);
+  Incident& incident = add(IncidentKind::kUnavailable, Severity::kDown,
+                           "refuses writes of " + slots_text(unowned), Ids())
+                           .incident;
+  incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
+  incident.advice = "wait until a member has taken the slots over; to see the members";
+  incident.hits_all_proxies = situation_.cluster.in_touch;
+  incident.command = "quorate member list" + situation_.admin_option;
+}
+
+void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
+  const ClusterSight& sight = situation_.cluster;
+  const cluster::Member* self = situation_.map.find_member(sight.self);
+  const group::LinkState* own = self != nullptr ? sight.connectivity.find(self->id) : nullptr;
+  std::map<cluster::SessionId, uint32_t> owned;
+  for (const cluster::SlotRun& run : agreed.slots) owned[run.owner] += run.count;
+  uint32_t slots = 0;
+  std::set<std::string> owners;
+  for (const auto& [id, count] : owned) {
+    const auto session = situation_.map.sessions.find(id);
+    if (session == situation_.map.sessions.end()) continue;
+    const cluster::MemberId owner = session->second.member;
+    const std::string name = name_of(situation_.map, owner);
+    if (own != nullptr ? sight.connectivity.are_linked(self->id, owner)
+                       : !sight.unreached.contains(name)) {
+      continue;
+    }
+    // Voters take a slot over at once if its owner refuses them (quorum/ownership/router.cpp).
+    const auto why = sight.unreached.find(name);
+    if (own != nullptr && sight.in_touch && why != sight.unreached.end() &&
+        why->second.find(cluster::kDiskFailed) != std::string::npos) {
+      continue;
+    }
+    slots += count;
+    owners.insert(name);
+  }
+  if (slots == 0) return;
+  // Without a leader, a voter takes the slots of its clients' keys, unless another one competes.
+  Incident& incident =
+      add(IncidentKind::kOwnerUnreachable, Severity::kDown,
+          (sight.in_touch ? "refuses writes of " : "may refuse writes of ") + slots_text(slots),
+          Ids())
+          .incident;
+  incident.why =
+      "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
+  incident.advice = sight.in_touch
+                        ? "start that member again, or check the network between it and this proxy"
+                        : kRestoreLeader;
+}
+
+void PoolAssessment::assess_damage() {
+  Causes causes;
+  for (const auto& [id, backend] : backends_) {
+    std::string damage = situation_.workers.damage_at(backend->serial);
+    if (!damage.empty()) causes.push_back({backend, std::move(damage)});
+  }
+  if (causes.empty()) return;
+  Incident& incident =
+      add(IncidentKind::kDamage, Severity::kDegraded, "has damaged data", causes).incident;
+  // A restart would load the damage again, and emptying several servers would lose keys.
+  incident.advice = "stop other writers and evictions at the server; then replace it";
+  incident.command =
+      fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}", causes.front().backend->address,
+                  pool_.name, situation_.admin_option);
+}
+
+}  // namespace quorate::control

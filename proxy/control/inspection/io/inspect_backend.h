@@ -1,0 +1,65 @@
+// Inspects one backend, for `quorate check --online` and before a change: logs in, reads the
+// version and the role, and checks that the server suits the pool. The calls change nothing on the
+// server. They block, and must not run on an event loop. All bytes pass a BlockingSocket, because
+// Debian's hiredis has no TLS, and libmemcached skips SASL on unix sockets.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "backends/tls/peer.h"
+#include "consensus/base/time.h"
+#include "consensus/failover/sighting.h"
+#include "proxy/config/settings.h"
+#include "proxy/control/discovery/discovery.h"
+
+namespace quorate::control {
+
+/// What decides whether a Redis server can follow another one.
+struct ShardFacts {
+  std::optional<failover::Sighting> seen;  ///< not empty if Inspection::ok()
+  bool follows_with_tls = false;           ///< tls-replication
+  /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
+  std::optional<bool> leads_with_tls;
+};
+
+struct Inspection {
+  std::string problem;          ///< empty if the server can serve this pool
+  std::string note;             ///< what the operator should know all the same
+  std::string version;          ///< empty if the server was not reached
+  std::string run_id;           ///< redis: names the server's process
+  std::string role;             ///< redis: "master", "slave", "sentinel"
+  std::string eviction_policy;  ///< redis: "noeviction", "allkeys-lru", …
+  FoundServers servers;         ///< the servers that a seed has named
+  ShardFacts shard;             ///< only for RedisRole::kShardServer
+  tls::Peer peer;               ///< empty without TLS
+
+  bool ok() const { return problem.empty(); }
+  /// Returns the feature that fails although the server can serve this pool, or "".
+  std::string warning() const { return shard.seen ? shard.seen->capabilities.warning : ""; }
+};
+
+/// The role in which a pool uses a Redis server.
+enum class RedisRole : uint8_t { kPrimary, kReplica, kClusterNode, kSentinel, kShardServer };
+
+/// Returns the TLS, login and database that the pool uses for the server at `address`.
+config::BackendSettings discovered_backend(const config::PoolSettings& pool,
+                                           const config::Address& address);
+/// Looks at a sentinel or cluster node in the `backends` of a pool with discovery.
+Inspection inspect_seed(const config::PoolSettings& pool, const config::Address& address);
+/// `timeout` bounds the connect and each answer.
+Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
+                         base::Duration timeout);
+Inspection inspect_memcached(const config::BackendSettings& backend, base::Duration timeout);
+/// Like the two functions above, but also checks what the copies of the pool need.
+/// REQUIRES: the pool has no discovery.
+Inspection inspect_server(const config::PoolSettings& pool, const config::BackendSettings& backend);
+
+/// Adds advice to the problem if the server has TLS and `address` has none, or the reverse. No
+/// password is sent.
+void add_advice_on_tls(const config::Address& address, base::Duration timeout, Inspection& found);
+/// Returns the version, the cipher and the expiry of the certificate, or "-" without TLS.
+std::string tls_text(const tls::Peer& peer);
+
+}  // namespace quorate::control

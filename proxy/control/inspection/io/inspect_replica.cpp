@@ -1,0 +1,151 @@
+// The part of an inspection for the servers of pools with copies. It asks and judges by the same
+// code as the cluster's leader.
+#include <utility>
+#include <vector>
+
+#include "backends/memcached/own_requests.h"
+#include "backends/redis/identity.h"
+#include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/requirements.h"
+#include "backends/redis/shard_look.h"
+#include "consensus/failover/admission.h"
+#include "proxy/client/server_connection.h"
+#include "proxy/control/inspection/io/inspect_backend.h"
+
+namespace quorate::control {
+namespace {
+
+std::vector<std::string> ask_all(client::ServerConnection& connection,
+                                 const redis::Pipeline& commands) {
+  connection.send(commands.bytes);
+  std::vector<std::string> replies;
+  while (replies.size() < commands.count()) replies.push_back(connection.receive());
+  return replies;
+}
+
+failover::Capabilities try_commands(client::ServerConnection& connection, cluster::Consistency mode,
+                                    const redis::CommandNames& names) {
+  connection.send(redis::kBeginTrial);
+  const std::string begun = connection.receive();
+  if (!connection.ok()) return {};
+  if (auto refusal = redis::refusal_of_trial(begun); !refusal.empty()) return {refusal};
+  return redis::read_trial(mode, ask_all(connection, redis::trial_commands(mode, names)));
+}
+
+/// The file does not know the cluster's id, so only the names are compared. A name that the file
+/// lacks is no problem: a shard keeps the name of a first server that was replaced.
+std::string objection_to_origin(const config::PoolSettings& pool,
+                                const config::BackendSettings& backend,
+                                const cluster::Origin& found) {
+  const bool is_of_other = std::ranges::any_of(pool.backends, [&](const auto& other) {
+    return other.shard_name() == found.part && found.part != backend.shard_name();
+  });
+  if (!found || (found.pool == pool.name && !is_of_other)) return {};
+  return "has the data of " + to_string(found, found.cluster) + ", but it is listed for " +
+         std::string(backend.shard_name()) + " of pool " + pool.name;
+}
+
+std::string first_of(std::initializer_list<std::string> problems) {
+  for (const std::string& problem : problems) {
+    if (!problem.empty()) return problem;
+  }
+  return {};
+}
+
+std::string inspect_shard_server(client::ServerConnection& connection,
+                                 const config::PoolSettings& pool,
+                                 const config::BackendSettings& backend, ShardFacts& facts) {
+  const redis::CommandNames names{pool.rename_commands};
+  if (!backend.replicate_from) facts.leads_with_tls = static_cast<bool>(backend.address.tls);
+  facts.follows_with_tls =
+      connection.ask({names("CONFIG"), "GET", "tls-replication"}).ends_with("\r\nyes\r\n");
+  auto look =
+      redis::read_look({}, ask_all(connection, redis::commands_of(failover::Look(), names)));
+  if (!look.ok()) return look.error();
+  failover::Sighting& seen = facts.seen.emplace(std::move(look).value().sighting);
+  seen.view = seen.mark.view;
+  if (seen.software.release < 602) return "is too old: a shard needs Redis 6.2 or newer";
+  seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
+  return first_of({seen.capabilities.refusal,
+                   seen.complaint.empty() ? "" : "refuses " + seen.complaint,
+                   objection_to_role(seen), objection_to_origin(pool, backend, seen.mark.origin)});
+}
+
+/// Release 0.2.0 has left a fence on its servers, but no mark.
+bool has_fence(client::ServerConnection& connection) {
+  std::vector<std::string> words = {"EXISTS"};
+  for (uint32_t serial = 1; serial <= 4 * cluster::kMaxPools; ++serial) {
+    words.push_back(redis::acceptor::fence_key(cluster::PoolSerial{serial}));
+  }
+  redis::Pipeline question;
+  question.add(std::vector<std::string_view>(words.begin(), words.end()));
+  return ask_all(connection, question).front() != ":0\r\n";
+}
+
+std::string inspect_quorum_server(client::ServerConnection& connection,
+                                  const config::PoolSettings& pool,
+                                  const config::BackendSettings& backend) {
+  const redis::Identity who = redis::read_identity(connection.ask({"INFO"}));
+  std::string question;
+  redis::ask_for_mark(question);
+  connection.send(question);
+  const cluster::DataMark mark = redis::mark_in(connection.receive()).value_or(cluster::DataMark());
+  const bool has_other_keys =
+      who.keys > (mark.origin ? 1 : 0) && (mark.view != 0 || !has_fence(connection));
+  return first_of(
+      {objection_to(who), try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
+       objection_to_origin(pool, backend, mark.origin),
+       has_other_keys ? "has keys, and a quorum pool needs empty servers: use another server, or " +
+                            cluster::advice_to_flush(who.all_keys - (mark.origin ? 1 : 0))
+                      : ""});
+}
+
+std::string inspect_cache_server(client::ServerConnection& connection,
+                                 const config::PoolSettings& pool,
+                                 const config::BackendSettings& backend) {
+  const auto lines_of = [&](const std::string& request) {
+    connection.send(request);
+    std::string reply;
+    for (int lines = 0; lines < 1000 && connection.ok() && !reply.ends_with("END\r\n"); ++lines) {
+      reply += connection.receive();
+    }
+    return reply;
+  };
+  if (lines_of("stats settings\r\n").find("STAT flush_enabled no\r\n") != std::string::npos) {
+    return "refuses flush_all, which a replica needs: start it without -F";
+  }
+  const std::string reply = lines_of("get " + std::string(memcached::kOriginMark) + "\r\n");
+  const auto mark = cluster::parse_mark(memcached::value_in(reply).value_or(""));
+  return mark ? objection_to_origin(pool, backend, mark->origin) : "";
+}
+
+void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
+                     Inspection& inspection) {
+  client::ServerConnection connection(backend.address, pool.protocol,
+                                      {.user = backend.user, .password = backend.password},
+                                      pool.limits.connect_timeout);
+  if (pool.protocol == config::Protocol::kMemcached) {
+    // A server that demands SASL takes no text, and is not asked further.
+    inspection.problem = inspect_cache_server(connection, pool, backend);
+    return;
+  }
+  inspection.problem = pool.versioned()
+                           ? inspect_quorum_server(connection, pool, backend)
+                           : inspect_shard_server(connection, pool, backend, inspection.shard);
+  if (!connection.ok()) inspection.problem = connection.problem();
+}
+
+}  // namespace
+
+Inspection inspect_server(const config::PoolSettings& pool,
+                          const config::BackendSettings& backend) {
+  const base::Duration timeout = pool.limits.connect_timeout;
+  const RedisRole role = pool.has_shards() ? RedisRole::kShardServer : RedisRole::kPrimary;
+  Inspection found = pool.protocol == config::Protocol::kRedis
+                         ? inspect_redis(backend, role, timeout)
+                         : inspect_memcached(backend, timeout);
+  if (found.ok() && (pool.has_shards() || pool.versioned())) inspect_replica(pool, backend, found);
+  return found;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,18 @@
+// The checks that compare the Redis servers of one shard. They predict
+// the refusals of the cluster, which looks at each server again before it lets the server follow.
+#pragma once
+
+#include <span>
+
+#include "proxy/control/inspection/io/inspect_backend.h"
+
+namespace quorate::control {
+
+/// Sets the problem of each server that could not follow the primary. `servers` are the inspections
+/// of one shard, in the order of the file. A server that already has a problem keeps it.
+/// Without `known_primary`, the servers' data tell which one is the primary, and each server must
+/// also be able to follow the others. With it, a larger server may replace a smaller one.
+void compare_servers_of_shard(std::span<Inspection* const> servers,
+                              Inspection* known_primary = nullptr);
+
+}  // namespace quorate::control

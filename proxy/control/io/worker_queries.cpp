@@ -1,0 +1,124 @@
+#include "proxy/control/io/worker_queries.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+
+namespace quorate::control {
+
+template <class Reply, class Ask>
+void WorkerQueries::gather(Ask ask, std::function<void(std::vector<Reply>)> answer) {
+  struct Gathering {
+    std::vector<Reply> replies;
+    std::function<void(std::vector<Reply>)> answer;
+  };
+  auto gathering = std::make_shared<Gathering>();
+  gathering->answer = std::move(answer);
+  for (auto& worker : workers_) {
+    ask(*worker, [this, gathering](Reply reply) {
+      mailbox_.post([this, gathering, reply = std::move(reply)]() mutable {
+        gathering->replies.push_back(std::move(reply));
+        if (gathering->replies.size() == workers_.size()) {
+          gathering->answer(std::move(gathering->replies));
+        }
+      });
+    });
+  }
+}
+
+void WorkerQueries::gather_reports(std::function<void(std::vector<relay::WorkerReport>)> answer) {
+  gather([](worker::Worker& worker, auto then) { worker.report(true, std::move(then)); },
+         std::move(answer));
+}
+
+void WorkerQueries::gather_counters(std::function<void(std::vector<relay::WorkerReport>)> answer) {
+  gather([](worker::Worker& worker, auto then) { worker.report(false, std::move(then)); },
+         std::move(answer));
+}
+
+void WorkerQueries::gather_samples(std::function<void(std::vector<relay::Sample>)> answer) {
+  gather<std::vector<relay::Sample>>(
+      [](worker::Worker& worker, auto then) { worker.report_samples(std::move(then)); },
+      [answer = std::move(answer)](const std::vector<std::vector<relay::Sample>>& replies) {
+        std::vector<relay::Sample> all;
+        for (const auto& samples : replies) all.insert(all.end(), samples.begin(), samples.end());
+        answer(std::move(all));
+      });
+}
+
+void WorkerQueries::gather_witnessed(uint64_t drill,
+                                     std::function<void(relay::WitnessedPools)> answer) {
+  gather<relay::WitnessedPools>(
+      [drill](worker::Worker& worker, auto then) {
+        worker.report_witnessed(drill, std::move(then));
+      },
+      [answer = std::move(answer)](const std::vector<relay::WitnessedPools>& replies) {
+        relay::WitnessedPools sum;
+        for (const relay::WitnessedPools& pools : replies) {
+          for (const auto& [id, witnessed] : pools) sum[id] += witnessed;
+        }
+        answer(std::move(sum));
+      });
+}
+
+void WorkerQueries::ask_for_client(uint32_t asker, const relay::Gathering& gathering,
+                                   const relay::ServingPlan& plan) {
+  const session::ClientQuestion& question = gathering.question;
+  const cluster::PoolId pool = question.filter.pool;
+  const bool is_served = pool < plan.pools.size() && plan.pools[pool] != nullptr;
+  if (question.kind == session::ClientQuestion::Kind::kPause && is_served) {
+    common::log_warn("pool paused", {{"pool", plan.pools[pool]->name},
+                                     {"client_id", question.asker},
+                                     {"milliseconds", static_cast<uint64_t>(question.pause_ms)},
+                                     {"to_end_it", "quorate pool unpause"}});
+  }
+  note_pause(question);
+  auto answers = std::make_shared<std::vector<session::ClientAnswer>>();
+  for (auto& worker : workers_) {
+    worker->answer(
+        gathering.question, [this, asker, gathering, answers](session::ClientAnswer answer) {
+          mailbox_.post([this, asker, gathering, answers, answer = std::move(answer)]() mutable {
+            answers->push_back(std::move(answer));
+            if (answers->size() < workers_.size()) return;
+            workers_[asker]->gathered(gathering, std::move(*answers));
+          });
+        });
+  }
+}
+
+void WorkerQueries::note_pause(const session::ClientQuestion& question) {
+  if (question.kind == session::ClientQuestion::Kind::kUnpause) pauses_.erase(question.filter.pool);
+  if (question.kind != session::ClientQuestion::Kind::kPause) return;
+  auto& [until, writes_only] = pauses_[question.filter.pool];
+  until = std::max(until, common::monotonic_now() + std::chrono::milliseconds(question.pause_ms));
+  writes_only = question.pause_writes_only;
+}
+
+std::optional<WorkerQueries::Pause> WorkerQueries::pause_of(cluster::PoolId pool) const {
+  const auto found = pauses_.find(pool);
+  if (found == pauses_.end()) return std::nullopt;
+  const auto left = (found->second.first - common::monotonic_now()) / std::chrono::milliseconds(1);
+  return left > 0 ? std::optional(Pause{left, found->second.second}) : std::nullopt;
+}
+
+void WorkerQueries::pause(cluster::PoolId pool, int64_t milliseconds, bool writes_only) {
+  const session::ClientQuestion question{.kind = session::ClientQuestion::Kind::kPause,
+                                         .filter = {.pool = pool},
+                                         .pause_ms = milliseconds,
+                                         .pause_writes_only = writes_only};
+  note_pause(question);
+  for (auto& worker : workers_) worker->answer(question, [](const session::ClientAnswer&) {});
+}
+
+void WorkerQueries::unpause(cluster::PoolId pool) {
+  pauses_.erase(pool);
+  for (auto& worker : workers_) {
+    worker->answer({.kind = session::ClientQuestion::Kind::kUnpause, .filter = {.pool = pool}},
+                   [](const session::ClientAnswer&) {});
+  }
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,456 @@
+#include "proxy/control/metrics/metrics.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <span>
+
+#include "proxy/control/metrics/metrics_page.h"
+
+namespace quorate::control {
+
+namespace {
+
+using link::BackendCounters;
+using link::PoolCounters;
+
+/// A counter of the workers as a metric. One row is enough to have a counter summed and written.
+template <class Counters>
+struct Figure {
+  std::string_view name;  ///< empty for another sample of the metric in the row above
+  std::string_view type;
+  std::string_view help;
+  uint64_t Counters::*counter = nullptr;
+  const char* label = "";  ///< appended to the labels of the pool or backend
+};
+
+constexpr Figure<PoolCounters> kPoolFigures[] = {
+    {"quorate_clients", "gauge", "Client connections.", &PoolCounters::clients},
+    {"quorate_blocked_clients", "gauge", "Client connections in a blocking command.",
+     &PoolCounters::blocked},
+    {"quorate_clients_accepted_total", "counter", "Client connections accepted.",
+     &PoolCounters::clients_accepted},
+    {"quorate_clients_refused_total", "counter",
+     "Client connections refused because of max_clients or max_memory.",
+     &PoolCounters::clients_refused},
+    {"quorate_clients_cut_off_total", "counter",
+     "Client connections closed because their buffers exceeded a limit.",
+     &PoolCounters::clients_cut_off},
+    {"quorate_commands_total", "counter", "Commands received from clients.",
+     &PoolCounters::commands},
+    {"quorate_own_errors_total", "counter", "Error replies made by the proxy itself.",
+     &PoolCounters::own_errors},
+    {"quorate_auth_failures_total", "counter", "Logins with a wrong user or password.",
+     &PoolCounters::auth_failures},
+    {"quorate_scripts_without_keys_total", "counter",
+     "Calls of scripts and functions that named no key, in a pool of several backends.",
+     &PoolCounters::scripts_without_keys},
+    {"quorate_scripts_with_undeclared_keys_total", "counter",
+     "Calls of scripts whose text shows a key that is neither in KEYS nor has their hash tag, in a "
+     "pool of several backends.",
+     &PoolCounters::scripts_with_undeclared_keys},
+    {"quorate_client_received_bytes_total", "counter", "Bytes from clients.",
+     &PoolCounters::bytes_in},
+    {"quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &PoolCounters::bytes_out},
+};
+
+constexpr Figure<BackendCounters> kBackendFigures[] = {
+    {"quorate_backend_connections", "gauge", "Connections ready for requests.",
+     &BackendCounters::connected},
+    {"quorate_backend_in_flight", "gauge", "Sent or queued requests that wait for a reply.",
+     &BackendCounters::in_flight},
+    {"quorate_backend_requests_total", "counter", "Requests sent or queued.",
+     &BackendCounters::requests},
+    {"quorate_backend_replies_total", "counter", "Requests answered in time.",
+     &BackendCounters::replies},
+    {"quorate_backend_errors_total", "counter",
+     "Requests without a reply: unavailable (not executed), timeout (reads), unknown "
+     "(writes that may have been executed).",
+     &BackendCounters::unavailable, ",kind=\"unavailable\""},
+    {.counter = &BackendCounters::timed_out, .label = ",kind=\"timeout\""},
+    {.counter = &BackendCounters::unknown, .label = ",kind=\"unknown\""},
+    {"quorate_backend_unknown_pops_total", "counter",
+     "Blocking commands without a reply that may have taken an element, such as a job.",
+     &BackendCounters::unknown_pops},
+    {"quorate_backend_retries_total", "counter", "Reads that were retried.",
+     &BackendCounters::retried},
+    {"quorate_backend_request_bytes_total", "counter", "Bytes of requests.",
+     &BackendCounters::request_bytes},
+    {"quorate_backend_reply_bytes_total", "counter", "Bytes of replies.",
+     &BackendCounters::reply_bytes},
+    {"quorate_backend_connects_total", "counter", "Connections that became ready.",
+     &BackendCounters::connects},
+    {"quorate_backend_connect_failures_total", "counter",
+     "Connections refused, not made in time, or refused in the handshake.",
+     &BackendCounters::connect_failures},
+    {"quorate_backend_connections_lost_total", "counter", "Connections lost after they were ready.",
+     &BackendCounters::connections_lost},
+    {"quorate_backend_reply_mismatches_total", "counter",
+     "Times that replies did not match their requests.", &BackendCounters::reply_mismatches},
+    {"quorate_backend_waiting_replies", "gauge",
+     "Replies of a primary that wait for its followers.", &BackendCounters::waiting_replies},
+    {"quorate_backend_echo_rounds_total", "counter",
+     "Times that a primary's followers were asked to confirm the replies so far.",
+     &BackendCounters::rounds},
+    {"quorate_backend_echo_rounds_repeated_total", "counter",
+     "Rounds that were sent again, because a confirmation was missing.",
+     &BackendCounters::repeated_rounds},
+};
+
+struct PoolSum {
+  std::string labels;
+  PoolCounters counters;
+  quorum::Counters replication;
+  session::Holdings holdings;
+  size_t largest_client = 0;
+  uint64_t epoch = 0;
+  uint32_t owned_slots = 0;
+  uint32_t unowned_slots = 0;
+  uint32_t slots_in_sync = 0;
+  const cluster::PoolMotion* motion = nullptr;  ///< only for a replicated pool
+};
+struct BackendSum {
+  std::string labels;
+  const cluster::BackendSlots* slots = nullptr;
+  bool damaged = false;
+  bool ejected = false;
+  bool draining = false;
+  bool down = false;
+  BackendCounters counters;
+};
+
+void add(PoolCounters& sum, const PoolCounters& more) {
+  for (const auto& figure : kPoolFigures) sum.*figure.counter += more.*figure.counter;
+  for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
+    sum.limits_reached[i] += more.limits_reached[i];
+  }
+  for (size_t i = 0; i < sum.failures.size(); ++i) sum.failures[i] += more.failures[i];
+  for (size_t i = 0; i < sum.latency_by_class.size(); ++i) {
+    sum.latency_by_class[i] += more.latency_by_class[i];
+  }
+}
+
+void add(BackendCounters& sum, const BackendCounters& more) {
+  for (const auto& figure : kBackendFigures) sum.*figure.counter += more.*figure.counter;
+  sum.latency += more.latency;
+  for (size_t i = 0; i < sum.error_replies.size(); ++i) {
+    sum.error_replies[i] += more.error_replies[i];
+  }
+}
+
+using Page = MetricsPage;
+
+void render_histogram(Page& page, const std::string& labels,
+                      const link::LatencyHistogram& histogram) {
+  uint64_t count = 0;
+  for (size_t i = 0; i < link::LatencyHistogram::kBounds; ++i) {
+    count += histogram.buckets[i];
+    const double bound = static_cast<double>(link::LatencyHistogram::bound_us(i)) / 1e6;
+    page.sample(fmt::format("{},le=\"{}\"", labels, bound), count, "_bucket");
+  }
+  count += histogram.buckets[link::LatencyHistogram::kBounds];
+  page.sample(labels + ",le=\"+Inf\"", count, "_bucket");
+  page.sample(labels, static_cast<double>(histogram.sum_us) / 1e6, "_sum");
+  page.sample(labels, count, "_count");
+}
+
+void render_process(Page& page, const ProcessUsage& usage, std::string_view version) {
+  page.family("quorate_build_info", "gauge", "Always 1; the version is a label.");
+  page.sample(fmt::format("version=\"{}\"", version), 1);
+  page.family("process_cpu_seconds_total", "counter", "User and system CPU time spent.");
+  page.sample({}, usage.cpu_seconds);
+  page.family("process_start_time_seconds", "gauge", "Start time since the Unix epoch.");
+  page.sample({}, usage.start_time_seconds);
+  page.family("quorate_clock_skew_seconds", "gauge",
+              "How far this machine's clock is ahead of the cluster's time.");
+  page.sample({}, usage.clock_skew_seconds);
+  page.family("process_resident_memory_bytes", "gauge", "Resident memory size.");
+  page.sample({}, usage.resident_bytes);
+  page.family("quorate_memory_limit_bytes", "gauge",
+              "max_memory: the bound of the resident memory.");
+  page.sample({}, usage.max_memory);
+  page.family("quorate_memory_reserved_bytes", "gauge",
+              "Memory that is set aside for large commands and replies that are not complete.");
+  page.sample({}, usage.reserved_bytes);
+  page.family("process_open_fds", "gauge", "Open file descriptors.");
+  page.sample({}, usage.open_descriptors);
+  page.family("process_max_fds", "gauge", "File descriptors the process may open.");
+  page.sample({}, usage.max_descriptors);
+}
+
+void render_group(Page& page, const GroupReport& group) {
+  page.family("quorate_member_role", "gauge", "Always 1; the role in the cluster is a label.");
+  page.sample(fmt::format("role=\"{}\"", escaped(group.role)), 1);
+  const auto gauge = [&page](std::string_view name, std::string_view help, auto value) {
+    page.family(name, "gauge", help);
+    page.sample({}, value);
+  };
+  gauge("quorate_raft_term", "Current Raft term.", group.term);
+  gauge("quorate_raft_is_leader", "1 if this member leads.", group.leads ? 1 : 0);
+  gauge("quorate_cluster_in_touch", "1 if the leader, or the followed voter, responds.",
+        group.in_touch ? 1 : 0);
+  gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
+        group.stopped ? 1 : 0);
+  gauge("quorate_cluster_applied_index", "Index of the last applied log entry.", group.applied);
+  gauge("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
+        group.behind);
+  gauge("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
+  gauge("quorate_cluster_rules_version", "Rules version in this proxy's map.", group.rules);
+  gauge("quorate_member_known_rules_version", "Newest rules version that this proxy knows.",
+        group.known_rules);
+  gauge("quorate_cluster_rules_held", "1 on the leader while a proxy keeps the rules from rising.",
+        group.rules_held ? 1 : 0);
+  gauge("quorate_member_outdated", "1 if this proxy is too old for the rules of its cluster.",
+        group.outdated ? 1 : 0);
+}
+
+using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+
+/// Returns nullptr if the pool is not replicated.
+const cluster::PoolMotion* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
+  if (pool.replica_table == nullptr) return nullptr;
+  const auto found = motions.find(pool.replica_table->pool());
+  return found != motions.end() ? &found->second : nullptr;
+}
+
+std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
+                               const std::vector<relay::WorkerReport>& reports,
+                               const Motions& motions) {
+  std::vector<PoolSum> pools(plan.pools.size());
+  for (size_t id = 0; id < pools.size(); ++id) {
+    if (plan.pools[id] == nullptr) continue;
+    pools[id].labels = fmt::format("pool=\"{}\"", escaped(plan.pools[id]->name));
+    pools[id].epoch = plan.pools[id]->epoch;
+    pools[id].motion = find_motion(motions, *plan.pools[id]);
+  }
+  for (const relay::WorkerReport& report : reports) {
+    for (const auto& pool : report.pools) {
+      if (pool.id >= pools.size()) continue;
+      add(pools[pool.id].counters, pool.counters);
+      pools[pool.id].holdings += pool.holdings;
+      pools[pool.id].largest_client = std::max(pools[pool.id].largest_client, pool.largest_client);
+      pools[pool.id].owned_slots += pool.owned_slots;
+      pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
+      pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
+      for (const ReplicationFigure& figure : kReplicationFigures) {
+        pools[pool.id].replication.*figure.counter += pool.replication.*figure.counter;
+      }
+    }
+  }
+  std::erase_if(pools, [](const PoolSum& pool) { return pool.labels.empty(); });
+  return pools;
+}
+
+std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
+                                     const std::vector<relay::WorkerReport>& reports,
+                                     const Motions& motions) {
+  std::vector<BackendSum> backends(plan.backends.size());
+  for (size_t id = 0; id < backends.size(); ++id) {
+    const auto& backend = plan.backends[id];
+    if (backend == nullptr || backend->is_nobody()) continue;
+    const relay::PoolPlan& pool = *plan.pools[backend->pool];
+    backends[id].labels =
+        fmt::format("pool=\"{}\",backend=\"{}\"", escaped(pool.name), escaped(backend->label));
+    backends[id].ejected = backend->state == cluster::BackendState::kEjected;
+    backends[id].draining = backend->state == cluster::BackendState::kDraining;
+    backends[id].down = !reports.empty();
+    const cluster::PoolMotion* motion = find_motion(motions, pool);
+    if (motion == nullptr) continue;
+    backends[id].damaged = relay::find_damage(reports, backend->serial) != nullptr;
+    const auto slots = motion->backends.find(backend->serial);
+    if (slots != motion->backends.end()) backends[id].slots = &slots->second;
+  }
+  for (const relay::WorkerReport& report : reports) {
+    for (const auto& backend : report.backends) {
+      if (backend.id >= backends.size()) continue;
+      add(backends[backend.id].counters, backend.counters);
+      backends[backend.id].down = backends[backend.id].down && backend.down;
+    }
+  }
+  std::erase_if(backends, [](const BackendSum& backend) { return backend.labels.empty(); });
+  return backends;
+}
+
+template <class Counters, class Sum>
+void render_figures(Page& page, std::span<const Figure<Counters>> rows,
+                    const std::vector<Sum>& sums) {
+  while (!rows.empty()) {
+    size_t samples = 1;
+    while (samples < rows.size() && rows[samples].name.empty()) ++samples;
+    page.family(rows[0].name, rows[0].type, rows[0].help);
+    for (const Sum& sum : sums) {
+      for (const auto& row : rows.first(samples)) {
+        page.sample(sum.labels + row.label, sum.counters.*row.counter);
+      }
+    }
+    rows = rows.subspan(samples);
+  }
+}
+
+void render_commands(Page& page, const std::vector<PoolSum>& pools) {
+  page.family("quorate_commands_failed_total", "counter",
+              "Commands of clients that failed, each counted once. The kinds client_* are the "
+              "client's own fault. After the kinds unknown* the command may have had an effect.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kFailureNames.size(); ++i) {
+      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, link::kFailureNames[i]),
+                  pool.counters.failures[i]);
+    }
+  }
+  page.family("quorate_command_latency_seconds", "histogram",
+              "Time from a command's arrival to its reply, as the client sees it. Estimated from "
+              "samples under load; a client's pause of 50 ms or more is always recorded.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kCommandClassNames.size(); ++i) {
+      render_histogram(page,
+                       fmt::format("{},class=\"{}\"", pool.labels, link::kCommandClassNames[i]),
+                       pool.counters.latency_by_class[i]);
+    }
+  }
+}
+
+void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
+  page.family("quorate_backend_error_replies_total", "counter",
+              "Error replies of the backend, by their code. A code other than OOM, READONLY, "
+              "LOADING and MISCONF is listed from its first reply on.");
+  for (const BackendSum& one : backends) {
+    for (size_t i = 0; i < link::kErrorCodeNames.size(); ++i) {
+      const uint64_t count = one.counters.error_replies[i];
+      if (count == 0 && static_cast<link::ErrorCode>(i) > link::ErrorCode::kMisconf) continue;
+      page.sample(fmt::format("{},code=\"{}\"", one.labels, link::kErrorCodeNames[i]), count);
+    }
+  }
+}
+
+void render_pools(Page& page, const std::vector<PoolSum>& pools) {
+  render_figures<PoolCounters>(page, kPoolFigures, pools);
+  page.family("quorate_client_limits_reached_total", "counter",
+              "Clients that were closed or refused, by the configuration key of the limit.");
+  for (const PoolSum& pool : pools) {
+    for (size_t i = 0; i < link::kClientLimitKeys.size(); ++i) {
+      page.sample(fmt::format("{},limit=\"{}\"", pool.labels, link::kClientLimitKeys[i]),
+                  pool.counters.limits_reached[i]);
+    }
+  }
+  page.family("quorate_client_memory_bytes", "gauge",
+              "Memory that is held or reserved for the pool's clients, by its purpose.");
+  for (const PoolSum& pool : pools) {
+    for (const session::HoldingKind& kind : session::kHoldingKinds) {
+      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, kind.name), pool.holdings.*kind.bytes);
+    }
+  }
+  page.family("quorate_largest_client_memory_bytes", "gauge",
+              "Memory of the client that holds most; `quorate status` names the client.");
+  for (const PoolSum& pool : pools) page.sample(pool.labels, pool.largest_client);
+  page.family("quorate_ring_epoch", "gauge",
+              "Version of the pool's ring; grows with every change.");
+  for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);
+}
+
+void render_backends(Page& page, const std::vector<BackendSum>& backends) {
+  page.family("quorate_backend_up", "gauge", "1 if the backend is neither ejected nor down.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
+  page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
+  page.family("quorate_backend_draining", "gauge", "1 if the backend is draining or drained.");
+  for (const BackendSum& one : backends) page.sample(one.labels, one.draining ? 1 : 0);
+  render_figures<BackendCounters>(page, kBackendFigures, backends);
+  page.family("quorate_backend_latency_seconds", "histogram",
+              "Time from a command's arrival to its reply.");
+  for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
+}
+
+/// Writes nothing if no pool is replicated.
+void render_replication(Page& page, const std::vector<PoolSum>& pools,
+                        const std::vector<BackendSum>& backends) {
+  const auto is_replicated = [](const PoolSum& pool) { return pool.motion != nullptr; };
+  if (std::ranges::none_of(pools, is_replicated)) return;
+  const auto each = [&](std::string_view name, std::string_view type, std::string_view help,
+                        auto sample) {
+    page.family(name, type, help);
+    for (const PoolSum& pool : pools) {
+      if (is_replicated(pool)) sample(pool);
+    }
+  };
+  each("quorate_replication_slots", "gauge",
+       "Slots of the pool, by their state in the cluster map.", [&](const PoolSum& pool) {
+         const cluster::SlotCounts& slots = pool.motion->slots;
+         page.sample(pool.labels + ",state=\"in_place\"", slots.in_place);
+         page.sample(pool.labels + ",state=\"moving\"", slots.moving);
+         page.sample(pool.labels + ",state=\"waiting\"", slots.waiting);
+         page.sample(pool.labels + ",state=\"held\"", slots.held);
+         page.sample(pool.labels + ",state=\"frozen\"", slots.frozen);
+       });
+  each("quorate_replication_unserved_slots", "gauge",
+       "Slots without an owner, or without a majority of live replicas.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.motion->unserved); });
+  each("quorate_replication_owned_slots", "gauge", "Slots that this proxy owns.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.owned_slots); });
+  each("quorate_replication_unowned_slots", "gauge",
+       "Slots that this proxy should own and does not, or for which the cluster has no owner.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.unowned_slots); });
+  each("quorate_replication_slots_in_sync", "gauge",
+       "Slots of this proxy whose replicas were all in sync at the last sweep.",
+       [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
+  for (const ReplicationFigure& figure : kReplicationFigures) {
+    const std::string name = fmt::format("quorate_replication_{}_total", figure.name);
+    each(name, "counter", figure.help,
+         [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*figure.counter); });
+  }
+  page.family("quorate_backend_damaged", "gauge",
+              "1 if the backend recently sent a reply that shows damaged data.");
+  for (const BackendSum& backend : backends) {
+    if (backend.slots != nullptr) page.sample(backend.labels, backend.damaged ? 1 : 0);
+  }
+  page.family("quorate_backend_slots", "gauge",
+              "Slots of a replicated pool that the backend holds (held), is receiving (arriving), "
+              "or should hold (wanted).");
+  for (const BackendSum& backend : backends) {
+    if (backend.slots == nullptr) continue;
+    page.sample(backend.labels + ",kind=\"held\"", backend.slots->held);
+    page.sample(backend.labels + ",kind=\"arriving\"", backend.slots->arriving);
+    page.sample(backend.labels + ",kind=\"wanted\"", backend.slots->wanted);
+  }
+}
+
+}  // namespace
+
+std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
+                            const std::map<std::string_view, uint64_t>& peer) {
+  Page page;
+  const auto family = [&page](std::string_view name, std::string_view help, const auto& counts) {
+    if (!counts.empty()) page.family(name, "counter", help);
+    for (const auto& [reason, count] : counts) {
+      page.sample(fmt::format("reason=\"{}\"", reason), count);
+    }
+  };
+  family("quorate_admin_refused_total", "Requests with a wrong token or a foreign Host or Origin.",
+         admin);
+  family("quorate_peer_refused_total", "Refused connections and requests of peers.", peer);
+  return page.take();
+}
+
+std::string render_metrics(const relay::ServingPlan& plan,
+                           const std::vector<relay::WorkerReport>& reports,
+                           const GroupReport& group,
+                           const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,
+                           const ProcessUsage& usage, std::string_view version) {
+  const std::vector<PoolSum> pools = sum_pools(plan, reports, motions);
+  const std::vector<BackendSum> backends = sum_backends(plan, reports, motions);
+  Page page;
+  render_process(page, usage, version);
+  render_group(page, group);
+  render_pools(page, pools);
+  render_commands(page, pools);
+  render_backends(page, backends);
+  render_error_replies(page, backends);
+  render_replication(page, pools, backends);
+  page.family("quorate_worker_buffered_bytes", "gauge",
+              "Buffered bytes of unsent replies and unanswered requests.");
+  for (const relay::WorkerReport& report : reports) {
+    page.sample(fmt::format("worker=\"{}\"", report.worker), report.buffered_bytes);
+  }
+  return page.take();
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,113 @@
+// Metrics: the reports of all workers, added up and written in Prometheus' text format. Pure.
+#pragma once
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/cluster/reconfiguration.h"
+#include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/shared/worker_report.h"
+
+namespace quorate::control {
+
+/// Resource usage of the whole process.
+struct ProcessUsage {
+  double cpu_seconds = 0;
+  double start_time_seconds = 0;
+  double clock_skew_seconds = 0;
+  uint64_t resident_bytes = 0;
+  uint64_t reserved_bytes = 0;  ///< see relay/shared/memory_budget.h
+  uint64_t max_memory = 0;
+  uint64_t open_descriptors = 0;
+  uint64_t max_descriptors = 0;
+};
+
+/// The state of this process in its group (proxy/member/membership.h).
+struct GroupReport {
+  std::string role;
+  bool leads = false;
+  bool in_touch = false;
+  bool stopped = false;
+  uint64_t term = 0;
+  uint64_t applied = 0;
+  uint64_t behind = 0;
+  uint64_t epoch = 0;  ///< the latest epoch of any pool
+  uint64_t rules = 0;
+  uint64_t known_rules = 0;
+  bool rules_held = false;
+  bool outdated = false;
+};
+
+/// A counter of the coordinator, with its name in /metrics and on the status page.
+struct ReplicationFigure {
+  const char* name;  ///< the middle part of quorate_replication_…_total
+  const char* help;
+  uint64_t quorum::Counters::*counter;
+};
+inline constexpr ReplicationFigure kReplicationFigures[] = {
+    {"direct_reads", "Reads answered by a majority of backends that agreed.",
+     &quorum::Counters::direct_reads},
+    {"inconclusive_reads", "Reads passed to the slot's owner for lack of an agreeing majority.",
+     &quorum::Counters::inconclusive_reads},
+    {"hedged_reads", "Reads sent to one more backend because a reply was slow.",
+     &quorum::Counters::hedged_reads},
+    {"writes", "Versions that were proposed and chosen.", &quorum::Counters::writes},
+    {"forwards", "Commands sent to the slot's owner.", &quorum::Counters::forwards},
+    {"takeovers", "Slots that this proxy took over with a new term.", &quorum::Counters::takeovers},
+    {"emergency_takeovers", "Slots taken without waiting for the group.",
+     &quorum::Counters::emergencies},
+    {"self_bumps", "Terms raised to give up a write that could not be finished.",
+     &quorum::Counters::self_bumps},
+    {"depositions", "Slots lost to a higher term.", &quorum::Counters::depositions},
+    {"first_touches", "States of keys read from a majority by the owner.",
+     &quorum::Counters::first_touches},
+    {"settlements", "Key states that the owner rewrote, for lack of a majority or for a resync.",
+     &quorum::Counters::settlements},
+    {"repairs", "Key states sent to lagging replicas.", &quorum::Counters::transfers},
+    {"copies", "Repairs of large keys that were sent in parts.", &quorum::Counters::copies},
+    {"stale_bases", "Writes that found a backend with another version.",
+     &quorum::Counters::need_state},
+    {"stale_versions", "Writes that found a backend with a later version.",
+     &quorum::Counters::old_sequence},
+    {"expiries", "Keys deleted because they expired.", &quorum::Counters::expiries},
+    {"late_installs", "Fences raised on a backend later than on the majority.",
+     &quorum::Counters::lazy_installs},
+    {"transactions", "Commands of several keys that were committed.",
+     &quorum::Counters::transactions},
+    {"attempts_given_up", "Attempts of commands of several keys that had to begin again.",
+     &quorum::Counters::attempts_given_up},
+    {"recovered_transactions", "Records of committed transactions that a later term has found.",
+     &quorum::Counters::recovered_transactions},
+    {"withdrawals", "Writes that were withdrawn, because a majority of the servers had no room.",
+     &quorum::Counters::withdrawals},
+    {"lock_waits", "Operations that have met the lock of a transaction.",
+     &quorum::Counters::lock_waits},
+    {"sweeps", "Completed sweeps over the keys of slots.", &quorum::Counters::sweeps},
+    {"swept_keys", "Keys checked by sweeps.", &quorum::Counters::keys_looked_at},
+    {"mended_keys", "Swept keys that were rewritten because replicas differed.",
+     &quorum::Counters::keys_mended},
+    {"failed_copies", "Backend errors while copying a key to a replica.",
+     &quorum::Counters::failed_copies},
+    {"lost_keys", "Keys lost because no backend had a whole copy of the newest value.",
+     &quorum::Counters::lost_keys},
+    {"forgotten_deletes", "Tombstones removed from a backend.", &quorum::Counters::forgotten},
+    {"purged_keys", "Keys dropped from backends where they do not belong any more.",
+     &quorum::Counters::purged},
+    {"unknown_ends", "Commands with an unknown outcome.", &quorum::Counters::unknown_ends},
+    {"failed_ends", "Commands that certainly had no effect, now or later.",
+     &quorum::Counters::failed_ends},
+};
+
+/// Returns the metrics of refusals on the admin port and the peer port, by reason.
+std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
+                            const std::map<std::string_view, uint64_t>& peer);
+
+/// Returns all other metrics. A backend is up unless it is ejected, or down on every worker.
+std::string render_metrics(const relay::ServingPlan& plan,
+                           const std::vector<relay::WorkerReport>& reports,
+                           const GroupReport& group,
+                           const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,
+                           const ProcessUsage& usage, std::string_view version);
+
+}  // namespace quorate::control

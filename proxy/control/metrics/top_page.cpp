@@ -1,0 +1,57 @@
+#include "proxy/control/metrics/top_page.h"
+
+#include <cmath>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+namespace quorate::control {
+
+namespace {
+
+using TopJson = nlohmann::ordered_json;
+
+void add_keys(const Top& top, cluster::PoolId pool, TopJson& json) {
+  json["hot_keys"] = TopJson::array();
+  for (const Top::HotKey& hot : top.hot_keys(pool)) {
+    json["hot_keys"].push_back({{"key", hot.key},
+                                {"rate", rounded_rate(hot.rate)},
+                                {"share", std::round(hot.share * 1e4) / 1e4}});
+  }
+  json["large_keys"] = TopJson::array();
+  for (const Top::LargeKey& large : top.large_keys(pool)) {
+    json["large_keys"].push_back(
+        {{"key", large.key}, {"bytes", large.bytes}, {"command", large.command}});
+  }
+}
+
+}  // namespace
+
+std::string top_json(const relay::ServingPlan& plan, const Recent& recent, const Top& top,
+                     bool with_keys) {
+  TopJson pools = TopJson::array();
+  for (const auto& pool : plan.pools) {
+    if (pool == nullptr) continue;
+    TopJson json = {{"name", pool->name},
+                    {"figures", json_of(recent.of_pool(pool->name))},
+                    {"backends", TopJson::array()},
+                    {"commands", TopJson::array()}};
+    for (const auto& backend : plan.backends) {
+      if (backend == nullptr || backend->pool != pool->id || backend->is_nobody()) continue;
+      json["backends"].push_back(
+          {{"address", backend->label}, {"figures", json_of(recent.of_backend(*backend))}});
+    }
+    for (const Top::Command& command : top.commands(pool->id)) {
+      json["commands"].push_back(
+          {{"name", command.name},
+           {"class", link::kCommandClassNames[static_cast<size_t>(command.command_class)]},
+           {"figures", json_of(command.figures)}});
+    }
+    if (with_keys) add_keys(top, pool->id, json);
+    pools.push_back(std::move(json));
+  }
+  const TopJson json = {{"keys_shown", with_keys}, {"pools", std::move(pools)}};
+  return json.dump(-1, ' ', false, TopJson::error_handler_t::replace) + "\n";
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,62 @@
+#include "proxy/control/plan/io/file_pools.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <vector>
+
+#include "consensus/cluster/pool_access.h"
+#include "proxy/common/log.h"
+#include "proxy/config/login.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// A member that is stopping gives the lead away first, and must not get it back at once.
+constexpr base::Duration kLeadBeforeTransfer = std::chrono::seconds(1);
+
+std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
+                                             const cluster::ClusterMap& map) {
+  std::vector<cluster::FilePool> pools;
+  for (const config::PoolSettings& pool : settings.pools) {
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    if (agreed != nullptr && agreed->rules.protocol != pool.protocol) continue;
+    pools.push_back({pool.name, config::has_backend_tls(pool)});
+  }
+  std::ranges::sort(pools, {}, &cluster::FilePool::name);
+  return pools;
+}
+
+}  // namespace
+
+void FilePools::on_tick(member::Membership& membership, const config::Settings& settings,
+                        base::Instant now) {
+  const member::Standing standing = membership.standing();
+  if (!standing.leads) next_transfer_ = now + kLeadBeforeTransfer;
+  const bool has_log = standing.role == "voter" || standing.role == "learner";
+  if (!has_log || !standing.in_touch || is_requesting_) return;
+  const auto map = membership.map();
+  const auto self = map->members.find(cluster::MemberId{standing.id});
+  if (self == map->members.end()) return;
+  cluster::NotePools note{self->first, pools_in_file(settings, *map)};
+  if (!self->second.has_named_pools || self->second.pools != note.pools) {
+    cluster::Change change(std::move(note));
+    if (!cluster::validate(*map, change)) request(membership, std::move(change));
+    return;
+  }
+  if (now < next_transfer_) return;
+  next_transfer_ = now + kLeadBeforeTransfer;
+  if (const auto better = cluster::better_leader(*map, self->first)) {
+    common::log_info("handing the lead on: this file lacks a pool with TLS",
+                     {{"to", cluster::name_of(*map, *better)}});
+    request(membership, group::TransferLeadership{*better});
+  }
+}
+
+void FilePools::request(member::Membership& membership, group::Request request) {
+  is_requesting_ = true;
+  membership.request(std::move(request), [this](const group::Outcome&) { is_requesting_ = false; });
+}
+
+}  // namespace quorate::control

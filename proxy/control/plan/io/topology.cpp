@@ -1,0 +1,58 @@
+#include "proxy/control/plan/io/topology.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::control {
+
+bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
+  const auto before = std::exchange(map_, std::move(next));
+  // The plan does not depend on members. Sessions matter only as owners of slots.
+  return before->pools != map_->pools || before->backends != map_->backends ||
+         before->rules != map_->rules || before->cluster != map_->cluster ||
+         (before->sessions != map_->sessions && has_replicas());
+}
+
+bool Topology::renew_canary_pass(base::WallTime now) {
+  return canary_pass_.update(running_drill(*map_), map_->drill_ending == kDrillFinished, now);
+}
+
+void Topology::build_plan(const config::Settings& settings,
+                          const std::map<std::string, FoundServers>& found,
+                          cluster::SessionId session) {
+  plan_ = builder_.build(settings, *map_, found, session, canary_pass_.plan());
+}
+
+bool Topology::has_replicas() const {
+  return std::ranges::any_of(map_->pools,
+                             [](const auto& entry) { return entry.second.rules.versioned(); });
+}
+
+const relay::BackendPlan* Topology::find_backend(cluster::BackendId id) const {
+  return id < plan_->backends.size() ? plan_->backends[id].get() : nullptr;
+}
+
+std::optional<cluster::BackendId> Topology::backend_of(cluster::BackendSerial serial) const {
+  for (const auto& backend : plan_->backends) {
+    if (backend != nullptr && backend->serial == serial) return backend->id;
+  }
+  return std::nullopt;
+}
+
+std::string Topology::label_of(cluster::BackendId id) const {
+  const relay::BackendPlan* backend = find_backend(id);
+  return backend != nullptr ? backend->label : "?";
+}
+
+std::string Topology::pool_of(cluster::BackendId id) const {
+  const relay::BackendPlan* backend = find_backend(id);
+  return backend != nullptr ? plan_->pools[backend->pool]->name : "?";
+}
+
+member::Standing Topology::standing(const member::Membership& membership) const {
+  member::Standing result = membership.standing();
+  result.applied = std::max(result.applied, map_->index);
+  return result;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,65 @@
+// Topology: the current cluster map, and the serving plan that was built from the map.
+//
+// The map names a backend by its serial, which all proxies share. The plan names a backend by its
+// id, which is local to this process. Process changes the topology; its parts only read.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "proxy/control/faults/canary_pass.h"
+#include "proxy/control/plan/plan_builder.h"
+#include "proxy/member/membership.h"
+
+namespace quorate::control {
+
+class Topology {
+ public:
+  /// Returns true if the plan must be rebuilt.
+  bool set_map(std::shared_ptr<const cluster::ClusterMap> next);
+  /// Returns true if the plan must be rebuilt, because a drill has begun or is over.
+  bool renew_canary_pass(base::WallTime now);
+  /// Builds the next plan from the current map; see PlanBuilder::build().
+  void build_plan(const config::Settings& settings,
+                  const std::map<std::string, FoundServers>& found, cluster::SessionId session);
+
+  void keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
+    builder_.keep_backend_ids(std::move(ids));
+  }
+
+  const cluster::ClusterMap& map() const { return *map_; }
+  const std::shared_ptr<const cluster::ClusterMap>& shared_map() const { return map_; }
+  /// REQUIRES: build_plan() was called.
+  const relay::ServingPlan& plan() const { return *plan_; }
+  const std::shared_ptr<const relay::ServingPlan>& shared_plan() const { return plan_; }
+  /// Returns the plan with the pools that the file no longer has; see control/plan/pool_roster.h.
+  const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const {
+    return builder_.plan_for_workers();
+  }
+  const PlanBuilder& builder() const { return builder_; }
+  PoolRoster& roster() { return builder_.roster(); }
+
+  /// Returns true if the map has a replicated pool.
+  bool has_replicas() const;
+  /// Returns nullptr if the plan has no such backend.
+  const relay::BackendPlan* find_backend(cluster::BackendId id) const;
+  std::optional<cluster::BackendId> backend_of(cluster::BackendSerial serial) const;
+  /// Returns the backend's label for the log, or "?".
+  std::string label_of(cluster::BackendId id) const;
+  /// Returns the name of the backend's pool for the log, or "?".
+  std::string pool_of(cluster::BackendId id) const;
+  /// Returns the membership's standing, with at least the index of the map that is served. After a
+  /// restart, the map from the disk can be ahead of the membership.
+  member::Standing standing(const member::Membership& membership) const;
+
+ private:
+  PlanBuilder builder_;
+  CanaryPass canary_pass_;
+  std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
+  std::shared_ptr<const relay::ServingPlan> plan_;
+};
+
+}  // namespace quorate::control

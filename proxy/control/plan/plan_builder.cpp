@@ -1,0 +1,402 @@
+#include "proxy/control/plan/plan_builder.h"
+
+#include <algorithm>
+
+#include "consensus/base/assert.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/control/plan/server_plan.h"
+
+namespace quorate::control {
+
+namespace {
+
+std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
+  auto pool = std::make_shared<relay::PoolPlan>();
+  pool->name = from.name;
+  pool->protocol = from.protocol;
+  pool->consistency = from.consistency;
+  pool->replicas_per_key = from.replicas;
+  pool->limits = from.limits;
+  pool->password = from.password;
+  pool->operator_commands = from.operator_commands;
+  pool->follows_servers = from.discovery != config::Discovery::kNone;
+  pool->by_slot = from.discovery == config::Discovery::kCluster;
+  pool->reads_from_replicas = from.reads == config::Reads::kReplica;
+  pool->reads_early = from.reads == config::Reads::kEarly;
+  pool->fails_over = pool->follows_servers;
+  pool->emulates_cluster = from.emulate_cluster;
+  pool->closes_on_failure = from.close_on_failure;
+  if (!from.users.empty()) {
+    auto users = wire::parse_acl_users(from.users);
+    ASSERT(users.ok());  // the configuration was checked
+    pool->users = std::move(users).value();
+  }
+  return pool;
+}
+
+/// Returns the address. Adds the backend's name if the pool has this address twice.
+std::string label_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  const cluster::BackendRules& rules = backend.rules;
+  const bool twice = std::ranges::any_of(map.backends, [&](const auto& entry) {
+    const cluster::Backend& other = entry.second;
+    return &other != &backend && other.pool == backend.pool &&
+           other.state != cluster::BackendState::kRemoved && other.rules.address == rules.address;
+  });
+  return twice && rules.name != rules.address ? rules.address + " (" + rules.name + ")"
+                                              : rules.address;
+}
+
+relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId pool,
+                              const cluster::Backend& agreed) {
+  relay::BackendPlan backend = server_plan(&from, agreed.rules.address, agreed.rules.name);
+  backend.pool = pool;
+  backend.serial = agreed.serial;
+  backend.name = agreed.rules.name;
+  backend.state = agreed.state;
+  const auto named =
+      std::ranges::find(from.backends, agreed.rules.name, &config::BackendSettings::name);
+  const config::BackendSettings* own =
+      named != from.backends.end() ? &*named : config::origin_of(from, agreed.rules.name);
+  backend.database = static_cast<uint16_t>(own != nullptr ? own->db : from.backends.front().db);
+  return backend;
+}
+
+/// Returns the run_id under which a shard knows the backend, or else the last one that was seen.
+const std::string& run_id_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
+  const cluster::Shard* shard = cluster::shard_of(map, backend);
+  if (shard == nullptr) return backend.run_id;
+  if (shard->primary.backend == backend.serial) return shard->primary.run_id;
+  const cluster::Follower* follower = shard->find_follower(backend.serial);
+  return follower != nullptr ? follower->server.run_id : backend.run_id;
+}
+
+void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const cluster::Shard& agreed,
+               const std::map<cluster::BackendSerial, cluster::BackendId>& ids) {
+  relay::ShardPlan& shard = pool.shards.emplace_back();
+  shard.name = agreed.name;
+  shard.primary = ids.at(agreed.primary.backend);
+  shard.view = agreed.view;
+  shard.since = agreed.since;
+  shard.has_successor = cluster::has_successor(map, agreed);
+  shard.hands_over = agreed.heir != cluster::BackendSerial{};
+  std::vector<cluster::BackendId>& readable = pool.replicas.emplace_back();
+  for (const cluster::Follower& follower : agreed.followers) {
+    const cluster::BackendId id = ids.at(follower.server.backend);
+    shard.followers.push_back(id);
+    if (follower.stage != cluster::FollowerStage::kJoining) shard.awaited.push_back(id);
+    if (follower.stage == cluster::FollowerStage::kCounts) readable.push_back(id);
+  }
+}
+
+}  // namespace
+
+cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
+                                           const std::string& name) {
+  // A changed address, database, login or name of a TLS profile needs new connections, and so a new
+  // id.
+  std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
+                         (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' +
+                         backend.user + '\n' + backend.password;
+  const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
+  if (is_new) {
+    const std::string& pool = roster_.entries().at(backend.pool).settings.name;
+    const auto kept = kept_backend_ids_.extract(pool + '\n' + backend.label);
+    known->second = kept ? kept.mapped() : free_backend_ids_.take();
+  }
+  return known->second;
+}
+
+void PlanBuilder::keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
+  kept_backend_ids_ = std::move(ids);
+  for (const auto& [name, id] : kept_backend_ids_) free_backend_ids_.reserve(id);
+}
+
+std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPlan& plan) {
+  std::map<std::string, cluster::BackendId> ids;
+  for (const auto& backend : plan.backends) {
+    if (backend == nullptr || backend->is_nobody()) continue;
+    ids.emplace(plan.pools[backend->pool]->name + '\n' + backend->label, backend->id);
+  }
+  return ids;
+}
+
+cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan backend,
+                                    const std::string& name) {
+  const cluster::BackendId id = backend_id(backend, name);
+  backend.id = id;
+  if (plan.backends.size() <= id) plan.backends.resize(id + 1);
+  plan.backends[id] = std::make_shared<const relay::BackendPlan>(std::move(backend));
+  return id;
+}
+
+void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
+                        const config::PoolSettings& from, const cluster::ClusterMap& map,
+                        const cluster::Pool& agreed) {
+  // The map overrides the file. A proxy that used another mode would bypass the copies.
+  pool.consistency = agreed.rules.consistency;
+  pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||
+                    agreed.rules.on_eject != cluster::OnEject::kKeep;
+  for (const cluster::PrefixRule& rule : agreed.rules.prefixes) pool.add_prefix(rule);
+  if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
+  if (agreed.rules.versioned()) {
+    pool.replicas_per_key = agreed.rules.replicas;
+    pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
+    // A replicated command needs a deadline, because replicas may never reply.
+    pool.limits.request_timeout = pool.limits.wait_limit();
+  }
+  std::map<cluster::BackendSerial, cluster::BackendId> ids;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != agreed.serial || backend.state == cluster::BackendState::kRemoved) continue;
+    relay::BackendPlan one = backend_of(from, pool.id, backend);
+    one.label = label_of(map, backend);
+    one.run_id = run_id_of(map, backend);
+    if (agreed.rules.versioned()) one.database = 0;
+    if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
+    ids[serial] = add(plan, std::move(one), backend.rules.name);
+  }
+  const cluster::PoolView view = cluster::view_of(map, agreed);
+  for (const cluster::BackendView& one : view.members) {
+    const cluster::BackendId server = ids.at(one.server);
+    pool.members.push_back(server);
+    if (one.member.on_ring) pool.holders.insert(server);
+  }
+  pool.epoch = view.epoch;
+  pool.placement = placement_of(pool.id, map, view);
+  if (pool.placement.empty()) {
+    place_nobody(plan, pool, from);
+  } else {
+    for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
+  }
+  if (!agreed.rules.versioned()) return;
+  auto table = cluster::ReplicaTable::build(map, agreed);
+  auto& last = replicas_[pool.id];
+  if (last == nullptr || !last->says_the_same_as(*table)) last = std::move(table);
+  pool.replica_table = last;
+}
+
+const ring::Placement& PlanBuilder::placement_of(cluster::PoolId pool,
+                                                 const cluster::ClusterMap& map,
+                                                 const cluster::PoolView& view) {
+  Placed& placed = placed_[pool];
+  if (placed.cluster == map.cluster && placed.generation == map.generation &&
+      placed.epoch == view.epoch) {
+    return placed.placement;
+  }
+  std::vector<ring::PlacementMember> members;
+  for (const cluster::BackendView& one : view.members) members.push_back(one.member);
+  ASSERT(!ring::problem_with(view.rules, members));
+  placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.rules, members)};
+  return placed.placement;
+}
+
+void PlanBuilder::place_nobody(relay::ServingPlan& plan, relay::PoolPlan& pool,
+                               const config::PoolSettings& from) {
+  relay::BackendPlan nobody;
+  nobody.pool = pool.id;
+  nobody.label = "of pool " + from.name;
+  nobody.host = "invalid.";
+  nobody.state = cluster::BackendState::kEjected;
+  pool.members = {add(plan, std::move(nobody), "nobody")};
+  pool.holders = {pool.members.front()};
+  ring::PlacementMember member;
+  member.name = "nobody";
+  pool.placement = ring::Placement::build(from.placement_rules(), std::vector{member});
+}
+
+/// Adds a discovered backend. Its serial lies outside the range that the group assigns.
+cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
+                                          const config::PoolSettings& from,
+                                          const ServerAddress& address) {
+  constexpr uint32_t kNotOfTheGroup = 0x8000'0000;
+  const config::BackendSettings& own = from.backends.front();
+  relay::BackendPlan backend = server_plan(&from, config::Address{address.host, address.port});
+  backend.pool = pool.id;
+  backend.name = backend.label = address.text();
+  backend.database = static_cast<uint16_t>(own.db);
+  backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
+  backend.serial =
+      static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, backend.name));
+  const std::string name = backend.name;
+  return add(plan, std::move(backend), name);
+}
+
+void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
+                              const config::PoolSettings& from, const FoundServers& found) {
+  for (const FoundPrimary& primary : found.primaries) {
+    const cluster::BackendId id = add_found(plan, pool, from, primary.address);
+    pool.members.push_back(id);
+    pool.holders.insert(id);
+    if (pool.by_slot && primary.slots.empty()) pool.without_slots.push_back(id);
+    auto& replicas = pool.replicas.emplace_back();
+    for (const ServerAddress& replica : primary.replicas) {
+      replicas.push_back(add_found(plan, pool, from, replica));
+    }
+  }
+  PlacedFound& placed = placed_found_[pool.id];
+  const bool is_new = placed.epoch == 0 || !(placed.found == found);
+  if (is_new) {
+    placed.found = found;
+    ++placed.epoch;
+  }
+  pool.epoch = placed.epoch;
+  if (!pool.by_slot) {
+    if (is_new) {
+      ring::PlacementMember member;
+      member.name = found.primaries.front().address.text();
+      placed.placement = ring::Placement::build({}, std::vector{member});
+    }
+    pool.placement = placed.placement;
+    return;
+  }
+  const auto nobody = static_cast<uint32_t>(pool.members.size());
+  std::vector<uint32_t> owners(ring::kRedisClusterSlots, nobody);
+  for (uint32_t i = 0; i < found.primaries.size(); ++i) {
+    for (const SlotRange& range : found.primaries[i].slots) {
+      std::fill(owners.begin() + range.first, owners.begin() + range.last + 1, i);
+    }
+  }
+  if (std::ranges::find(owners, nobody) != owners.end()) {
+    relay::BackendPlan unserved;
+    unserved.pool = pool.id;
+    unserved.label = "of a slot that no node serves:";
+    unserved.host = "invalid.";
+    unserved.state = cluster::BackendState::kEjected;
+    pool.members.push_back(add(plan, std::move(unserved), "nobody"));
+    pool.replicas.emplace_back();
+  }
+  if (is_new) placed.placement = ring::Placement::of_redis_cluster(owners);
+  pool.placement = placed.placement;
+}
+
+void PlanBuilder::add_key_refuser(relay::ServingPlan& plan, relay::PoolPlan& pool) {
+  relay::BackendPlan refuser;
+  refuser.pool = pool.id;
+  refuser.label = pool.is_drilled
+                      ? "of this key (only a drill may use ~q:d:, and it may use no other key):"
+                      : "of this key (keys that begin with ~q: belong to quorate):";
+  refuser.host = "invalid.";
+  refuser.state = cluster::BackendState::kEjected;
+  pool.key_refuser = add(plan, std::move(refuser), "nobody");
+}
+
+void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) {
+  for (relay::PrefixPlan& rule : pool.prefixes) {
+    if (rule.pool.empty()) continue;
+    const auto holder = std::ranges::find_if(plan.pools, [&](const auto& other) {
+      return other != nullptr && other->name == rule.pool && other->protocol == pool.protocol &&
+             !other->routes_keys;
+    });
+    if (holder != plan.pools.end()) {
+      rule.holder = (*holder)->id;
+      continue;
+    }
+    relay::BackendPlan refuser;
+    refuser.pool = pool.id;
+    refuser.label = "of pool " + rule.pool + ", which this proxy does not serve:";
+    refuser.host = "invalid.";
+    refuser.state = cluster::BackendState::kEjected;
+    rule.refuser = add(plan, std::move(refuser), "nobody");
+  }
+}
+
+std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
+    const config::Settings& settings, const cluster::ClusterMap& map,
+    const std::map<std::string, FoundServers>& found, cluster::SessionId session,
+    const relay::DrillPlan& drill) {
+  auto plan = std::make_shared<relay::ServingPlan>();
+  is_in_cluster_ = settings.cluster.grouped();
+  plan->drill = drill;
+  plan->session = session;
+  plan->rules = map.rules;
+  plan->epoch = ++version_;
+  std::vector<relay::PoolPlan*> routing;
+  const std::vector<cluster::PoolId> ids = roster_.update(settings, map);
+  for (size_t i = 0; i < ids.size(); ++i) {
+    const config::PoolSettings& from = settings.pools[i];
+    auto pool = local_part(from);
+    pool->id = ids[i];
+    const cluster::Pool* agreed = map.find_pool(from.name);
+    const auto servers = found.find(from.name);
+    const bool has_copies =
+        agreed != nullptr && (agreed->rules.versioned() || !agreed->shards.empty());
+    if (pool->follows_servers && !has_copies) {
+      // The map does not have this pool, so the rules of the file apply.
+      for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
+      if (servers != found.end()) {
+        place_found(*plan, *pool, from, servers->second);
+      } else {
+        place_nobody(*plan, *pool, from);
+      }
+    } else if (agreed != nullptr && agreed->rules.protocol == from.protocol) {
+      place(*plan, *pool, from, map, *agreed);
+    } else {
+      place_nobody(*plan, *pool, from);
+    }
+    pool->is_drilled = drill.is_running();
+    if (pool->reserves_keys()) add_key_refuser(*plan, *pool);
+    if (pool->routes_keys) routing.push_back(pool.get());
+    if (plan->pools.size() <= pool->id) plan->pools.resize(pool->id + 1);
+    plan->pools[pool->id] = std::move(pool);
+  }
+  for (relay::PoolPlan* pool : routing) find_holders(*plan, *pool);
+  auto whole = std::make_shared<relay::ServingPlan>(*plan);
+  add_others(*whole, settings, map);
+  remember(*whole);
+  for_workers_ = std::move(whole);
+  for (const cluster::PoolId gone : roster_.free_ids()) forget(gone);
+  return plan;
+}
+
+void PlanBuilder::add_others(relay::ServingPlan& plan, const config::Settings& settings,
+                             const cluster::ClusterMap& map) {
+  for (const auto& [id, entry] : roster_.entries()) {
+    if (entry.presence == relay::Presence::kServed) continue;
+    for (const auto& backend : entry.backends) {
+      if (entry.presence == relay::Presence::kForPeers && !backend->is_nobody()) continue;
+      plan.backends.resize(std::max<size_t>(plan.backends.size(), backend->id + 1));
+      plan.backends[backend->id] = backend;
+    }
+    auto pool = entry.presence == relay::Presence::kForPeers
+                    ? plan_for_peers(plan, id, entry, map)
+                    : std::make_shared<relay::PoolPlan>(*entry.plan);
+    pool->presence = entry.presence;
+    pool->exit = entry.exit;
+    pool->exit_timeout = settings.drain_timeout;
+    plan.pools.resize(std::max<size_t>(plan.pools.size(), id + 1));
+    plan.pools[id] = std::move(pool);
+  }
+}
+
+std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan& plan,
+                                                             cluster::PoolId id,
+                                                             const PoolRoster::Entry& entry,
+                                                             const cluster::ClusterMap& map) {
+  auto pool = local_part(entry.settings);
+  pool->id = id;
+  place(plan, *pool, entry.settings, map, map.pools.at(entry.serial));
+  // Only clients follow rules by prefix, and the last clients keep the rules that they had.
+  pool->prefixes = entry.plan != nullptr ? entry.plan->prefixes : std::vector<relay::PrefixPlan>();
+  pool->routes_keys = entry.plan != nullptr && entry.plan->routes_keys;
+  return pool;
+}
+
+void PlanBuilder::remember(const relay::ServingPlan& plan) {
+  auto& entries = roster_.entries();
+  for (auto& [id, entry] : entries) {
+    entry.plan = plan.pools[id];
+    entry.backends.clear();
+  }
+  for (const auto& backend : plan.backends) {
+    if (backend != nullptr) entries.at(backend->pool).backends.push_back(backend);
+  }
+}
+
+void PlanBuilder::forget(cluster::PoolId pool) {
+  for (const auto& [identity, id] : backend_ids_[pool]) free_backend_ids_.give_back(id);
+  backend_ids_.erase(pool);
+  placed_found_.erase(pool);
+  placed_.erase(pool);
+  replicas_.erase(pool);
+}
+
+}  // namespace quorate::control

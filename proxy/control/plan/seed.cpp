@@ -1,0 +1,202 @@
+#include "proxy/control/plan/seed.h"
+
+#include <algorithm>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/config/address.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/login.h"
+
+namespace quorate::control {
+
+namespace {
+
+uint32_t milliseconds(base::Duration duration) {
+  return static_cast<uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(duration).count());
+}
+
+cluster::OnEject on_eject_of(config::OnEject on_eject) {
+  switch (on_eject) {
+    case config::OnEject::kKeep: return cluster::OnEject::kKeep;
+    case config::OnEject::kRehash: return cluster::OnEject::kRehash;
+    case config::OnEject::kSpare: return cluster::OnEject::kSpare;
+  }
+  return cluster::OnEject::kKeep;
+}
+
+void add_prefix_differences(const config::Settings& settings, const config::PoolSettings& pool,
+                            const cluster::PoolRules& agreed, std::vector<std::string>& found) {
+  const std::string where = "pool " + pool.name + ": ";
+  const std::vector<cluster::PrefixRule> own = pool.prefix_rules();
+  for (const cluster::PrefixRule& rule : own) {
+    if (std::ranges::count(agreed.prefixes, rule) != 0) continue;
+    found.push_back(where + "the configuration file has a rule for " + to_string(rule) +
+                    ", which the cluster does not have; delete it, or run quorate pool rule add");
+  }
+  for (const cluster::PrefixRule& rule : agreed.prefixes) {
+    if (std::ranges::count(own, rule) != 0) continue;
+    const bool lacks_pool =
+        !rule.pool.empty() &&
+        std::ranges::count(settings.pools, rule.pool, &config::PoolSettings::name) == 0;
+    found.push_back(where + "the rule for " + to_string(rule) +
+                    " is in the cluster, but not in the configuration file" +
+                    (lacks_pool ? "; the file lacks that pool, so these keys are refused" : ""));
+  }
+}
+
+}  // namespace
+
+cluster::BackendRules rules_of(const config::BackendSettings& backend) {
+  return {.name = backend.name,
+          .address = backend.address.text(),
+          .zone = backend.zone,
+          .weight = backend.weight,
+          .spare = backend.spare,
+          .shard = backend.shard,
+          .replicate_from = backend.replicate_from ? backend.replicate_from->text() : ""};
+}
+
+cluster::DefinePool seed_of(const config::PoolSettings& pool,
+                            const config::ClusterSettings& cluster) {
+  cluster::DefinePool seed;
+  seed.only_if_absent = true;
+  cluster::PoolRules& rules = seed.rules;
+  rules.name = pool.name;
+  rules.protocol = pool.protocol;
+  rules.consistency = pool.consistency;
+  rules.replicas = pool.replicas;
+  rules.bounded_loss = pool.bounded_loss;
+  rules.prefixes = pool.prefix_rules();
+  rules.on_eject = on_eject_of(pool.on_eject);
+  rules.min_up = pool.min_up;
+  rules.placement = pool.placement_rules();
+  rules.detection.interval_ms = milliseconds(cluster.probe_interval);
+  rules.detection.deadline_ms = milliseconds(cluster.probe_timeout);
+  rules.detection.count = cluster.probe_failures;
+  rules.detection.readmit_count = pool.readmit_after;
+  for (const config::BackendSettings& backend : pool.backends) {
+    if (!config::is_expanded(pool, backend)) seed.backends.push_back(rules_of(backend));
+  }
+  return seed;
+}
+
+std::string withheld_password(const config::Settings& settings, const std::string& pool_name,
+                              const std::string& name, const std::string& address) {
+  const auto pool = std::ranges::find(settings.pools, pool_name, &config::PoolSettings::name);
+  const auto parsed = config::parse_address(address);
+  if (pool == settings.pools.end() || !parsed.ok()) return {};
+  if (!config::login_for(*pool, parsed.value(), name).withheld) return {};
+  const bool lacks_tls = pool->backends.front().address.tls && !pool->backend_tls;
+  return "pool " + pool->name + ": " + address + " is sent no password: " +
+         (lacks_tls ? "add it to backends, or set backend_tls and password_hosts,"
+                    : "add its host to password_hosts, or its address to backends,") +
+         " in the file of each proxy, and reload";
+}
+
+std::vector<std::string> withheld_passwords(const config::Settings& settings,
+                                            const cluster::ClusterMap& map) {
+  std::vector<std::string> warnings;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.state == cluster::BackendState::kRemoved) continue;
+    std::string warning = withheld_password(settings, map.pools.at(backend.pool).rules.name,
+                                            backend.rules.name, backend.rules.address);
+    if (!warning.empty()) warnings.push_back(std::move(warning));
+  }
+  return warnings;
+}
+
+std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
+                                const cluster::ClusterMap& map) {
+  for (const config::PoolSettings& pool : wanted.pools) {
+    if (!running.cluster.grouped()) {
+      if (!wanted.cluster.grouped() || !(pool.versioned() || pool.has_shards())) continue;
+      return "pool " + pool.name +
+             " needs the [cluster], which needs quorate upgrade, or a restart";
+    }
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
+    if (agreed == nullptr || agreed->rules.protocol == pool.protocol || was_so) continue;
+    return "the cluster has a pool " + pool.name +
+           " with another protocol: delete the pool from each file, reload, and run quorate pool "
+           "remove -p " +
+           pool.name + " first";
+  }
+  return {};
+}
+
+std::string wait_for_rules(const config::Settings& settings, std::string_view name,
+                           const cluster::ClusterMap& map) {
+  const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
+  if (pool == settings.pools.end() || !map.cluster) return {};
+  const cluster::RulesVersion needed = cluster::rules_of_change(seed_of(*pool, settings.cluster));
+  if (needed <= map.rules) return {};
+  return "not served, because its settings need rules " + std::to_string(needed) +
+         " and the cluster uses rules " + std::to_string(map.rules) + "; see quorate member list";
+}
+
+std::vector<std::string> differences(const config::Settings& settings,
+                                     const cluster::ClusterMap& map) {
+  std::vector<std::string> found = withheld_passwords(settings, map);
+  for (const config::PoolSettings& pool : settings.pools) {
+    const std::string where = "pool " + pool.name + ": ";
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
+      continue;  // a pool with discovery does not belong in the map
+    // Such a pool is created after a lookup. Without a cluster, a reload also changes it only then.
+    if (pool.resolve == config::Resolve::kAll && (agreed == nullptr || !settings.cluster.grouped()))
+      continue;
+    if (agreed == nullptr) {
+      std::string why = wait_for_rules(settings, pool.name, map);
+      if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
+      found.push_back(where + why);
+      continue;
+    }
+    add_prefix_differences(settings, pool, agreed->rules, found);
+    cluster::DefinePool seed = seed_of(pool, settings.cluster);
+    seed.rules.prefixes = agreed->rules.prefixes;
+    if (agreed->rules.consistency != pool.consistency && !agreed->rules.versioned() &&
+        !pool.versioned()) {
+      found.push_back(
+          where + "the cluster uses consistency \"" + to_string(agreed->rules.consistency) +
+          "\", unlike the configuration file; change the file, or run quorate pool set -p " +
+          pool.name + " --consistency " + to_string(pool.consistency));
+    } else if (agreed->rules != seed.rules) {
+      found.push_back(where + "the cluster's settings differ from the configuration file");
+    }
+    for (const cluster::BackendRules& rules : seed.backends) {
+      const cluster::Backend* backend = map.find_backend(agreed->serial, rules.name);
+      if (backend == nullptr && agreed->find_shard(rules.name) != nullptr) {
+        found.push_back(where + "backend " + rules.name +
+                        " has left the cluster, but its shard keeps that name: in the "
+                        "configuration file, begin the list with { address = \"ANOTHER SERVER\", "
+                        "shard = \"" +
+                        rules.name + "\" } instead");
+      } else if (backend == nullptr) {
+        found.push_back(
+            where + "the configuration file lists backend " + rules.name +
+            ", which the cluster does not have; delete that line, or run quorate backend add" +
+            (rules.shard.empty()
+                 ? ""
+                 : " " + rules.address + " --shard " + cluster::shown_shard_name(rules.shard)));
+      } else if (!(backend->rules == rules)) {
+        found.push_back(where + "backend " + rules.name +
+                        " has other settings in the cluster than in the configuration file");
+      }
+    }
+    for (const auto& [serial, backend] : map.backends) {
+      if (backend.pool != agreed->serial || backend.state == cluster::BackendState::kRemoved) {
+        continue;
+      }
+      if (config::origin_of(pool, backend.rules.name) != nullptr) continue;
+      if (std::ranges::find(seed.backends, backend.rules.name, &cluster::BackendRules::name) ==
+          seed.backends.end()) {
+        found.push_back(where + "backend " + backend.rules.name +
+                        " is in the cluster, but not in the configuration file");
+      }
+    }
+  }
+  return found;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,38 @@
+// Seed: a pool of the configuration file, as a change of the ClusterMap. A cluster applies a seed
+// only if the pool is new. A proxy without a cluster applies it at every start and reload. Pure.
+#pragma once
+
+#include "consensus/cluster/cluster_change.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::control {
+
+cluster::BackendRules rules_of(const config::BackendSettings& backend);
+
+/// Returns the pool's seed. The probe rules from `cluster` apply only in a cluster (see health.h).
+/// The seed lacks the entries that stand for the addresses of a DNS name
+/// (control/discovery/dns_changes.h).
+cluster::DefinePool seed_of(const config::PoolSettings& pool,
+                            const config::ClusterSettings& cluster);
+
+/// Returns why the cluster cannot adopt the file's pool `name` under its rules, or an empty text.
+std::string wait_for_rules(const config::Settings& settings, std::string_view name,
+                           const cluster::ClusterMap& map);
+
+/// Returns one warning for each difference between the file's pools and the map.
+std::vector<std::string> differences(const config::Settings& settings,
+                                     const cluster::ClusterMap& map);
+
+/// Returns why the pools of `wanted` cannot replace those of `running`, or an empty text.
+std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
+                                const cluster::ClusterMap& map);
+
+/// Returns a warning if the backend gets none of its pool's passwords, because the file does not
+/// cover its address. Otherwise returns "".
+std::string withheld_password(const config::Settings& settings, const std::string& pool_name,
+                              const std::string& name, const std::string& address);
+/// Returns these warnings for all backends of the map.
+std::vector<std::string> withheld_passwords(const config::Settings& settings,
+                                            const cluster::ClusterMap& map);
+
+}  // namespace quorate::control

@@ -1,0 +1,76 @@
+#include "proxy/control/plan/shares.h"
+
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/base/random.h"
+#include "consensus/base/text.h"
+#include "consensus/cluster/shard_name.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint32_t kSampledKeys = 100'000;
+
+/// Returns the share of the slots that each backend of the table holds.
+std::vector<double> shares_of_slots(const cluster::ReplicaTable& table) {
+  std::vector<double> shares(table.backends().size(), 0);
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    for (const cluster::Members::Place& place : table.slot(slot).members.all()) {
+      if (place.backend != cluster::kNobody) shares[place.backend] += 1.0 / cluster::kSlots;
+    }
+  }
+  return shares;
+}
+
+}  // namespace
+
+const std::vector<double>& Shares::sample(const cluster::ClusterMap& map,
+                                          const relay::PoolPlan& pool) {
+  Sampled& known = sampled_[pool.id];
+  const std::tuple ring{map.cluster, map.generation, pool.epoch};
+  if (known.ring == ring && known.shares.size() == pool.members.size()) return known.shares;
+  known = {ring, std::vector<double>(pool.members.size(), 0)};
+  base::Random random(1);
+  std::string key;
+  for (uint32_t i = 0; i < kSampledKeys; ++i) {
+    base::append_number(key.assign("key:"), i);
+    ++known.shares[pool.placement.owner(key, random)];
+  }
+  for (double& share : known.shares) share /= kSampledKeys;
+  return known.shares;
+}
+
+std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+                         const relay::PoolPlan& pool) {
+  using Places = nlohmann::ordered_json;
+  Places places = Places::array();
+  if (pool.replica_table != nullptr) {
+    const std::vector<double> shares = shares_of_slots(*pool.replica_table);
+    for (size_t i = 0; i < shares.size(); ++i) {
+      const cluster::ReplicaBackend& server = pool.replica_table->backends()[i];
+      places.push_back({{"name", server.name}, {"address", server.address}, {"share", shares[i]}});
+    }
+  } else {
+    const std::vector<double>& shares = sample(map, pool);
+    for (size_t i = 0; i < shares.size(); ++i) {
+      const relay::BackendPlan& server = *plan.backends[pool.members[i]];
+      if (server.is_nobody()) continue;
+      std::string name =
+          pool.shards.empty() ? server.name : cluster::shown_shard_name(pool.shards[i].name);
+      std::string address = server.label;
+      if (const auto agreed = map.backends.find(server.serial); agreed != map.backends.end()) {
+        address = agreed->second.rules.address;
+        const auto replaced = map.backends.find(agreed->second.stands_in_for);
+        if (replaced != map.backends.end()) name = replaced->second.rules.name;
+      }
+      places.push_back({{"name", name}, {"address", address}, {"share", shares[i]}});
+    }
+  }
+  const Places body = {{"pool", pool.name}, {"epoch", pool.epoch}, {"places", std::move(places)}};
+  return body.dump(-1, ' ', false, Places::error_handler_t::replace) + "\n";
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,93 @@
+// Admitter: connects to a backend of a replicated pool, identifies the server process, and on
+// request makes the server an acceptor. Each order uses one connection and has one result.
+//
+//   dial ─► HELLO 3, INFO, scripts ─► read the marker and the mark ─► the order's action
+//
+// Admission gives the orders and acts on the results. A result describes the process at the other
+// end of that one connection. Runs on the control loop.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "backends/io/stream.h"
+#include "backends/redis/identity.h"
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/client/visitor.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::control {
+
+struct AdmitOrder {
+  enum class Action : uint8_t {
+    kRead,
+    kTry,       ///< tries the commands that the pool needs (backends/redis/requirements.h)
+    kAdmit,     ///< deletes all keys unless `keeps`, and writes the marker `next`
+    kMark,      ///< writes `mark`
+    kTakeOver,  ///< gives the fence of an adopted server to this pool, and writes `mark`
+  };
+
+  std::shared_ptr<const relay::BackendPlan> backend;
+  cluster::PoolSerial pool{};
+  cluster::Nonce cluster;
+  Action action = Action::kRead;
+  /// The last three actions run only at this process (redis::Identity), while it has this origin.
+  std::string process;
+  cluster::Origin origin;
+  cluster::Nonce next;
+  bool keeps = false;
+  cluster::DataMark mark;
+  base::Duration timeout{};
+};
+
+struct AdmitResult {
+  cluster::BackendSerial backend{};
+  std::string failure;    ///< why the check got no answer, or empty
+  std::string objection;  ///< why the server cannot hold replicas, or empty
+  redis::Identity who;
+  std::string marker;  ///< the marker in the server's fence, in hexadecimal, or empty
+  bool is_being_emptied = false;
+  cluster::DataMark mark;  ///< as it was before the action
+  bool admitted = false;
+};
+
+class Admitter {
+ public:
+  using OnResult = std::function<void(const AdmitResult&)>;
+
+  Admitter(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result);
+
+  /// Returns false if the backend has an order in progress. Otherwise calls OnResult once, later.
+  bool ask(AdmitOrder order);
+  bool is_asking(cluster::BackendSerial backend) const { return errands_.contains(backend); }
+  void close() { visitor_.close(); }
+
+ private:
+  /// An order in progress.
+  struct Errand {
+    AdmitOrder order;
+    AdmitResult result;
+    client::VisitId visit{};
+  };
+
+  void take_greeting(Errand& errand, uint32_t replies_left, std::string_view reply);
+  void take_marks(Errand& errand, const client::Visitor::Replies& replies);
+  void try_commands(Errand& errand);
+  void write_mark(Errand& errand);
+  void admit(Errand& errand);
+  /// Ends the order with the server's error reply as the objection.
+  void refuse(Errand& errand, std::string_view what, std::string_view reply);
+  void take_admission(Errand& errand, std::string_view reply);
+  void end(Errand& errand, std::string failure);
+
+  client::Visitor visitor_;
+  OnResult on_result_;
+  std::map<cluster::BackendSerial, Errand> errands_;
+};
+
+}  // namespace quorate::control

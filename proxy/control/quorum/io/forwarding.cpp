@@ -1,0 +1,190 @@
+#include "proxy/control/quorum/io/forwarding.h"
+
+#include <set>
+#include <utility>
+
+#include "consensus/base/release.h"
+#include "proxy/peer/pieces.h"
+#include "proxy/redis/quorum/forwards.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kKeptBytes = size_t{1} << 20;
+/// The bound on the number of operations covers replies up to this size.
+constexpr size_t kSmallReplyBytes = 4 * limits::kKiB;
+/// A reply is joined, and copied to its operation, to its RESP2 form and to the client's output.
+constexpr size_t kCopiesOfReply = 4;
+
+}  // namespace
+
+void Forwarding::deliver(std::vector<relay::Forward> forwards) {
+  std::vector<std::vector<relay::Forward>> here(workers_.size());
+  std::vector<relay::Forward> others;
+  for (relay::Forward& forward : forwards) {
+    if (!forward.is_local) {
+      relay::cut(forward, peer::kPieceBytes);
+      others.push_back(std::move(forward));
+      continue;
+    }
+    if (forward.is_reply) admit_reply(forward);
+    const auto workers = static_cast<uint32_t>(workers_.size());
+    const uint32_t target =
+        forward.is_reply ? forward.header.worker : relay::worker_of(forward.header.slot, workers);
+    here[target].push_back(std::move(forward));
+  }
+  for (size_t i = 0; i < here.size(); ++i) {
+    if (!here[i].empty()) workers_[i]->take_forwards(std::move(here[i]));
+  }
+  if (others.empty()) return;
+  mailbox_.post([this, others = std::move(others)]() mutable { send(others); });
+}
+
+void Forwarding::deliver_notices(std::vector<relay::Notice> notices) {
+  std::vector<std::vector<relay::Notice>> by_worker(workers_.size());
+  for (relay::Notice& notice : notices) by_worker[notice.to.worker].push_back(std::move(notice));
+  for (size_t i = 0; i < by_worker.size(); ++i) {
+    if (!by_worker[i].empty()) workers_[i]->take_notices(std::move(by_worker[i]));
+  }
+}
+
+void Forwarding::send(std::vector<relay::Forward>& forwards) {
+  if (membership_ == nullptr) return;
+  const auto map = membership_->map();
+  std::set<cluster::SessionId> absent;
+  for (relay::Forward& forward : forwards) {
+    encoded_.clear();
+    relay::encode(forward, encoded_);
+    if (forward.is_reply) {
+      const bool is_long = !forward.more.empty();
+      if (!membership_->reply_forward(forward.way_back, encoded_, std::move(forward.more)) &&
+          is_long) {
+        reply(forward.header, forward.way_back, redis::Forwards::too_long());
+      }
+      continue;
+    }
+    const auto session = map->sessions.find(forward.header.to);
+    auto sent = member::Delivery::kNobody;
+    if (session != map->sessions.end() && raft::number(session->second.member) != 0) {
+      sent =
+          membership_->forward_to_member(session->second.member, encoded_, std::move(forward.more));
+    }
+    if (sent == member::Delivery::kNobody) {
+      absent.insert(forward.header.to);
+      give_back(forward, redis::Forwards::not_delivered());
+    } else if (sent == member::Delivery::kNotYet) {
+      give_back(forward, redis::Forwards::not_yet());
+    } else if (sent == member::Delivery::kNoRoom) {
+      give_back(forward, redis::Forwards::no_room());
+    }
+  }
+  if (encoded_.capacity() > kKeptBytes) base::release(encoded_);
+  membership_->flush_forwards();
+  for (const cluster::SessionId session : absent) {
+    for (const auto& worker : workers_) worker->avoid_peer(session);
+  }
+}
+
+void Forwarding::reply(const relay::ForwardHeader& to, uint64_t way_back, std::string how) {
+  if (membership_ == nullptr) return;
+  relay::Forward reply;
+  reply.header = to;
+  reply.bytes = std::move(how);
+  encoded_.clear();
+  relay::encode(reply, encoded_);
+  membership_->reply_forward(way_back, encoded_, {});
+}
+
+void Forwarding::give_back(const relay::Forward& forward, std::string why) {
+  relay::Forward reply;
+  reply.header = forward.header;
+  reply.is_reply = true;
+  reply.bytes = std::move(why);
+  workers_[forward.header.worker]->take_forwards({std::move(reply)});
+}
+
+bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::Pieces more) {
+  auto forward = relay::decode_forward(bytes);
+  if (!forward) return false;
+  forward->more = std::move(more);
+  forward->way_back = way_back;
+  forward->is_restricted = membership_ == nullptr || membership_->is_restricted(way_back);
+  // A forged term would depose the slot's owner. The owner learns a real term from the servers.
+  if (forward->is_restricted) forward->header.seen = {};
+  if (forward->header.pool == cluster::PoolSerial{} && !forward->is_restricted &&
+      calls_.on_question) {
+    calls_.on_question(way_back, forward->header);
+    return true;
+  }
+  if (workers_.empty()) {  // the request was meant for this proxy before its restart
+    reply(forward->header, way_back, redis::Forwards::not_delivered());
+    return true;
+  }
+  if (membership_ != nullptr && !membership_->takes_replies(way_back)) {
+    reply(forward->header, way_back, redis::Forwards::no_room());
+    return true;
+  }
+  const auto workers = static_cast<uint32_t>(workers_.size());
+  return put(relay::worker_of(forward->header.slot, workers), std::move(*forward));
+}
+
+bool Forwarding::on_reply(raft::MemberId from, std::string_view bytes, member::Pieces more) {
+  auto forward = relay::decode_forward(bytes);
+  if (!forward) return false;
+  if (forward->header.pool == cluster::PoolSerial{} && calls_.on_answer) {
+    calls_.on_answer(from, forward->header);
+    return true;
+  }
+  forward->more = std::move(more);
+  forward->is_reply = true;
+  admit_reply(*forward);
+  return put(forward->header.worker, std::move(*forward));
+}
+
+void Forwarding::admit_reply(relay::Forward& forward) {
+  size_t size = forward.bytes.size();
+  for (const std::string& piece : forward.more) size += piece.size();
+  if (size <= kSmallReplyBytes) return;
+  auto room = std::make_shared<base::Reservation>();
+  room->resize(budget_.reserved, size * kCopiesOfReply);
+  // A busy worker's mailbox can collect many modest replies before that worker sheds a client.
+  const size_t most = budget_.is_modest(room->bytes()) ? budget_.limit.load() : budget_.full_mark();
+  if (budget_.use() <= most) {
+    forward.room = std::move(room);
+    return;
+  }
+  std::string outcome = redis::Forwards::without_reply(forward.bytes);
+  forward.bytes.swap(outcome);
+  base::release(forward.more);
+}
+
+bool Forwarding::put(uint32_t worker, relay::Forward forward) {
+  if (worker >= workers_.size()) return false;
+  incoming_.resize(workers_.size());
+  incoming_[worker].push_back(std::move(forward));
+  return true;
+}
+
+void Forwarding::deliver_incoming() {
+  for (size_t i = 0; i < incoming_.size(); ++i) {
+    if (!incoming_[i].empty()) workers_[i]->take_forwards(std::exchange(incoming_[i], {}));
+  }
+}
+
+void Forwarding::on_group_events(const std::vector<group::Event>& events) {
+  for (const group::Event& event : events) {
+    if (event.left == cluster::SessionId{}) continue;
+    for (const auto& worker : workers_) worker->note_leaver(event.left);
+  }
+}
+
+void Forwarding::on_member_lost(raft::MemberId member) {
+  if (membership_ == nullptr) return;
+  for (const auto& [id, session] : membership_->map()->sessions) {
+    if (session.member != member) continue;
+    for (const auto& worker : workers_) worker->lose_peer(id);
+  }
+}
+
+}  // namespace quorate::control

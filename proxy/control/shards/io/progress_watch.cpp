@@ -1,0 +1,69 @@
+#include "proxy/control/shards/io/progress_watch.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// A connection ends if a look gets no answer within this time.
+constexpr base::Duration kWatchTimeout = std::chrono::seconds(5);
+constexpr base::Duration kIdleWatchTimeout = std::chrono::minutes(1);
+constexpr base::Duration kWatchDialPause = std::chrono::milliseconds(250);
+/// Keeps a proxy below 500 looks a second.
+constexpr base::Duration kTimeForOneLook = std::chrono::milliseconds(2);
+
+}  // namespace
+
+void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, base::Instant now) {
+  const base::Duration needed = kTimeForOneLook * static_cast<int64_t>(watched_.size());
+  if (now - last_round_ < std::max(interval, needed)) return;
+  last_round_ = now;
+  std::map<cluster::BackendSerial, Watched> left = std::exchange(watched_, {});
+  for (const auto& server : topology.plan().backends) {
+    if (server == nullptr) continue;
+    const auto agreed = topology.map().backends.find(server->serial);
+    if (agreed == topology.map().backends.end()) continue;
+    const cluster::Pool& pool = topology.map().pools.at(agreed->second.pool);
+    if (pool.shards.empty() || pool.rules.protocol != cluster::Protocol::kRedis ||
+        agreed->second.state == cluster::BackendState::kRemoved) {
+      continue;
+    }
+    watched_.insert(left.extract(server->serial));
+    Watched& watched = watched_[server->serial];
+    const std::string& address = agreed->second.rules.address;
+    if (watched.address != address) visitor_.end(watched.visit);
+    look(*server, watched, now);
+    watched.address = address;
+  }
+  for (const auto& [serial, gone] : left) visitor_.end(gone.visit);
+  book_.keep_only(topology.map());
+}
+
+void ProgressWatch::look(const relay::BackendPlan& server, Watched& watched, base::Instant now) {
+  const cluster::BackendSerial serial = server.serial;
+  if (!visitor_.is_open(watched.visit)) {
+    if (now < watched.next_dial) return;
+    const auto on_failure = [this, serial](const std::string&) {
+      book_.missed(serial, common::monotonic_now());
+    };
+    watched = {.visit = visitor_.open_redis(server, kWatchTimeout, on_failure),
+               .next_dial = now + kWatchDialPause};
+  }
+  if (std::exchange(watched.is_asked, true)) return;
+  visitor_.set_timeout(watched.visit, kWatchTimeout);
+  visitor_.ask(watched.visit, redis::kAskProgress, 2,
+               [this, serial, now](const client::Visitor::Replies& replies) {
+                 Watched& answered = watched_.at(serial);
+                 answered.is_asked = false;
+                 visitor_.set_timeout(answered.visit, kIdleWatchTimeout);
+                 redis::ServerProgress progress = redis::read_progress(replies[0] + replies[1]);
+                 if (!progress.run_id.empty()) book_.saw(serial, std::move(progress), now);
+               });
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,155 @@
+#include "proxy/control/shards/shard_report.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/control/incidents/wording.h"
+
+namespace quorate::control {
+
+namespace {
+
+bool is_out(const cluster::ClusterMap& map, const Failing& failing,
+            const cluster::ShardServer& server) {
+  return map.backends.at(server.backend).state == cluster::BackendState::kEjected ||
+         failing.contains(server.backend);
+}
+
+std::string copies_warning(const cluster::ClusterMap& map, const Failing& failing,
+                           const cluster::Shard& shard) {
+  const std::string& primary = map.backends.at(shard.primary.backend).rules.address;
+  if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
+  return copies_of(map, failing, shard) == 0 || !has_successor(map, shard)
+             ? "does not serve: it waits for its primary " + primary +
+                   ", because no follower can take the lead"
+             : "has only one copy, on the follower that takes the lead from " + primary;
+}
+
+}  // namespace
+
+uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
+                   const cluster::Shard& shard) {
+  uint32_t copies = is_out(map, failing, shard.primary) ? 0 : 1;
+  for (const cluster::Follower& one : shard.followers) {
+    if (one.stage == cluster::FollowerStage::kCounts && !is_out(map, failing, one.server)) ++copies;
+  }
+  return copies;
+}
+
+bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies) {
+  return has_followers(pool.rules.consistency) && copies == 1;
+}
+
+const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend) {
+  if (shard.primary.backend == backend) return "primary";
+  const cluster::Follower* follower = shard.find_follower(backend);
+  return follower != nullptr ? to_string(follower->stage) : "idle";
+}
+
+std::string obstacle_text(const cluster::Obstacle& obstacle, uint64_t unix_seconds) {
+  if (obstacle.text.empty() || obstacle.failed_joins == 0) return obstacle.text;
+  const std::string next =
+      obstacle.next_attempt > unix_seconds
+          ? fmt::format(", next attempt in {} s", obstacle.next_attempt - unix_seconds)
+          : "";
+  return fmt::format("{} ({}{})", obstacle.text, counted(obstacle.failed_joins, "failed join"),
+                     next);
+}
+
+std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
+                                        const cluster::Pool& pool, uint64_t unix_seconds) {
+  std::vector<std::string> lines;
+  for (const cluster::Shard& shard : pool.shards) {
+    if (!has_followers(pool.rules.consistency) || copies_of(map, failing, shard) >= 2) continue;
+    lines.push_back(fmt::format("pool {}: shard {} {}", pool.rules.name,
+                                cluster::shown_shard_name(shard.name),
+                                copies_warning(map, failing, shard)));
+  }
+  for (const auto& [serial, backend] : map.backends) {
+    // A removed Redis server still has the cluster's settings until the leader reaches it.
+    const bool is_forgotten = backend.state == cluster::BackendState::kRemoved &&
+                              pool.rules.protocol == cluster::Protocol::kMemcached;
+    if (backend.pool != pool.serial || is_forgotten) continue;
+    for (const std::string& text :
+         {obstacle_text(backend.obstacle, unix_seconds), backend.obstacle.warning}) {
+      if (text.empty()) continue;
+      lines.push_back(fmt::format("pool {}: {}: {}", pool.rules.name, backend.rules.address, text));
+    }
+  }
+  return lines;
+}
+
+std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
+                                         const cluster::Pool& pool, uint64_t unix_seconds) {
+  if (!has_followers(pool.rules.consistency)) return {};
+  std::vector<std::string> lines = shard_warnings(map, failing, pool, unix_seconds);
+  for (std::string& line : lines) line.insert(0, "[!]");
+  const auto safe = static_cast<size_t>(std::ranges::count_if(
+      pool.shards, [&](const auto& shard) { return copies_of(map, failing, shard) >= 2; }));
+  lines.push_back(fmt::format("[{}]pool {}: {} of {} shards have a second copy",
+                              safe == pool.shards.size() ? '+' : '!', pool.rules.name, safe,
+                              pool.shards.size()));
+  return lines;
+}
+
+const char* cause_text(cluster::LossCause cause) {
+  switch (cause) {
+    case cluster::LossCause::kTakeover: return "takeover";
+    case cluster::LossCause::kRestart: return "restart";
+    case cluster::LossCause::kGivenUp: return "given up";
+    case cluster::LossCause::kDemotion: return "demotion";
+    case cluster::LossCause::kRejoin: return "rejoin";
+  }
+  return "?";
+}
+
+std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
+  const cluster::LossFindings& found = loss.findings;
+  if (found.stage == cluster::LossStage::kNew) return "not known yet";
+  if (found.stage == cluster::LossStage::kHarmless) {
+    return pool.rules.protocol == cluster::Protocol::kMemcached
+               ? "the items that the new primary lacks are misses"
+               : "no acknowledged write";
+  }
+  std::string text = "an unknown amount";
+  if (found.has_size || found.writes != 0) {
+    text = fmt::format("{}{} ({})",
+                       found.stage == cluster::LossStage::kCounted ? ""
+                       : found.has_size                            ? "about "
+                                        : "an unknown amount, at least about ",
+                       found.keys > 0 ? counted(found.keys, "key") : counted(found.writes, "write"),
+                       counted(found.bytes, "byte"));
+  }
+  if (found.stage == cluster::LossStage::kUnread) {
+    text += "; counted if the former primary answers again without a restart";
+  }
+  if (!found.file.empty()) {
+    text += fmt::format("; kept in {}/{} in the data_dir of member {}", kLostFolder, found.file,
+                        found.member);
+  }
+  return found.remark.empty() ? text : text + "; " + found.remark;
+}
+
+relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
+                              const ProgressBook& progress, uint64_t unix_seconds) {
+  relay::ShardFacts facts;
+  for (const auto& [serial, pool] : map.pools) {
+    if (pool.shards.empty()) continue;
+    const std::vector<cluster::Loss>& records = pool.losses.records;
+    facts.pools[pool.rules.name] = {shard_warnings(map, failing, pool, unix_seconds),
+                                    pool.losses.count,
+                                    records.empty() ? "" : loss_text(pool, records.back())};
+  }
+  if (facts.pools.empty()) return facts;
+  for (const auto& [serial, backend] : map.backends) {
+    const cluster::Shard* shard = shard_of(map, backend);
+    if (shard == nullptr) continue;
+    facts.servers[serial] = {cluster::shown_shard_name(shard->name), role_in(*shard, serial),
+                             progress.lag_of(*shard, serial)};
+  }
+  return facts;
+}
+
+}  // namespace quorate::control

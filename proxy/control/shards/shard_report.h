@@ -1,0 +1,56 @@
+// The state of shards in the operator's words. The status page, /readyz, the metrics and the log
+// all use these functions, so that they agree. Pure.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/control/shards/progress_book.h"
+#include "proxy/relay/shared/shard_facts.h"
+
+namespace quorate::control {
+
+/// The folder of the files with lost writes, within a member's data_dir.
+inline constexpr std::string_view kLostFolder = "lost";
+
+/// The backends whose health checks fail at this proxy. The map does not show them all, because
+/// min_up keeps the last server of a pool from being ejected.
+using Failing = std::set<cluster::BackendSerial>;
+
+/// Returns the number of servers that have the shard's data, and are neither ejected nor failing:
+/// the primary, and the followers that count.
+uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
+                   const cluster::Shard& shard);
+/// Returns true if the pool is meant to survive the loss of a server, and the shard has one left.
+bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies);
+
+/// Returns "primary", "counts", "awaited", "joining", or "idle" for a server that does not follow.
+const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend);
+/// Returns the obstacle with the failed joins and the time to the next attempt, or "".
+std::string obstacle_text(const cluster::Obstacle& obstacle, uint64_t unix_seconds);
+
+/// Returns a line for each shard that lacks a second copy, and for each server with an obstacle.
+std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
+                                        const cluster::Pool& pool, uint64_t unix_seconds);
+/// Returns the pool's lines of /readyz?verbose; none for a pool without followers.
+std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
+                                         const cluster::Pool& pool, uint64_t unix_seconds);
+
+/// Returns "takeover", "restart", "given up", "demotion" or "rejoin".
+const char* cause_text(cluster::LossCause cause);
+/// Returns what a failover has lost, such as "about 120 writes (5400 bytes)".
+std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss);
+
+relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
+                              const ProgressBook& progress, uint64_t unix_seconds);
+
+/// Returns the metrics of all shards, or "" if no pool has shards.
+std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
+                                 const ProgressBook& progress);
+
+}  // namespace quorate::control

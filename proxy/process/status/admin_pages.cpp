@@ -1,0 +1,259 @@
+#include "proxy/process/status/admin_pages.h"
+
+#include <utility>
+
+#include "backends/tls/tally.h"
+#include "proxy/common/clock.h"
+#include "proxy/config/print.h"
+#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/control/io/process_usage.h"
+#include "proxy/control/metrics/metrics.h"
+#include "proxy/control/metrics/tls_report.h"
+#include "proxy/control/metrics/top_page.h"
+#include "proxy/control/plan/seed.h"
+#include "proxy/control/plan/where.h"
+#include "proxy/control/shards/shard_report.h"
+#include "proxy/member/joining.h"
+#include "proxy/process/status/pages.h"
+#include "proxy/process/status/pool_export.h"
+#include "proxy/version.h"
+
+namespace quorate::process {
+
+void AdminPages::set_membership(member::Membership& membership,
+                                const member::Timekeeper* timekeeper) {
+  membership_ = &membership;
+  timekeeper_ = timekeeper;
+  is_alone_ = !from_.settings.cluster.grouped();
+}
+
+void AdminPages::set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses) {
+  listen_addresses_ = std::move(addresses);
+}
+
+void AdminPages::on_topology() {
+  const cluster::ClusterMap& map = from_.topology.map();
+  epochs_.on_map(map.generation, map.index, map.epoch);
+}
+
+admin::Readiness AdminPages::readiness() {
+  admin::Readiness result = check_readiness(!has_been_ready_);
+  has_been_ready_ = has_been_ready_ || result.ready;
+  return result;
+}
+
+admin::Readiness AdminPages::check_readiness(bool is_starting) {
+  admin::Readiness result{.ready = from_.phase == control::Phase::kServing, .lines = {}};
+  result.lines = control::readiness_lines(from_.accountant.fresh_account());
+  if (!result.ready) result.lines.emplace_back("[-]draining");
+  if (from_.imitations.table().silences_proxy()) {
+    result.ready = false;
+    result.lines.emplace_back("[-]a drill imitates the failure of this proxy");
+  }
+  if (const std::string& reason = from_.accountant.unready_reason(); !reason.empty()) {
+    result.ready = false;
+    result.lines.push_back("[-]service: " + reason);
+  }
+  if (!is_alone_) {
+    const bool known = static_cast<bool>(from_.topology.map().cluster);
+    result.ready = result.ready && known;
+    result.lines.push_back(cluster_line(standing(), known));
+  }
+  const auto all_motions = motions();
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr && !check_pool(*pool, all_motions, is_starting, result.lines))
+      result.ready = false;
+  }
+  return result;
+}
+
+/// Returns true if the pool is ready. Appends the pool's lines of /readyz?verbose.
+bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_motions,
+                            bool is_starting, std::vector<std::string>& lines) const {
+  const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
+  if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
+    lines.push_back((is_starting ? "[-]pool " : "[!]pool ") + pool.name + ": " +
+                    from_.accountant.problem_of(pool, standing()));
+    return !is_starting;
+  }
+  size_t count = 0;
+  size_t tried = 0;
+  size_t answering = 0;
+  for (const auto& backend : from_.topology.plan().backends) {
+    if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
+    ++count;
+    tried += from_.health.was_probed(backend->id) ? 1 : 0;
+    answering += from_.health.answers(backend->id) ? 1 : 0;
+  }
+  const bool ready = !is_starting || tried == count;
+  lines.push_back((ready ? "[+]pool " : "[-]pool ") + pool.name + ": " + std::to_string(answering) +
+                  " of " + std::to_string(count) + " backends answer");
+  if (agreed == nullptr) return ready;  // a pool with discovery
+  for (std::string& line :
+       control::shard_readiness(from_.topology.map(), from_.accountant.backends().failing(),
+                                *agreed, common::unix_seconds())) {
+    lines.push_back(std::move(line));
+  }
+  const auto motion = all_motions.find(agreed->serial);
+  if (motion == all_motions.end()) return ready;
+  for (const std::string& warning : from_.copy_alarms.warnings(from_.topology.map(), *agreed)) {
+    lines.push_back("[!]" + warning);
+  }
+  // A new proxy waits until the first backends are admitted. A loss of slots leaves it ready,
+  // because no other proxy could serve these slots either.
+  const bool has_lost_servers =
+      motion->second.slots.frozen > 0 ||
+      std::ranges::any_of(from_.topology.map().backends, [&](const auto& one) {
+        return one.second.pool == agreed->serial &&
+               one.second.state == cluster::BackendState::kEjected;
+      });
+  const bool waits = is_starting && !has_lost_servers && motion->second.unserved == cluster::kSlots;
+  lines.push_back(slots_line(pool.name, motion->second, waits));
+  return ready && !waits;
+}
+
+/// Returns the state of the slots of each replicated pool.
+AdminPages::Motions AdminPages::motions() {
+  Motions all;
+  for (const auto& [serial, pool] : from_.topology.map().pools) {
+    if (!pool.rules.versioned()) continue;
+    all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
+  }
+  return all;
+}
+
+std::string AdminPages::account_metrics() {
+  std::vector<std::string> pools;
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr) pools.push_back(pool->name);
+  }
+  return control::render_account_metrics(from_.accountant.fresh_account(), pools);
+}
+
+void AdminPages::metrics(std::function<void(std::string)> answer) {
+  queries_.gather_reports(
+      [this, answer = std::move(answer)](const std::vector<relay::WorkerReport>& reports) {
+        control::ProcessUsage usage = control::read_process_usage();
+        usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
+        usage.reserved_bytes = from_.facts.memory.reserved;
+        usage.max_memory = from_.facts.memory.limit;
+        if (timekeeper_ != nullptr) usage.clock_skew_seconds = timekeeper_->skew_seconds();
+        const member::Standing now = standing();
+        const control::GroupReport group{.role = now.role,
+                                         .leads = now.leads,
+                                         .in_touch = now.in_touch,
+                                         .stopped = !now.stopped.empty(),
+                                         .term = now.term,
+                                         .applied = now.applied,
+                                         .behind = now.behind.value_or(0),
+                                         .epoch = from_.topology.map().epoch,
+                                         .rules = from_.topology.map().rules,
+                                         .known_rules = now.known_rules,
+                                         .rules_held = !now.rules_wait_for.empty(),
+                                         .outdated = !now.outdated.empty()};
+        answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
+                                       kVersion) +
+               from_.drills.metrics() +
+               control::render_shard_metrics(
+                   from_.topology.map(), from_.accountant.backends().failing(), from_.progress) +
+               account_metrics() +
+               control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
+                                           common::calendar_now()) +
+               control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
+      });
+}
+
+void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {
+  queries_.gather_reports([this, names_clients, answer = std::move(answer)](
+                              const std::vector<relay::WorkerReport>& reports) {
+    StatusPage page{.facts = from_.facts,
+                    .settings = from_.settings,
+                    .phase = from_.phase == control::Phase::kServing ? "serving" : "draining",
+                    .plan = from_.topology.plan(),
+                    .map = from_.topology.map(),
+                    .standing = standing(),
+                    .health = from_.health,
+                    .copies = from_.copy_alarms,
+                    .account = {from_.accountant.fresh_account(), from_.accountant.backends(),
+                                from_.accountant.workers(), from_.accountant.failures(),
+                                from_.accountant.now_ms()},
+                    .shards = {from_.topology.map(), from_.accountant.backends().failing(),
+                               from_.progress, common::unix_seconds()},
+                    .drills = from_.drills,
+                    .reports = reports,
+                    .recent = from_.figures.recent(),
+                    .motions = motions(),
+                    .objections = {},
+                    .listen = listen_addresses_,
+                    .differences = {},
+                    .config_file = from_.accountant.config_file(),
+                    .names_clients = names_clients};
+    for (const auto& [serial, backend] : from_.topology.map().backends) {
+      page.objections[serial] = from_.admission.objection_to(serial);
+    }
+    // The map of an outdated proxy says nothing about the cluster.
+    if (is_alone_ || (from_.topology.map().cluster && page.standing.outdated.empty())) {
+      page.differences = control::differences(from_.settings, from_.topology.map());
+    }
+    answer(page.json());
+  });
+}
+
+void AdminPages::members(std::function<void(std::string)> answer) {
+  membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
+    if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
+    mark_members_down(from_.accountant.fresh_account(), from_.accountant.now_ms(), table);
+    // Entries that change nothing bring no new map.
+    const cluster::ClusterMap& map = from_.topology.map();
+    epochs_.on_map(map.generation, standing().applied, map.epoch);
+    for (member::MemberRow& row : table.rows) {
+      if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
+    }
+    answer(member::encode_table(table) + "\n");
+  });
+}
+
+std::string AdminPages::timeline(uint64_t since_ms) {
+  return timeline_json(from_.accountant.timeline(), since_ms, from_.accountant.now_ms());
+}
+
+std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) {
+  return export_pools(from_.topology.map(), from_.settings, pool);
+}
+
+std::string AdminPages::configuration() { return config::to_toml(from_.settings); }
+
+std::string AdminPages::limits() { return control::read_limits(); }
+
+std::string AdminPages::history() {
+  return from_.figures.recent().history_json(common::monotonic_now(),
+                                             control::cluster_time_ms(from_.facts));
+}
+
+std::string AdminPages::top(bool with_keys) {
+  return control::top_json(from_.topology.plan(), from_.figures.recent(), from_.figures.top(),
+                           with_keys);
+}
+
+std::string AdminPages::ring() { return ring_json(from_.topology.map()); }
+
+/// Returns nullptr also while the process stops, because the plan then no longer follows the map.
+const relay::PoolPlan* AdminPages::served_pool(std::string_view name) const {
+  if (from_.phase == control::Phase::kStopping) return nullptr;
+  return from_.topology.plan().pool_named(name);
+}
+
+std::optional<std::string> AdminPages::where(std::string_view pool, std::string_view key) {
+  const relay::PoolPlan* found = served_pool(pool);
+  if (found == nullptr) return std::nullopt;
+  return control::where_json(from_.topology.plan(), from_.topology.map(),
+                             from_.accountant.backends().failing(), *found, key);
+}
+
+std::optional<std::string> AdminPages::shares(std::string_view pool) {
+  const relay::PoolPlan* found = served_pool(pool);
+  if (found == nullptr) return std::nullopt;
+  return shares_.json(from_.topology.plan(), from_.topology.map(), *found);
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,101 @@
+// AdminPages: collects the state of the process for the admin port's GET requests. Changes nothing.
+// The formats are in pages.h and control/metrics/metrics.h.
+//
+// Runs on the control loop. Called by the admin API.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/reconfiguration.h"
+#include "proxy/admin/admin_api.h"
+#include "proxy/control/discovery/io/discoverer.h"
+#include "proxy/control/faults/io/imitations.h"
+#include "proxy/control/incidents/io/accountant.h"
+#include "proxy/control/metrics/io/figure_keeper.h"
+#include "proxy/control/plan/epoch_book.h"
+#include "proxy/control/plan/shares.h"
+#include "proxy/control/quorum/io/replica_upkeep.h"
+#include "proxy/control/shards/progress_book.h"
+#include "proxy/drill/api/io/drill_watch.h"
+#include "proxy/member/timekeeper.h"
+#include "proxy/process/status/listen_texts.h"
+
+namespace quorate::process {
+
+class AdminPages final : public admin::Pages {
+ public:
+  /// The parts of the process that the pages show. All must outlive the pages.
+  struct Sources {
+    const control::Phase& phase;
+    const config::Settings& settings;
+    const relay::ProcessFacts& facts;
+    const control::Topology& topology;
+    const control::Imitations& imitations;
+    const control::Health& health;
+    const control::Discoverer& discoverer;
+    const control::Admission& admission;
+    const control::CopyAlarms& copy_alarms;
+    control::Accountant& accountant;
+    const control::ProgressBook& progress;
+    const admin::Gate& gate;
+    const drill::DrillWatch& drills;
+    const control::FigureKeeper& figures;
+  };
+
+  AdminPages(const Sources& sources, control::WorkerQueries& queries)
+      : from_(sources), queries_(queries) {}
+
+  /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
+  void set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses);
+  /// Called after each new map.
+  void on_topology();
+
+  admin::Readiness readiness() override;
+  /// Only a starting proxy waits for its pools and for the first check of each server. A later pool
+  /// or server reaches all proxies at once, and would make the whole fleet unready.
+  admin::Readiness check_readiness(bool is_starting);
+  /// An upgrade passes this on, because the new process is no starting proxy.
+  bool has_been_ready() const { return has_been_ready_; }
+  void set_has_been_ready() { has_been_ready_ = true; }
+  void metrics(std::function<void(std::string)> answer) override;
+  void status(bool names_clients, std::function<void(std::string)> answer) override;
+  void members(std::function<void(std::string)> answer) override;
+  std::string ring() override;
+  std::string history() override;
+  std::string top(bool with_keys) override;
+  std::optional<std::string> where(std::string_view pool, std::string_view key) override;
+  std::optional<std::string> shares(std::string_view pool) override;
+  std::string timeline(uint64_t since_ms) override;
+  std::optional<std::string> agreed_pools(std::string_view pool) override;
+  std::string configuration() override;
+  std::string limits() override;
+
+ private:
+  using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+
+  bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
+                  std::vector<std::string>& lines) const;
+  const relay::PoolPlan* served_pool(std::string_view name) const;
+  Motions motions();
+  std::string account_metrics();
+  member::Standing standing() const { return from_.topology.standing(*membership_); }
+
+  const Sources from_;
+  control::WorkerQueries& queries_;
+  member::Membership* membership_ = nullptr;
+  const member::Timekeeper* timekeeper_ = nullptr;
+  bool has_been_ready_ = false;
+  bool is_alone_ = false;  ///< true if this proxy is in no cluster
+  std::map<cluster::PoolId, ListenTexts> listen_addresses_;
+  cluster::Reconfiguration reconfiguration_;
+  control::Shares shares_;
+  control::EpochBook epochs_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,418 @@
+#include "proxy/process/status/pages.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/admin/replies.h"
+#include "proxy/common/clock.h"
+#include "proxy/config/expiry.h"
+#include "proxy/control/incidents/backend_book.h"
+#include "proxy/control/metrics/metrics.h"
+#include "proxy/drill/api/io/drill_watch.h"
+#include "proxy/member/group_log.h"
+#include "proxy/process/status/pool_terms.h"
+
+namespace quorate::process {
+
+namespace {
+
+using Json = nlohmann::ordered_json;
+
+std::string text_of(const Json& json) {
+  return json.dump(2, ' ', false, Json::error_handler_t::replace) + "\n";
+}
+
+Json memory_json(const StatusPage& page) {
+  Json clients = Json::array();
+  for (const relay::WorkerReport::Client& client : relay::largest_clients(page.reports)) {
+    if (client.pool >= page.plan.pools.size() || page.plan.pools[client.pool] == nullptr) continue;
+    Json json = {{"pool", page.plan.pools[client.pool]->name},
+                 {"id", client.id},
+                 {"bytes", client.holdings.total()}};
+    if (page.names_clients) {
+      json.update({{"address", client.address}, {"name", client.name}, {"user", client.user}});
+    }
+    for (const session::HoldingKind& kind : session::kHoldingKinds) {
+      json["by_kind"][kind.name] = client.holdings.*kind.bytes;
+    }
+    clients.push_back(std::move(json));
+  }
+  const relay::MemoryBudget& budget = page.facts.memory;
+  return {{"max_bytes", budget.limit.load()},
+          {"resident_bytes", budget.resident.load()},
+          {"reserved_bytes", budget.reserved.load()},
+          {"largest_clients", std::move(clients)}};
+}
+
+Json group_json(const StatusPage& page) {
+  const member::Standing& standing = page.standing;
+  Json group;
+  group["role"] = standing.role;
+  if (standing.role != "alone") {
+    group["name"] = standing.cluster;
+    group["member"] = standing.member;
+    group["id"] = standing.id;
+    group["leader"] = standing.leader;
+    if (!standing.voter.empty()) group["voter"] = standing.voter;
+    if (!standing.problem.empty()) group["problem"] = standing.problem;
+    group["in_touch"] = standing.in_touch;
+    if (!standing.stopped.empty()) group["stopped"] = standing.stopped;
+    if (!standing.outdated.empty()) group["outdated"] = standing.outdated;
+  }
+  group["leads"] = standing.leads;
+  group["term"] = standing.term != 0 ? Json(standing.term) : Json();
+  group["generation"] = page.map.generation;
+  group["applied"] = standing.applied;
+  group["behind"] = standing.behind ? Json(*standing.behind) : Json();
+  group["epoch"] = page.map.epoch;
+  // A proxy without a map, or with an old map, does not know the cluster's rules.
+  group["rules"] = page.map.cluster && standing.outdated.empty() ? Json(page.map.rules) : Json();
+  group["known_rules"] = standing.known_rules;
+  if (!standing.rules_wait_for.empty()) group["rules_wait_for"] = standing.rules_wait_for;
+  if (!page.differences.empty()) group["differences"] = page.differences;
+  return group;
+}
+
+Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
+  Json json;
+  const auto agreed = page.map.backends.find(plan.serial);
+  json["address"] = agreed != page.map.backends.end() ? agreed->second.rules.address : plan.label;
+  json["name"] = plan.name;
+  const bool serves = plan.state == cluster::BackendState::kUp;
+  json["state"] = !serves                            ? to_string(plan.state)
+                  : !page.health.was_probed(plan.id) ? "unknown"
+                  : page.health.answers(plan.id)     ? "up"
+                                                     : "failing";
+  page.account.describe(plan.id, json);
+  if (agreed != page.map.backends.end()) {
+    const cluster::Backend& backend = agreed->second;
+    json["weight"] = backend.rules.weight;
+    if (!backend.rules.zone.empty()) json["zone"] = backend.rules.zone;
+    if (backend.rules.spare) json["spare"] = true;
+    if (control::is_drained(page.map, backend)) json["drained"] = true;
+    if (backend.by_operator) json["by_operator"] = true;
+    if (const auto motion = page.motions.find(backend.pool); motion != page.motions.end()) {
+      json["admitted"] = static_cast<bool>(backend.incarnation);
+      if (const auto slots = motion->second.backends.find(plan.serial);
+          slots != motion->second.backends.end()) {
+        json["slots"] = {{"held", slots->second.held},
+                         {"arriving", slots->second.arriving},
+                         {"wanted", slots->second.wanted}};
+      }
+      if (const auto* damage = relay::find_damage(page.reports, plan.serial)) {
+        json["damage"] = control::damage_text(*damage);
+      }
+      if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {
+        json["copy_failure"] = failure;
+      }
+      const auto objection = page.objections.find(plan.serial);
+      if (objection != page.objections.end() && !objection->second.empty()) {
+        json["objection"] = objection->second;
+      }
+    }
+    page.shards.describe(backend, json);
+    if (!backend.run_id.empty()) json["run_id"] = backend.run_id;
+    const auto place = page.map.backends.find(backend.stands_in_for);
+    if (place != page.map.backends.end()) json["stands_in_for"] = place->second.rules.name;
+  }
+  uint64_t connections = 0;
+  uint64_t requests = 0;
+  for (const auto& report : page.reports) {
+    for (const auto& one : report.backends) {
+      if (one.id != plan.id) continue;
+      connections += one.counters.connected;
+      requests += one.counters.requests;
+      const bool is_current = one.counters.connected > 0 || !json.contains("version");
+      if (is_current && !one.server_version.empty()) json["version"] = one.server_version;
+      if (!one.last_refusal.empty()) json["last_refusal"] = one.last_refusal;
+    }
+  }
+  json["connections"] = connections;
+  json["requests"] = requests;
+  json["figures"] = control::json_of(page.recent.of_backend(plan));
+  return json;
+}
+
+/// Returns the agreed state of a replicated pool, and this proxy's counters for the pool.
+Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster::PoolId id) {
+  const cluster::PoolMotion& motion = page.motions.at(pool.serial);
+  Json json;
+  json["consistency"] = to_string(pool.rules.consistency);
+  json["replicas"] = pool.rules.replicas;
+  json["warnings"] = page.copies.warnings(page.map, pool);
+  json["slots"] = admin::json_of(admin::SlotCountsReply{.total = cluster::kSlots,
+                                                        .in_place = motion.slots.in_place,
+                                                        .moving = motion.slots.moving,
+                                                        .waiting = motion.slots.waiting,
+                                                        .held = motion.slots.held,
+                                                        .frozen = motion.slots.frozen,
+                                                        .unserved = motion.unserved});
+  uint32_t owned = 0;
+  uint32_t unowned = 0;
+  quorum::SweepProgress sweep;
+  quorum::Counters sum;
+  for (const auto& report : page.reports) {
+    for (const auto& one : report.pools) {
+      if (one.id != id) continue;
+      owned += one.owned_slots;
+      unowned += one.alarms.unowned_slots;
+      sweep.slots += one.sweep.slots;
+      sweep.slots_in_sync += one.sweep.slots_in_sync;
+      sweep.slots_joint += one.sweep.slots_joint;
+      sweep.slots_moved += one.sweep.slots_moved;
+      sweep.is_under_way = sweep.is_under_way || one.sweep.is_under_way;
+      for (const auto& figure : control::kReplicationFigures) {
+        sum.*figure.counter += one.replication.*figure.counter;
+      }
+    }
+  }
+  json["owned_slots"] = owned;
+  json["unowned_slots"] = unowned;
+  json["sweep"] = {{"slots", sweep.slots},
+                   {"in_sync", sweep.slots_in_sync},
+                   {"moving", sweep.slots_joint},
+                   {"copied", sweep.slots_moved},
+                   {"under_way", sweep.is_under_way}};
+  json["counts"] = Json::object();
+  for (const auto& figure : control::kReplicationFigures) {
+    json["counts"][figure.name] = sum.*figure.counter;
+  }
+  return json;
+}
+
+Json prefix_json(const cluster::PrefixRule& rule) {
+  if (!rule.pool.empty()) return {{"prefix", rule.prefix}, {"pool", rule.pool}};
+  return {{"prefix", rule.prefix}, {"consistency", to_string(rule.consistency)}};
+}
+
+/// Returns the rules that `quorate pool set` changes. A proxy without a cluster takes the rules of
+/// its probes from its file.
+Json rules_json(const cluster::PoolRules& rules, const config::Settings& settings) {
+  Json json = {{"consistency", to_string(rules.consistency)},
+               {"replicas", rules.replicas},
+               {"on_eject", to_string(rules.on_eject)},
+               {"min_up", rules.min_up}};
+  const auto own = std::ranges::find(settings.pools, rules.name, &config::PoolSettings::name);
+  if (!settings.cluster.grouped() && own != settings.pools.end()) {
+    json["probe_interval_ms"] = own->probe_interval / std::chrono::milliseconds(1);
+    json["probe_timeout_ms"] = own->probe_timeout / std::chrono::milliseconds(1);
+    json["probe_failures"] = own->eject_after;
+    json["readmit_after"] = own->readmit_after;
+    return json;
+  }
+  json["probe_interval_ms"] = rules.detection.interval_ms;
+  json["probe_timeout_ms"] = rules.detection.deadline_ms;
+  json["probe_failures"] = rules.detection.count;
+  json["readmit_after"] = rules.detection.readmit_count;
+  return json;
+}
+
+bool are_slots_in_place(const StatusPage& page, const relay::PoolPlan& pool) {
+  const cluster::Pool* agreed = page.map.find_pool(pool.name);
+  const auto motion = agreed != nullptr ? page.motions.find(agreed->serial) : page.motions.end();
+  return motion == page.motions.end() || motion->second.slots.left() == 0;
+}
+
+Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
+  Json json;
+  json["name"] = pool.name;
+  json["protocol"] = pool.protocol == cluster::Protocol::kRedis ? "redis" : "memcached";
+  json["epoch"] = pool.epoch;
+  json["whole"] = page.account.is_whole(pool) && are_slots_in_place(page, pool);
+  if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
+    json["listen"] = listen->second.all;
+    if (!listen->second.with_tls.empty()) json["listen_tls"] = listen->second.with_tls;
+  }
+  uint64_t clients = 0;
+  for (const auto& report : page.reports) {
+    for (const auto& one : report.pools) {
+      if (one.id == pool.id) clients += one.counters.clients;
+    }
+  }
+  json["clients"] = clients;
+  describe_terms(page, pool, json);
+  json["figures"] = control::json_of(page.recent.of_pool(pool.name));
+  for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
+  if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
+    json["rules"] = rules_json(agreed->rules, page.settings);
+    if (page.motions.contains(agreed->serial)) {
+      json["replication"] = replication_json(page, *agreed, pool.id);
+    }
+    // The number of copies is not a rule of a pool with shards.
+    if (!agreed->shards.empty()) json["rules"].erase("replicas");
+    page.shards.describe(*agreed, json);
+  }
+  std::vector<const relay::BackendPlan*> backends;
+  for (const auto& backend : page.plan.backends) {
+    if (backend != nullptr && backend->pool == pool.id && !backend->is_nobody()) {
+      backends.push_back(backend.get());
+    }
+  }
+  std::ranges::sort(backends, {}, &relay::BackendPlan::serial);
+  json["backends"] = Json::array();
+  for (const relay::BackendPlan* backend : backends) {
+    json["backends"].push_back(backend_json(page, *backend));
+  }
+  return json;
+}
+
+Json certificates_json(const config::Settings& settings) {
+  const auto now = common::calendar_now();
+  Json all = Json::array();
+  for (const config::TlsSettings& profile : settings.tls) {
+    for (const config::Expiry& expiry : config::expiries_of(profile, now)) {
+      Json one = {{"profile", expiry.profile},
+                  {"file", expiry.file},
+                  {"subject", expiry.subject},
+                  {"seconds_left", (expiry.not_after - now).count()}};
+      if (expiry.is_near(now)) one["warning"] = expiry.line(now);
+      all.push_back(std::move(one));
+    }
+  }
+  return all;
+}
+
+}  // namespace
+
+std::string StatusPage::json() const {
+  Json body;
+  body["account"] = account.json();
+  body["version"] = facts.version;
+  body["pid"] = facts.process_id;
+  body["config_file"] = config_file;
+  body["workers"] = facts.workers;
+  body["uptime_seconds"] = (common::wall_now() - facts.started).count() / 1'000'000;
+  body["phase"] = phase;
+  body["memory"] = memory_json(*this);
+  body["cluster"] = group_json(*this);
+  if (!settings.tls.empty()) body["certificates"] = certificates_json(settings);
+  drills.describe(body);
+  body["pools"] = Json::array();
+  for (const auto& pool : plan.pools) {
+    if (pool != nullptr) body["pools"].push_back(pool_json(*this, *pool));
+  }
+  return text_of(body);
+}
+
+namespace {
+
+/// Returns the backends and the owning proxy of each run of slots in a replicated pool.
+Json slots_json(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  const auto names_of = [&](const cluster::SlotMembers& members) {
+    Json names = Json::array();
+    for (const auto& place : members.all()) {
+      if (place.backend == cluster::BackendSerial{}) continue;
+      names.push_back(map.backends.at(place.backend).rules.name);
+    }
+    return names;
+  };
+  Json slots = Json::array();
+  for (const cluster::SlotRun& run : pool.slots) {
+    const auto owner = map.sessions.find(run.owner);
+    Json json = {{"first", run.first},
+                 {"count", run.count},
+                 {"owner", owner != map.sessions.end() ? owner->second.name : ""},
+                 {"backends", names_of(pool.member_sets[run.members])}};
+    if (run.phase == cluster::SlotPhase::kJoint) {
+      json["moves_to"] = names_of(pool.member_sets[run.next]);
+    }
+    slots.push_back(std::move(json));
+  }
+  return slots;
+}
+
+}  // namespace
+
+std::string ring_json(const cluster::ClusterMap& map) {
+  Json body;
+  body["index"] = map.index;
+  body["pools"] = Json::array();
+  for (const auto& [serial, pool] : map.pools) {
+    const cluster::PoolView view = cluster::view_of(map, pool);
+    Json json;
+    json["name"] = view.name;
+    json["epoch"] = view.epoch;
+    json["hash"] = ring::name_of(view.rules.hash);
+    json["distribution"] = ring::name_of(view.rules.distribution);
+    json["hash_tag"] = view.rules.hash_tag;
+    json["points"] = view.rules.points;
+    for (const auto& rule : pool.rules.prefixes) json["prefixes"].push_back(prefix_json(rule));
+    json["members"] = Json::array();
+    for (const cluster::BackendView& one : view.members) {
+      const cluster::Backend& server = map.backends.at(one.server);
+      json["members"].push_back({{"name", one.member.name},
+                                 {"weight", one.member.weight},
+                                 {"zone", one.member.zone},
+                                 {"on_ring", one.member.on_ring},
+                                 {"state", to_string(one.state)},
+                                 {"refuses", one.refuses},
+                                 {"server", server.rules.name},
+                                 {"address", server.rules.address}});
+      if (!pool.shards.empty())
+        json["members"].back()["shard"] = cluster::shown_shard_name(one.member.name);
+    }
+    if (pool.rules.versioned()) {
+      json["replicas"] = pool.rules.replicas;
+      json["slots"] = slots_json(map, pool);
+    }
+    body["pools"].push_back(std::move(json));
+  }
+  return text_of(body);
+}
+
+std::string cluster_line(const member::Standing& standing, bool known) {
+  const std::string who = "cluster " + standing.cluster + ": ";
+  std::string at = fmt::format("applied {}", standing.applied);
+  if (standing.term != 0) at = fmt::format("term {}, ", standing.term) + at;
+  if (standing.behind) at += fmt::format(", lag {}", *standing.behind);
+  const std::string problem = standing.problem.empty() ? "" : " (" + standing.problem + ")";
+  if (!known && !standing.stopped.empty()) {
+    return "[-]" + who + "this member has stopped (" + standing.stopped + "); no pool is served";
+  }
+  if (!standing.outdated.empty()) {
+    return known ? "[!]" + who + standing.outdated + "; serving with the last agreed map, " + at
+                 : "[-]" + who + standing.outdated + "; no pool is served";
+  }
+  if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
+  if (!standing.stopped.empty()) {
+    return "[!]" + who + "this member has stopped (" + standing.stopped +
+           (standing.in_touch ? "); following as an observer, "
+                              : "); serving with the last agreed map, ") +
+           at;
+  }
+  if (standing.role == "removed") {
+    return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";
+  }
+  if (!standing.in_touch) {
+    return "[!]" + who +
+           "quorum lost, or this proxy is cut off; serving with the last agreed map, " + at +
+           problem;
+  }
+  const std::string leader = standing.leads                ? "leads"
+                             : standing.role == "observer" ? "follows " + standing.voter
+                                                           : "leader is " + standing.leader;
+  return "[+]" + who + standing.role + " " + standing.member + ", " + leader + ", " + at;
+}
+
+std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion,
+                       bool is_unready) {
+  const cluster::SlotCounts& slots = motion.slots;
+  std::string line =
+      fmt::format("pool {}: {} of {} slots in place", pool, slots.in_place, cluster::kSlots);
+  const auto add = [&line](uint32_t count, std::string_view what) {
+    if (count > 0) line += fmt::format(", {} {}", count, what);
+  };
+  add(slots.moving, "move");
+  add(slots.waiting, "wait to move");
+  add(slots.held, "wait for a backend");
+  add(slots.frozen, "have lost their majority");
+  add(motion.unserved, "cannot be written now");
+  return (is_unready ? "[-]" : motion.unserved > 0 || slots.left() > 0 ? "[!]" : "[+]") + line;
+}
+
+}  // namespace quorate::process

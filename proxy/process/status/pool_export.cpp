@@ -1,0 +1,115 @@
+#include "proxy/process/status/pool_export.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "proxy/config/address.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/print.h"
+#include "proxy/config/text_of.h"
+#include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/plan/seed.h"
+
+namespace quorate::process {
+
+namespace {
+
+std::string exported_backend(const cluster::BackendRules& rules, const cluster::Pool& pool) {
+  const auto address = config::parse_address(rules.address);
+  if (!address.ok()) return config::literal(rules.address);
+  config::BackendSettings backend{.address = address.value(),
+                                  .name = rules.name,
+                                  .weight = rules.weight,
+                                  .zone = rules.zone,
+                                  .spare = rules.spare,
+                                  .shard = rules.shard};
+  if (const auto from = config::parse_address(rules.replicate_from); from.ok()) {
+    backend.replicate_from = from.value();
+  }
+  return config::to_toml(backend, pool.rules.placement.distribution);
+}
+
+/// Returns the entries of `backends`, in which the addresses of a DNS name are that name again.
+std::vector<cluster::BackendRules> exported_entries(const cluster::ClusterMap& map,
+                                                    const cluster::Pool& pool,
+                                                    const config::PoolSettings& own) {
+  std::vector<cluster::BackendRules> entries = control::definition_of(map, pool).backends;
+  std::erase_if(entries,
+                [&](const auto& one) { return config::origin_of(own, one.name) != nullptr; });
+  for (const config::BackendSettings& entry : own.backends) {
+    if (config::is_expanded(own, entry) && map.find_backend(pool.serial, entry.name) == nullptr) {
+      entries.push_back(control::rules_of(entry));
+    }
+  }
+  // The order of the shards matters to some distributions.
+  std::ranges::stable_sort(entries, {}, [&](const cluster::BackendRules& one) {
+    return std::ranges::find(pool.shards, shard_name_of(one), &cluster::Shard::name) -
+           pool.shards.begin();
+  });
+  return entries;
+}
+
+std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                          const config::Settings& settings) {
+  const cluster::PoolRules& rules = pool.rules;
+  const auto listed = std::ranges::find(settings.pools, rules.name, &config::PoolSettings::name);
+  const config::PoolSettings usual =
+      config::default_pool(rules.protocol, rules.placement.distribution);
+  const config::PoolSettings& own = listed != settings.pools.end() ? *listed : usual;
+  std::string text =
+      fmt::format("\n[pool.{}]\nprotocol = {}\n", rules.name, config::toml_of(rules.protocol));
+  const auto add = [&text](std::string_view key, const auto& value, const auto& unless) {
+    if (value != unless) text += fmt::format("{} = {}\n", key, config::toml_of(value));
+  };
+  add("consistency", rules.consistency, usual.consistency);
+  add("replicas", rules.replicas, usual.replicas);
+  add("bounded_loss", rules.bounded_loss, false);
+  add("distribution", rules.placement.distribution, ring::Distribution::kRing);
+  add("hash", rules.placement.hash, usual.hash);
+  add("hash_tag", rules.placement.hash_tag, usual.hash_tag);
+  add("points", rules.placement.points, usual.points);
+  add("on_eject", std::string(to_string(rules.on_eject)), "keep");
+  add("min_up", rules.min_up, usual.min_up);
+  add("readmit_after", rules.detection.readmit_count, usual.readmit_after);
+  add("resolve", own.resolve, usual.resolve);
+  text += "backends = [\n";
+  for (const auto& entry : exported_entries(map, pool, own))
+    text += "  " + exported_backend(entry, pool) + ",\n";
+  text += "]\n";
+  const cluster::DetectionRules& probes = rules.detection;
+  const cluster::DetectionRules seeded = control::seed_of(own, settings.cluster).rules.detection;
+  if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||
+      probes.count != seeded.count) {
+    text += fmt::format(
+        "# In [cluster]: probe_interval = \"{}ms\", probe_timeout = \"{}ms\", probe_failures = "
+        "{}\n",
+        probes.interval_ms, probes.deadline_ms, probes.count);
+  }
+  for (const cluster::PrefixRule& rule : rules.prefixes) {
+    text +=
+        fmt::format("[[pool.{}.rule]]\nprefix = {}\n", rules.name, config::literal(rule.prefix));
+    add("pool", rule.pool, "");
+    if (rule.pool.empty()) text += "consistency = " + config::toml_of(rule.consistency) + "\n";
+  }
+  return text;
+}
+
+}  // namespace
+
+std::optional<std::string> export_pools(const cluster::ClusterMap& map,
+                                        const config::Settings& settings, std::string_view name) {
+  if (!name.empty() && map.find_pool(name) == nullptr) return std::nullopt;
+  std::string text = fmt::format(
+      "# The agreed pools at epoch {}. Keep the local keys of your file: listen, limits, "
+      "timeouts,\n"
+      "# and the user, password and db of each backend.\n",
+      map.epoch);
+  for (const auto& [serial, pool] : map.pools) {
+    if (name.empty() || pool.rules.name == name) text += exported_pool(map, pool, settings);
+  }
+  return text;
+}
+
+}  // namespace quorate::process

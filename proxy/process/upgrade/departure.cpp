@@ -1,0 +1,117 @@
+#include "proxy/process/upgrade/departure.h"
+
+#include <chrono>
+#include <utility>
+
+#include "proxy/common/log.h"
+
+namespace quorate::process {
+
+namespace {
+
+/// Observers with an old map still forward commands here, and a closed connection would leave the
+/// outcome unknown. The other owners serve the slots meanwhile.
+constexpr base::Duration kLinger = std::chrono::milliseconds(300);
+/// Without other owners the commands wait for this time.
+constexpr base::Duration kLingerOfOnlyOwner = std::chrono::milliseconds(10);
+
+}  // namespace
+
+void Departure::begin(bool has_successor, base::Instant now) {
+  has_successor_ = has_successor;
+  gave_lead_ = gave_slots_ = false;
+  began_ = now;
+  enter(Stage::kLead, now);
+}
+
+void Departure::step(base::Instant now) {
+  while (stage_ != Stage::kDone) {
+    const bool needs_leader = stage_ > Stage::kLead && stage_ <= Stage::kSession;
+    if (needs_leader && !parts_.seat.standing().in_touch) return finish(now);
+    const bool has_ended = has_ended_stage();
+    if (!has_ended && now < deadline_) return;
+    if (stage_ == Stage::kSession) gave_slots_ = has_ended;
+    const bool is_last = stage_ == Stage::kLinger ||
+                         (stage_ == Stage::kLead && !gives_up_slots()) ||
+                         (stage_ == Stage::kSession && !gave_slots_);
+    if (is_last) return finish(now);
+    enter(static_cast<Stage>(static_cast<int>(stage_) + 1), now);
+  }
+}
+
+void Departure::enter(Stage stage, base::Instant now) {
+  stage_ = stage;
+  deadline_ = now + parts_.patience;
+  const auto others = other_owners(parts_.topology.map(), parts_.seat.session());
+  switch (stage) {
+    case Stage::kLead:
+      if (const auto heir = parts_.seat.heir()) {
+        gave_lead_ = true;
+        request(group::TransferLeadership{*heir});
+      }
+      return;
+    case Stage::kHome:
+      set_duty(parts_.workers, quorum::Duty::kWithoutHome);
+      rest_.emplace(parts_.workers, quorum::Work::kHome);
+      return;
+    case Stage::kSlots:
+      set_duty(parts_.workers, quorum::Duty::kNone);
+      rest_.emplace(parts_.workers, quorum::Work::kSlots);
+      return;
+    case Stage::kSession:
+      return request(
+          cluster::Change(cluster::EndSession{parts_.seat.session(), cluster::SessionEnd::kLeft}));
+    case Stage::kPeers:
+      left_at_ = parts_.seat.map()->index;
+      return parts_.calls.ask(others, quorum::Work::kSlots);
+    case Stage::kLinger: deadline_ = now + (others.empty() ? kLingerOfOnlyOwner : kLinger); return;
+    case Stage::kDone: return;
+  }
+}
+
+bool Departure::has_ended_stage() {
+  switch (stage_) {
+    case Stage::kLead: return open_requests_ == 0;
+    case Stage::kHome:
+    case Stage::kSlots: return rest_->is_reached();
+    case Stage::kSession: return parts_.seat.session() == cluster::SessionId{};
+    case Stage::kPeers:
+      return parts_.calls.awaited().empty() && parts_.seat.has_told_observers(left_at_);
+    case Stage::kLinger:
+    case Stage::kDone: return false;
+  }
+  return false;
+}
+
+bool Departure::gives_up_slots() const {
+  const cluster::SessionId own = parts_.seat.session();
+  return parts_.topology.has_replicas() && parts_.topology.map().sessions.contains(own) &&
+         parts_.seat.standing().in_touch &&
+         (has_successor_ || !other_owners(parts_.topology.map(), own).empty());
+}
+
+void Departure::request(group::Request request) {
+  ++open_requests_;
+  parts_.seat.request(std::move(request), [this](const group::Outcome&) { --open_requests_; });
+}
+
+void Departure::finish(base::Instant now) {
+  const bool kept_slots = stage_ > Stage::kLead && !gave_slots_;
+  // A session that has not ended serves its slots for as long as the process runs.
+  if (stage_ > Stage::kLead) set_duty(parts_.workers, quorum::Duty::kFull);
+  stage_ = Stage::kDone;
+  rest_.reset();
+  if (kept_slots) {
+    common::log_warn(
+        "slots not handed over: the cluster has not agreed in time; the other members take them as "
+        "after a crash");
+  }
+  gave_lead_ = gave_lead_ && !parts_.seat.standing().leads;
+  if (!gave_lead_ && !gave_slots_) return;
+  common::log_info("handed over",
+                   {{"lead", gave_lead_ ? "yes" : "no"},
+                    {"slots", gave_slots_ ? "yes" : "no"},
+                    {"ms", static_cast<uint64_t>((now - began_) / std::chrono::milliseconds(1))}});
+}
+
+}  // namespace quorate::process

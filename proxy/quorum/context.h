@@ -1,0 +1,96 @@
+// Context: the inputs that all parts of a coordinator read: the options, the time of the current
+// event, the replica table and the state of this process. Only Coordinator changes them.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "consensus/base/time.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/ownership/duty.h"
+
+namespace quorate::quorum {
+
+struct Options {
+  uint32_t worker = 0;   ///< this worker's number; it may own slots with slot % workers == worker
+  uint32_t workers = 1;  ///< the number of workers in this process
+  base::Duration request_timeout{};
+  uint64_t seed = 0;
+  cluster::PoolSerial pool{};
+  uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep checks per second
+  base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
+  uint64_t part_size = limits::kPartSize;  ///< approximate bytes per part of a large state
+  uint16_t lanes = limits::kLanes;         ///< the record keys that the home uses
+  /// The bound of each table that only saves work: known keys, spare buffers, a sweep's notes.
+  size_t cache_bytes = SIZE_MAX;
+  /// The approximate bound of the values that reads keep until a quorum has confirmed them.
+  size_t value_bytes = SIZE_MAX;
+
+  /// Returns the size above which neither a dump nor a part is read in one reply, or 0 for no
+  /// limit.
+  uint64_t largest_reply() const {
+    return value_bytes == SIZE_MAX
+               ? 0
+               : std::max<uint64_t>(value_bytes, part_size * limits::kPartsAtOnce);
+  }
+};
+
+struct Now {
+  base::Instant instant{};  ///< for deadlines
+  base::WallTime wall{};    ///< for the expiry of keys
+};
+
+class Context {
+ public:
+  explicit Context(const Options& options) : options_(options) {}
+
+  const Options& options() const { return options_; }
+  void set_sweep_rate(uint32_t rate) { options_.sweep_rate = rate; }
+  /// Returns true if the slot belongs to this worker whenever this process owns it.
+  bool is_for_this_worker(uint16_t slot) const {
+    return slot % options_.workers == options_.worker;
+  }
+  /// Returns the timeout of a forwarded command at the owner. The sender waits longer, so that it
+  /// still receives a definite outcome.
+  base::Duration guest_timeout() const { return options_.request_timeout * 3 / 4; }
+
+  void set_time(Now now) { now_ = now; }
+  base::Instant now() const { return now_.instant; }
+  int64_t wall_us() const { return now_.wall.count(); }
+  int64_t wall_ms() const { return wall_us() / 1000; }
+  bool has_expired(int64_t expires_at_ms) const {
+    return expires_at_ms != 0 && expires_at_ms <= wall_ms();
+  }
+
+  /// Returns the previous table, or nullptr.
+  std::shared_ptr<const cluster::ReplicaTable> adopt(
+      std::shared_ptr<const cluster::ReplicaTable> table, cluster::SessionId self) {
+    self_ = self;
+    return std::exchange(table_, std::move(table));
+  }
+  bool has_table() const { return table_ != nullptr; }
+  const cluster::ReplicaTable& table() const { return *table_; }
+  /// Returns the session of this process, or 0 if the group has not given it a session.
+  cluster::SessionId self() const { return self_; }
+  bool has_session() const { return self_ != cluster::SessionId{}; }
+
+  void set_duty(Duty duty) { duty_ = duty; }
+  bool is_leaving() const { return duty_ == Duty::kNone; }
+  bool may_be_home() const { return duty_ == Duty::kFull; }
+  void set_in_touch(bool is_in_touch) { is_in_touch_ = is_in_touch; }
+  /// Returns true if this process has contact with its group, so that the table is current.
+  bool is_in_touch() const { return is_in_touch_; }
+
+ private:
+  Options options_;
+  Now now_;
+  std::shared_ptr<const cluster::ReplicaTable> table_;
+  cluster::SessionId self_{};
+  Duty duty_ = Duty::kFull;
+  bool is_in_touch_ = true;
+};
+
+}  // namespace quorate::quorum

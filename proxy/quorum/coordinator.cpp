@@ -1,0 +1,182 @@
+#include "proxy/quorum/coordinator.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/assert.h"
+
+namespace quorate::quorum {
+
+Coordinator::Coordinator(const Options& options)
+    : context_(options),
+      operations_(context_, output_, counters_, *this),
+      timers_(context_, operations_),
+      requests_(context_, output_),
+      servers_(context_),
+      peers_(context_),
+      slots_(context_, output_, counters_, requests_, *this),
+      handover_(context_, output_, operations_, servers_, peers_, slots_, transactions_),
+      router_(context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this),
+      transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
+      schedule_(context_),
+      ledger_(context_, slots_, schedule_),
+      copy_watch_(context_, counters_, operations_, servers_, ledger_),
+      screener_(context_, output_, slots_, ledger_, suspects_),
+      scanner_(context_, counters_, operations_, requests_, slots_, schedule_, ledger_),
+      tombstones_(context_, counters_, operations_, requests_, slots_, schedule_, ledger_),
+      direct_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
+                     router_),
+      copier_(context_, counters_, operations_, requests_, slots_, scanner_, proposer_),
+      sender_(context_, counters_, requests_, servers_, copier_),
+      repairer_(operations_, slots_, ledger_, scanner_, copier_, sender_, proposer_, owner_reader_),
+      proposer_(context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_),
+      reconciler_(context_, counters_, operations_, timers_, servers_, copy_watch_, suspects_,
+                  proposer_),
+      checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, schedule_,
+               ledger_, scanner_, tombstones_, copier_, proposer_, reconciler_,
+               transactions_.lock_waits(), copy_watch_),
+      owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
+                    proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
+      executor_(context_, output_, counters_, operations_, servers_, slots_, router_, ledger_,
+                copy_watch_, repairer_, proposer_, owner_reader_, transactions_.lock_waits()),
+      sweeper_(context_, output_, counters_, operations_, slots_, schedule_, ledger_, copy_watch_,
+               scanner_, tombstones_, copier_),
+      scheduler_(counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
+                 proposer_, checker_, owner_reader_, transactions_),
+      dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, ledger_,
+                  copy_watch_, screener_, direct_reader_, copier_, sender_, proposer_,
+                  owner_reader_, sweeper_) {
+  ASSERT(options.workers > 0 && options.worker < options.workers);
+}
+
+Coordinator::~Coordinator() = default;
+
+void Coordinator::adopt(std::shared_ptr<const cluster::ReplicaTable> table, cluster::SessionId self,
+                        Now now) {
+  begin_event(now);
+  const bool is_new_session = self != context_.self();
+  const auto before = context_.adopt(std::move(table), self);
+  servers_.adopt();
+  if (before != nullptr) suspects_.adopt(*before, context_.table());
+  slots_.adopt(before.get(), is_new_session);
+  finish_event();
+}
+
+void Coordinator::submit(OperationId id, const redis::ReplicatedCommand& command, Now now) {
+  begin_event(now);
+  ASSERT(context_.has_table() && has_room() && !command.empty());
+  const Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
+  timers_.arm(Timer::kClientDeadline, operation, context_.options().request_timeout);
+  finish_event();
+}
+
+void Coordinator::on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen,
+                             Now now) {
+  begin_event(now);
+  router_.on_forward(id, command, seen);
+  finish_event();
+}
+
+void Coordinator::on_forward_reply(ForwardId id, End end, std::string_view reply, Now now) {
+  begin_event(now);
+  router_.on_forward_reply(id, end, reply);
+  finish_event();
+}
+
+void Coordinator::on_peer_lost(cluster::SessionId session, Now now) {
+  begin_event(now);
+  router_.on_peer_lost(session);
+  finish_event();
+}
+
+void Coordinator::on_peer_absent(cluster::SessionId session, Now now) {
+  begin_event(now);
+  peers_.mark_unreachable(session);
+  finish_event();
+}
+
+void Coordinator::on_answer(RequestId id, const acceptor::Answer& answer, Now now) {
+  begin_event(now);
+  dispatcher_.on_answer(id, answer);
+  finish_event();
+}
+
+void Coordinator::on_request_lost(RequestId id, bool certainly_not_sent, Now now) {
+  begin_event(now);
+  dispatcher_.on_request_lost(id, certainly_not_sent);
+  finish_event();
+}
+
+void Coordinator::on_time(Now now) {
+  begin_event(now);
+  scheduler_.on_time();
+  slots_.on_time();
+  handover_.on_time();
+  sweeper_.on_time();
+  transactions_.on_time();
+  finish_event();
+}
+
+base::Instant Coordinator::next_deadline() const {
+  return std::min({timers_.next_deadline(), slots_.next_deadline(), handover_.next_deadline(),
+                   schedule_.next_deadline(), transactions_.next_deadline()});
+}
+
+void Coordinator::set_duty(Duty duty, Now now) {
+  begin_event(now);
+  context_.set_duty(duty);
+  handover_.on_duty();
+  finish_event();
+}
+
+bool Coordinator::is_idle() const {
+  return operations_.empty() && (owned_slots() == 0 || !context_.has_table());
+}
+
+void Coordinator::carried_out() {
+  output_.clear();
+  if (operations_.has_any_ended()) operations_.recycle();
+  scanner_.carried_out();
+}
+
+Alarms Coordinator::alarms() const {
+  return {slots_.count_unowned(), suspects_.damage(context_.now()), transactions_.locked_key()};
+}
+
+void Coordinator::begin_event(Now now) {
+  ASSERT(output_.empty());  // otherwise this event could invalidate the output's views
+  context_.set_time(now);
+}
+
+void Coordinator::finish_event() {
+  if (copier_.has_waiting()) copier_.begin_next();
+  scheduler_.run_queues();
+  if (slots_.released().empty()) [[likely]]
+    return;
+  handover_.give_up_released();
+  scheduler_.run_queues();
+}
+
+void Coordinator::on_slot_owned(uint16_t slot) {
+  ledger_.on_slot_owned(slot);
+  handover_.on_slot_owned(slot);
+  router_.release_waiting(slot);
+}
+
+void Coordinator::on_slot_lost(uint16_t slot) {
+  copy_watch_.on_slot_lost(slot);
+  // If the higher term belongs to a session that has ended, no other proxy repairs the slot.
+  if (slots_.is_left_to_us(slot)) schedule_.want_pass_soon();
+  router_.release_waiting(slot);
+}
+
+void Coordinator::execute(Operation& operation) {
+  if (operation.command.is_coordinated() && transactions_.execute(operation)) return;
+  executor_.start(operation);
+}
+
+void Coordinator::on_sweep_operation_finished(const Operation& operation) {
+  scanner_.on_operation_finished(operation);
+}
+
+}  // namespace quorate::quorum

@@ -1,0 +1,179 @@
+// Coordinator: linearizable keys over unmodified Redis servers, for one worker and one replicated
+// pool. Commands, answers, forwards and time go in; Output comes out. Pure.
+//
+//   client  ─ submit ────►┌ reader: majority of identical versions  ┐─ asked ─► acceptors
+//   guest   ─ on_forward ►│ owner:  install, touch, propose, choose │◄ on_answer, on_request_lost
+//           ◄─ ended ─────└ else:   forwarded to the owner ─────────┘◄ on_forward_reply
+//
+// The coordinator owns and connects the parts listed at the end of the class. It knows nothing of
+// connections, of the clients' protocol or of Raft.
+//
+// Invariants: a version is only ever proposed with one state, and only under this worker's term. A
+// key has one proposal at a time, and its operations take effect in the order of submission. An
+// operation ends as kFailed only if no replica can have accepted it. Every queue has a bound
+// (limits.h).
+//
+// Only the worker calls the coordinator, and never from within another call. After each event the
+// worker carries out the output and calls carried_out().
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string_view>
+
+#include "backends/redis/quorum/replicated_command.h"
+#include "consensus/base/time.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/dispatcher.h"
+#include "proxy/quorum/executor.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/ownership/duty.h"
+#include "proxy/quorum/ownership/handover.h"
+#include "proxy/quorum/ownership/peers.h"
+#include "proxy/quorum/ownership/router.h"
+#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/proposal_sender.h"
+#include "proxy/quorum/proposer.h"
+#include "proxy/quorum/reads/direct_reader.h"
+#include "proxy/quorum/reads/owner_reader.h"
+#include "proxy/quorum/repair/copier.h"
+#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/key_checker.h"
+#include "proxy/quorum/repair/reconciler.h"
+#include "proxy/quorum/repair/repairer.h"
+#include "proxy/quorum/repair/scanner.h"
+#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/repair/sweeper.h"
+#include "proxy/quorum/repair/tombstones.h"
+#include "proxy/quorum/requests.h"
+#include "proxy/quorum/scheduler.h"
+#include "proxy/quorum/screener.h"
+#include "proxy/quorum/servers.h"
+#include "proxy/quorum/suspects.h"
+#include "proxy/quorum/timers.h"
+#include "proxy/quorum/transactions/transactions.h"
+
+namespace quorate::quorum {
+
+class Coordinator final : private Operations::Listener,
+                          private Slots::Listener,
+                          private Router::Listener {
+ public:
+  explicit Coordinator(const Options& options);
+  ~Coordinator();
+  Coordinator(const Coordinator&) = delete;
+  Coordinator& operator=(const Coordinator&) = delete;
+
+  /// Applies a new table or a new session. With session 0 the coordinator only reads and forwards.
+  void adopt(std::shared_ptr<const cluster::ReplicaTable> table, cluster::SessionId self, Now now);
+
+  /// Returns false if the caller must wait before it submits another command.
+  bool has_room() const { return operations_.count(Origin::kClient) < limits::kOperations; }
+  /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
+  /// table, and a command that is not empty. A command of several keys keeps no order with others.
+  void submit(OperationId id, const redis::ReplicatedCommand& command, Now now);
+  /// Starts a guest: a command that was forwarded to this worker as the slot's owner. The command
+  /// ends exactly once, in Output::guests_ended. `seen` is the sender's Output::Forwarded::seen.
+  void on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen, Now now);
+
+  /// Handles the outcome of a forward. Ignores an unknown id.
+  void on_forward_reply(ForwardId id, End end, std::string_view reply, Now now);
+  /// Handles a lost connection to a proxy. Writes that were forwarded to it end as unknown.
+  void on_peer_lost(cluster::SessionId session, Now now);
+  /// Marks a proxy as unreachable, because another worker could not forward to it.
+  void on_peer_absent(cluster::SessionId session, Now now);
+
+  /// Handles a server's answer. Ignores an unknown id.
+  void on_answer(RequestId id, const acceptor::Answer& answer, Now now);
+  /// Handles a request that will get no answer. `certainly_not_sent`: no byte of it was written.
+  void on_request_lost(RequestId id, bool certainly_not_sent, Now now);
+
+  /// Records a server's Redis release (redis::Identity). Produces no output.
+  void note_release(cluster::BackendSerial backend, uint32_t release) {
+    servers_.note_release(backend, release);
+  }
+  /// Records whether this process has contact with its group. Produces no output.
+  void note_in_touch(bool is_in_touch) { context_.set_in_touch(is_in_touch); }
+  /// Changes Options::sweep_rate. Produces no output.
+  void set_sweep_rate(uint32_t rate) { context_.set_sweep_rate(rate); }
+
+  void on_time(Now now);
+  /// Returns the time at which on_time() is due, or kNever.
+  base::Instant next_deadline() const;
+
+  void set_duty(Duty duty, Now now);
+  /// Returns true if this work has ended wherever this worker gives it up: in the released slots
+  /// (Slot::is_released), and as far as the duty demands. The next owner may then begin.
+  bool is_at_rest(Work work) const { return handover_.is_at_rest(work); }
+  /// Returns true if this worker owns no slot and has no operation in progress.
+  bool is_idle() const;
+
+  const Output& output() const { return output_; }
+  /// Clears the output. Its views become invalid.
+  void carried_out();
+
+  const Counters& counters() const { return counters_; }
+  /// Returns the number of slots that this worker owns with an installed term.
+  uint32_t owned_slots() const { return slots_.count_owned(); }
+  Alarms alarms() const;
+  SweepProgress sweep_progress() const { return sweeper_.progress(); }
+
+ private:
+  void begin_event(Now now);
+  void finish_event();
+
+  void on_slot_owned(uint16_t slot) override;
+  void on_slot_lost(uint16_t slot) override;
+  void execute(Operation& operation) override;
+  void on_sweep_operation_finished(const Operation& operation) override;
+
+  Context context_;
+  Output output_;
+  Counters counters_;
+
+  // Ownership and routing. These parts reach the parts below only through their listeners.
+  Operations operations_;
+  Timers timers_;
+  Requests requests_;
+  Servers servers_;
+  Peers peers_;
+  Slots slots_;
+  Handover handover_;
+  Router router_;
+
+  // Commands of several keys. Their steps are operations like all others.
+  Transactions transactions_;
+
+  // The condition of the replicas.
+  SweepSchedule schedule_;
+  SweepLedger ledger_;
+  CopyWatch copy_watch_;
+  Suspects suspects_;
+  Screener screener_;
+  Scanner scanner_;
+  Tombstones tombstones_;
+
+  // The steps of an operation. They pass the operation to each other (executor.h).
+  DirectReader direct_reader_;
+  Copier copier_;
+  ProposalSender sender_;
+  Repairer repairer_;
+  Proposer proposer_;
+  Reconciler reconciler_;
+  KeyChecker checker_;
+  OwnerReader owner_reader_;
+  Executor executor_;
+
+  // The parts that turn time and answers into steps.
+  Sweeper sweeper_;
+  Scheduler scheduler_;
+  Dispatcher dispatcher_;
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,231 @@
+#include "proxy/quorum/executor.h"
+
+#include <cstdint>
+#include <utility>
+
+#include "consensus/base/version.h"
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/mutation.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/router.h"
+#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/proposer.h"
+#include "proxy/quorum/reads/owner_reader.h"
+#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/repairer.h"
+#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/replica_set.h"
+#include "proxy/quorum/servers.h"
+#include "proxy/quorum/transactions/lock_waits.h"
+#include "proxy/quorum/transactions/step_plan.h"
+
+namespace quorate::quorum {
+
+Executor::Executor(const Context& context, Output& output, Counters& counters,
+                   Operations& operations, const Servers& servers, Slots& slots, Router& router,
+                   SweepLedger& ledger, CopyWatch& copy_watch, Repairer& repairer,
+                   Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      operations_(operations),
+      servers_(servers),
+      slots_(slots),
+      router_(router),
+      ledger_(ledger),
+      copy_watch_(copy_watch),
+      repairer_(repairer),
+      proposer_(proposer),
+      owner_reader_(owner_reader),
+      lock_waits_(lock_waits) {}
+
+void Executor::start(Operation& operation) {
+  const uint16_t slot = operation.key->slot;
+  operation.attempt = {.term = slots_[slot].term};
+  if (operation.command.is_read()) return owner_reader_.touch(operation);
+  if (!is_base_cached(operation) &&
+      (operation.command.needs_base() || may_be_locked(*operation.key))) {
+    return owner_reader_.touch(operation);
+  }
+  // Read first if the quorum seems lost: the write then fails for certain instead of ending
+  // unknown.
+  if (servers_.seems_without_quorum(slot)) return owner_reader_.touch(operation);
+  make_plan(operation);
+}
+
+void Executor::reply_to_read(Operation& operation, acceptor::Meta meta, std::string_view value) {
+  if (!meta.present() && operation.command.id() == wire::RedisCommand::kWatch) {
+    meta.version = {operation.attempt.term, slots_.counter()};
+    absent_keys_.note_absent(operation.key->hash, meta.version);
+  }
+  operation.reply.clear();
+  operation.command.finish_read(meta, value, context_.wall_ms(), operation.reply);
+  if (!operation.caller.is_answered) operations_.succeed(operation);
+  operations_.finish(operation);
+}
+
+void Executor::make_plan(Operation& operation, std::string_view read_reply) {
+  const Key& key = *operation.key;
+  redis::BaseState base = is_base_cached(operation) ? key.base : redis::BaseState{};
+  if (const auto watched = operation.command.watched()) {
+    base.stayed_absent = watched->version.term == operation.attempt.term &&
+                         absent_keys_.is_absent_since(key.hash, watched->version);
+  }
+  const bool needs_base = operation.command.needs_base();
+  const redis::TransactionId* holder = base.holder();
+  const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
+  if (needs_base && base.present() && context_.has_expired(base.expires_at_ms) && !is_kept) {
+    operation.attempt.is_plan_made = false;
+    return proposer_.propose_deleted(operation, Purpose::kExpire);
+  }
+  if (holder != nullptr && lock_waits_.blocks(operation, *holder)) return;
+  if (operation.command.is_coordinated()) [[unlikely]] {
+    plan_step(operation.command, base, read_reply, operation.plan);
+  } else {
+    operation.command.plan(base, read_reply, context_.wall_ms(), operation.plan);
+  }
+  operation.attempt.is_plan_made = true;
+  switch (operation.plan.kind) {
+    case redis::Plan::Kind::kReply:
+      if (!operation.attempt.has_touched && !mutated(Mutation::kReplyWithoutConfirmation)) {
+        operation.attempt.is_plan_made = false;
+        return owner_reader_.touch(operation);
+      }
+      if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
+      operation.reply.assign(operation.plan.reply);
+      if (!operation.caller.is_answered) operations_.succeed(operation);
+      return operations_.finish(operation);
+    case redis::Plan::Kind::kRead: return owner_reader_.touch(operation);
+    case redis::Plan::Kind::kFull:
+      operation.state.form = operation.plan.form;
+      operation.state.type = operation.plan.type;
+      operation.state.expires_at_ms = operation.plan.expires_at_ms;
+      operation.state.recorded.clear();
+      operation.state.payload.assign(operation.plan.payload);
+      return proposer_.propose_full(operation, Purpose::kClient);
+    case redis::Plan::Kind::kDelta:
+    case redis::Plan::Kind::kState: return proposer_.propose_delta(operation);
+  }
+}
+
+void Executor::on_chosen(Operation& operation) {
+  const Proposal& proposal = operation.proposal;
+  Key& key = *operation.key;
+  if (operation.attempt.damage.is_loss) copy_watch_.note_lost_key(key.name);
+  operation.attempt.damage = {};
+  operation.result.version = proposal.version;
+  if (operation.result.present()) absent_keys_.note_made(key.hash);
+  if (!slots_.is_term_over(operation)) {
+    key.base = operation.result;
+    key.known_term = operation.attempt.term;
+    key.is_known = true;
+    const bool is_locked = key.base.holder() != nullptr && !mutated(Mutation::kLockedNamesNotKept);
+    slots_.locked_keys().note(key.slot, key.name, is_locked);
+  } else {
+    key.is_known = false;
+  }
+  const PlaceMask lagging = operation.behind();
+  if (operation.is_sweep()) return repairer_.start(operation, lagging);
+  if (proposal.purpose != Purpose::kClient) {
+    if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
+    if (operation.caller.is_answered) return operations_.finish(operation);
+    if (slots_.is_term_over(operation)) return give_up(operation);
+    operation.attempt.has_touched = true;
+    if (operation.command.is_read()) {
+      ledger_.note_missed(key.slot, lagging);
+      return owner_reader_.touch(operation);
+    }
+    operation.attempt.is_plan_made = false;
+    return make_plan(operation);
+  }
+  ++counters_.writes;
+  if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
+  if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
+  if (!slots_.is_term_over(operation)) ledger_.note_write(operation);
+  if (!operation.caller.is_answered) {
+    if (proposal.has_reply) {
+      operations_.succeed(operation);
+    } else {
+      operations_.answer_unknown(operation);  // applied, but the command's result is lost
+    }
+  }
+  if (lagging == 0) return operations_.finish(operation);
+  repairer_.start(operation, lagging);
+}
+
+void Executor::restart(Operation& operation) {
+  abandon_withdrawal(operation);
+  const bool is_wanted = !operation.caller.is_answered || operation.is_sweep();
+  if (operation.attempt.damage.torn != 0 && is_wanted) return touch_torn(operation);
+  operation.key->is_known = false;
+  if (operation.caller.is_answered) return operations_.finish(operation);
+  operation.proposal.has_reply = false;
+  router_.run_here(operation);
+}
+
+void Executor::give_up(Operation& operation) {
+  abandon_withdrawal(operation);
+  operations_.set_executing(operation, false);
+  if (operation.caller.is_answered) return operations_.finish(operation);
+  if (operation.proposal.purpose != Purpose::kClient || is_certainly_unapplied(operation)) {
+    operation.proposal.has_reply = false;
+    return router_.route_later(operation);
+  }
+  operations_.answer_unknown(operation);
+  operations_.finish(operation);
+}
+
+void Executor::withdraw(Operation& operation, PlaceMask full) {
+  operation.key->is_known = false;
+  ledger_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
+  // A replica may have the command's result, so the command must not run again.
+  if (operation.proposal.purpose == Purpose::kClient) {
+    operation.attempt.is_withdrawing_command = true;
+  }
+  // Full replicas with different states would refuse each other's states without end.
+  if (std::exchange(operation.attempt.has_withdrawn, true)) return reroute(operation);
+  ++counters_.withdrawals;
+  owner_reader_.withdraw(operation, full);
+}
+
+void Executor::on_withdrawn(Operation& operation) {
+  if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
+  ledger_.note_missed(operation.key->slot, operation.behind());
+  operations_.finish(operation);
+}
+
+void Executor::abandon_withdrawal(Operation& operation) {
+  if (!operation.attempt.is_withdrawing_command || operation.caller.is_answered) return;
+  // A lock that appears later changes no value, and whoever meets it ends it.
+  if (operation.command.step().kind == redis::Step::Kind::kLock) {
+    return operations_.fail(operation, operation.refusal);
+  }
+  operations_.answer_unknown(operation);
+}
+
+void Executor::reroute(Operation& operation) {
+  abandon_withdrawal(operation);
+  operations_.set_executing(operation, false);
+  if (operation.caller.is_answered) return operations_.finish(operation);
+  router_.route_later(operation);
+}
+
+bool Executor::is_base_cached(const Operation& operation) {
+  const Key& key = *operation.key;
+  return key.is_known &&
+         (key.known_term == operation.attempt.term || mutated(Mutation::kKeepCache));
+}
+
+bool Executor::may_be_locked(const Key& key) const {
+  return slots_.locked_keys().contains(key.slot, key.name) &&
+         !mutated(Mutation::kBlindWriteIgnoresLocks);
+}
+
+void Executor::touch_torn(Operation& operation) {
+  operation.key->is_known = false;
+  operation.proposal.has_reply = operation.attempt.is_plan_made = false;
+  operation.attempt.damage.is_suspected = true;
+  owner_reader_.touch(operation);
+}
+
+}  // namespace quorate::quorum

@@ -1,0 +1,138 @@
+// Every bound and every delay of replication that is not a setting.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+
+#include "consensus/base/time.h"
+
+namespace quorate::quorum::limits {
+
+/// The most client operations per worker and pool; further clients wait. Guests have a separate
+/// limit of this size, so that two proxies that forward to each other cannot starve each other.
+inline constexpr uint32_t kOperations = 32'768;
+/// The most idle keys whose state an owner caches.
+inline constexpr uint32_t kKnownKeys = 131'072;
+inline constexpr size_t kKnownKeyBytes = 1024;  ///< a key with a longer name is not cached
+/// An operation frees buffers above this size when it ends.
+inline constexpr size_t kWarmBytes = size_t{64} * 1024;
+/// While the free operations keep kSpareBytes together, that size is kSmallBufferBytes instead.
+inline constexpr size_t kSpareBytes = size_t{4} << 20;
+inline constexpr size_t kSmallBufferBytes = 256;
+/// A value up to this size is always taken, because the number of operations is bounded.
+inline constexpr size_t kSmallValueBytes = size_t{8} * 1024;
+/// A direct read goes to the slot's owner after this many rounds without the value.
+inline constexpr uint32_t kDirectAttempts = 3;
+/// The pause between installs of a slot doubles at most this many times.
+inline constexpr uint32_t kLargestBackoffShift = 5;
+/// An owner that gets many slots installs this many at a time, unless a command needs a slot. The
+/// clients' commands would otherwise wait behind thousands of installs, on every server.
+inline constexpr size_t kInstallsAtOnce = 32;
+/// After this time the next installs begin, even if the running ones are stuck.
+inline constexpr base::Duration kInstallPatience = std::chrono::milliseconds(100);
+/// From this bump on, the owner asks for a new configuration, so that bumps never overflow.
+inline constexpr uint16_t kBumpsUsedUp = 65'000;
+
+/// A read asks the remaining replicas after this time.
+inline constexpr base::Duration kHedgeDelay = std::chrono::milliseconds(10);
+/// A read asks a second replica for the value after this time. The delay grows for further
+/// replicas.
+inline constexpr base::Duration kValueDelay = std::chrono::milliseconds(50);
+/// The pause before a retry.
+inline constexpr base::Duration kRetryDelay = std::chrono::milliseconds(20);
+/// The pause before a forward, which may be large, is retried on a connection that was full.
+inline constexpr base::Duration kNoRoomDelay = std::chrono::milliseconds(100);
+/// An owner that the group has not recorded repeats its wish after this time.
+inline constexpr base::Duration kWishAgain = std::chrono::seconds(2);
+/// The shortest pause between two offers of a slot whose owner reaches no quorum. The pause doubles
+/// after each failed offer, at most kLargestWishShift times.
+inline constexpr base::Duration kWishAwayPause = std::chrono::seconds(30);
+inline constexpr uint32_t kLargestWishShift = 2;
+/// The longest time for which an owner keeps a released slot, to finish its operations there.
+inline constexpr base::Duration kReleaseTime = std::chrono::seconds(2);
+/// A replica that lost a request is asked last for this time.
+inline constexpr base::Duration kAvoidDelay = std::chrono::milliseconds(500);
+/// An unreachable proxy receives no forwards for this time, unless no other proxy is available.
+inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(1000);
+/// The retries of a stuck proposal before the owner raises its own term. The owner does so only if
+/// no client waits for the proposal and a quorum answers.
+inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
+
+/// The approximate size of one part of a large value, in bytes of server memory. A part blocks
+/// a server for a few milliseconds at most.
+inline constexpr uint64_t kPartSize = 256u << 10;
+/// A state up to the size of this many parts is sent whole. From 1/256 of that size on, a script
+/// travels as its effects (acceptor::Delta::largest_whole).
+inline constexpr uint64_t kPartsAtOnce = 2;
+/// The most elements in a part.
+inline constexpr uint32_t kPartElements = 300;
+/// This many copies in a row may yield to a client's write. The next copy runs to its end.
+inline constexpr uint32_t kCopiesGivenUp = 3;
+
+// ---- Transactions.
+
+/// The number of record keys, and so the most transactions that run at a time. It is part of the
+/// format: an id names its lane modulo this number.
+inline constexpr uint16_t kLanes = 256;
+/// No further transaction begins once the running ones have this many arguments together.
+inline constexpr size_t kTransactionWeight = 32'768;
+/// The most bytes of replies that one transaction collects; less if memory is limited.
+inline constexpr size_t kTransactionReplyBytes = size_t{512} << 20;
+/// A value that RENAME has read is held about so many times on its way to the record.
+inline constexpr size_t kCopiesOfMovedValue = 8;
+/// An attempt is given up if none of its steps ends for this time. The time doubles with each
+/// attempt, at most kLargestPatienceShift times.
+inline constexpr base::Duration kLockPatience = std::chrono::milliseconds(200);
+inline constexpr uint32_t kLargestPatienceShift = 3;
+/// Steps that end locks have this many further places among the guests, whose commands may be
+/// waiting for these very steps.
+inline constexpr uint32_t kGuestsThatEndLocks = 32'768;
+/// The operator is told of a confirm that has been failing for this long.
+inline constexpr base::Duration kConfirmAlarmDelay = std::chrono::seconds(2);
+/// The longest pause between two questions about one lock.
+inline constexpr base::Duration kLongestAskPause = std::chrono::milliseconds(100);
+/// A worker asks about no lock while it runs this many steps.
+inline constexpr uint32_t kStepsWithAsks = 131'072;
+
+// ---- Lists of keys.
+
+/// The approximate maximum of keys in one SCAN reply.
+inline constexpr int64_t kScanPart = 10'000;
+/// The most keys that all running KEYS and DBSIZE commands of a worker may hold together.
+inline constexpr size_t kListedKeys = 4'000'000;
+
+// ---- Sweeps.
+
+/// Keys per second, for each worker and pool.
+inline constexpr uint32_t kSweepRate = 20'000;
+/// The most keys that a sweep works on at a time.
+inline constexpr uint32_t kSweepKeys = 64;
+/// The approximate number of keys in one answer to a scan.
+inline constexpr uint32_t kScanCount = 100;
+/// The most keys that a pass remembers as checked. Further keys are checked once for each replica
+/// that lists them.
+inline constexpr uint32_t kCheckedKeys = 1'000'000;
+/// The most tombstones that a pass drops. The next pass drops the rest.
+inline constexpr uint32_t kTombstones = 65'536;
+/// The most attempts to repair one key in a pass.
+inline constexpr uint8_t kSweepRounds = 6;
+/// A key is left to the next pass after this many errors from servers.
+inline constexpr uint8_t kFailedCopies = 2;
+/// A server is left out of the pass after this many failed scans in a row.
+inline constexpr uint8_t kScanFailures = 3;
+/// A check waits this long for a replica's answer.
+inline constexpr base::Duration kSweepPatience = std::chrono::milliseconds(250);
+/// The first pause between passes while slots move or have never been swept.
+inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
+/// The default pause before other passes. The pause grows while a replica stays incomplete.
+inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
+/// The longest pause between passes, even if no difference is known.
+inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);
+/// The rest after a pass, as a multiple of its duration. Whole passes thus run at most about a
+/// tenth of the time. kLongestSweepPause caps the rest.
+inline constexpr int kSweepRest = 9;
+/// A pass waits this long for earlier proposals, then leaves their slots out.
+inline constexpr base::Duration kDrainTime = std::chrono::seconds(2);
+
+}  // namespace quorate::quorum::limits

@@ -1,0 +1,100 @@
+// Planted faults of replication, which show that the tests would notice such bugs
+// (consensus/base/mutation.h). The numbers continue after the group's faults.
+#pragma once
+
+#include "consensus/group/mutation.h"
+
+namespace quorate::quorum {
+
+enum class Mutation : uint8_t {
+  kNone = static_cast<uint8_t>(group::Mutation::kEnd),
+  // Proposals.
+  kReuseVersion,          // M1
+  kContinueFromOldState,  // M7
+  kAckBeforeMajority,
+  kCountMissingAsAccepted,
+  kApplyAgain,
+  kFailedThoughMissing,
+  kFailedThoughAccepted,
+  kReplyWithoutConfirmation,
+  kErrorFromOne,
+  kReplyFromAnyMember,
+  kWithdrawThoughMissing,
+  kResultOfLostAnswer,
+  // Owners.
+  kKeepCache,      // M8
+  kFirstTouchAny,  // M11
+  kFirstTouchWithoutTerm,
+  kSelfBumpWithoutTerm,
+  kSkipInstallOfNewMembers,
+  kForgetSettlement,
+  kServeExpired,
+  kExpireWithoutCommit,
+  kLeaveVacant,
+  kSkipPatrol,
+  // One bad server.
+  kBelieveAnyFence,
+  kBelieveAnyVersion,
+  kDeleteOnOneWord,
+  // Reads.
+  kMaximumOfMajority,  // M4
+  kReadOne,
+  kBlankIsOld,
+  kReaderIgnoresConfiguration,  // M23
+  kReadOvertakesWrite,
+  kReadsOutOfOrder,
+  // Forwards.
+  kLostForwardIsFailed,
+  kForwardAgain,
+  kHopTwice,
+  // Joint phases.
+  kSkipJoint,  // M24
+  // Sweeps.
+  kSkipSweep,           // M20
+  kFloorThoughLacking,  // M5
+  kForgetWithoutFloor,  // M10
+  kFloorBeforeDrained,  // M12: an open proposal may be below the floor
+  kEndMoveBeforeComplete,
+  // Transactions.
+  kCommitUnderAnyTerm,
+  kSettleWithoutWriting,
+  kSettleWithoutRenewal,
+  kOutcomeBeforeSettling,
+  kOutcomeByDeposedHome,
+  kEndAnyLock,
+  kReconcileDropsLock,
+  kLockTakenForGranted,
+  kUnknownCommitIsFailed,
+  kReleaseBeforeConfirmed,
+  kReadIgnoresLock,
+  kLookIgnoresLock,
+  kBreakLockWithoutAsking,
+  kBlindWriteIgnoresLocks,
+  kLockedNamesNotKept,
+  kInstallIgnoresLockedNames,
+  kNoSecondLook,
+  kSecondLookNotCompared,
+  kExpireLockedKey,
+  kStepsWaitInQueue,
+  kPublishBeforeCommit,
+  // The acceptor (in the simulator's model).
+  kNoFloorCheck,        // M2
+  kNoBaseCheck,         // M3
+  kNoHighWater,         // M6
+  kNoIncarnationCheck,  // M22
+  kPartOfAnyVersion,
+  kAdoptAnything,
+  kCopyWithoutName,
+  kForgetLock,
+  kKeepHalfOfEffects,
+  kEffectsOnAnyBase,
+  // The servers (in the simulator's world).
+  kNoProcessCheck,  // M22: a new connection does not check the server's identity
+  kAdmitEvicting,
+  kAdmitForeign,
+  kEnd,
+};
+
+using base::mutated;
+
+}  // namespace quorate::quorum

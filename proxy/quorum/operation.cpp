@@ -1,0 +1,25 @@
+#include "proxy/quorum/operation.h"
+
+#include "proxy/quorum/mutation.h"
+
+namespace quorate::quorum {
+
+bool runs_on_one(const Operation& operation) {
+  return operation.proposal.kind == Proposal::Kind::kCommand &&
+         operation.plan.kind == redis::Plan::Kind::kState;
+}
+
+bool is_certainly_unapplied(const Operation& operation) {
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    const bool missing =
+        vote.may_have_accepted || vote.kind == Vote::Kind::kMissing || vote.is_outstanding;
+    if (missing && !mutated(Mutation::kFailedThoughMissing)) return false;
+    if (vote.kind == Vote::Kind::kAccepted && !mutated(Mutation::kFailedThoughAccepted)) {
+      return false;
+    }
+  }
+  return true;
+}
+
+}  // namespace quorate::quorum

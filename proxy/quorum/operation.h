@@ -1,0 +1,174 @@
+// Operation: one command in progress (stages.h). Operations are reused and keep their buffers.
+//
+// If a replica may have accepted its proposal, an operation holds its key until the proposal is
+// chosen, a quorum has refused it for good, or the term ends. The client may have received its
+// reply long before.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string>
+
+#include "backends/redis/quorum/replicated_command.h"
+#include "consensus/base/assert.h"
+#include "consensus/base/version.h"
+#include "proxy/quorum/proposal.h"
+#include "proxy/quorum/replica_set.h"
+#include "proxy/quorum/stages.h"
+#include "proxy/quorum/vote.h"
+
+namespace quorate::quorum {
+
+struct Key;
+
+/// Identifies an operation while it is in progress.
+struct OperationRef {
+  uint32_t index = 0;
+  uint32_t generation = 0;  ///< 0 refers to no operation
+};
+
+enum class Origin : uint8_t {
+  kClient,
+  kGuest,  ///< another worker or proxy has forwarded the command
+  kSweep,  ///< a sweep checks the key; no client waits for a reply
+  kStep,   ///< a transaction of this worker needs the step (transactions/steps.h)
+};
+
+struct Operation {
+  struct Caller {
+    uint64_t id = 0;  ///< an OperationId, a GuestId or a Ticket
+    Origin origin = Origin::kClient;
+    bool is_answered = false;
+  };
+  /// The history of a direct read, over all its rounds.
+  struct Direct {
+    uint8_t attempts = 0;
+    bool must_restart = false;   ///< an earlier operation on the key may have seen a newer state
+    bool was_restarted = false;  ///< the read has started again at the front of its queue
+  };
+  /// Findings about torn copies of the key (reconciler.h).
+  struct Damage {
+    PlaceMask torn = 0;         ///< replicas that have answered TORN to a proposal
+    bool is_suspected = false;  ///< the key is reconciled even if the metas agree
+    bool is_loss = false;       ///< the proposal gives up the newest value
+  };
+  /// The owner's attempt to execute the command under one term.
+  struct Attempt {
+    base::Term term;
+    bool has_touched = false;             ///< a quorum has confirmed the key's state
+    bool is_plan_made = false;            ///< `plan` fits the current base state
+    bool has_withdrawn = false;           ///< a withdrawal has begun (proposer.h)
+    bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
+    Damage damage{};
+  };
+  /// The progress of a sweep's check.
+  struct Check {
+    uint8_t rounds = 0;         ///< attempts to write the state again
+    uint8_t failed_copies = 0;  ///< errors that servers have returned
+    PlaceMask in_sync = 0;      ///< the result: replicas that have the newest state
+  };
+
+  // Operations maintains these fields.
+  uint32_t index = 0;
+  uint32_t generation = 0;
+  Key* key = nullptr;
+  Operation* next = nullptr;  ///< in the key's queue
+  bool is_executing = false;  ///< see Operations::set_executing()
+  size_t command_room = 0;    ///< the largest command since `command` was last freed
+  size_t value_bytes = 0;     ///< see Operations::take_value()
+  size_t spare_bytes = 0;     ///< the size of its buffers while the operation is free
+
+  // enter() sets these fields.
+  bool is_retry_armed = false;
+  uint32_t step = 0;  ///< answers and timers of an earlier step are late
+  OperationStage stage;
+
+  // These records span several stages. begin() resets each record as a whole.
+  Caller caller;
+  Direct direct;
+  Check check;
+  Attempt attempt;
+  Proposal proposal;
+
+  // These buffers keep their memory. A stage fills a buffer before it reads the buffer.
+  ReplicaSet set;
+  std::array<Vote, kMaxPlaces> votes;
+  std::array<redis::Mark, kMaxPlaces> marks;  ///< see Vote::has_mark
+  redis::ReplicatedCommand command;
+  redis::Plan plan;
+  StateCopy state;
+  EffectsCopy effects;
+  redis::BaseState result;  ///< the meta of the proposed version
+  std::string read_reply;
+  std::string refusal;  ///< a server's error, without the leading '-'
+  std::string reply;
+
+  void begin(Origin origin, uint64_t id, const redis::ReplicatedCommand& new_command) {
+    enter<Queued>();
+    caller = {id, origin};
+    direct = {};
+    check = {};
+    attempt = {};
+    proposal = {};
+    command = new_command;
+    reply.clear();
+  }
+
+  /// Begins a new step. References to the previous stage become invalid.
+  template <class Stage>
+  Stage& enter() {
+    ++step;
+    is_retry_armed = false;
+    return stage.emplace<Stage>();
+  }
+  template <class Stage>
+  bool is() const {
+    return std::holds_alternative<Stage>(stage);
+  }
+  template <class Stage>
+  Stage& as() {
+    ASSERT(is<Stage>());
+    return std::get<Stage>(stage);
+  }
+  ReadRound& round() { return is<Reading>() ? as<Reading>().round : as<Touching>().round; }
+  Fetch& fetch() { return is<Proposing>() ? as<Proposing>().fetch : as<Repairing>().fetch; }
+
+  OperationRef ref() const { return {index, generation}; }
+  bool is_sweep() const { return caller.origin == Origin::kSweep; }
+
+  /// Returns the transaction whose lock the replica has reported, or nullptr.
+  const redis::TransactionId* holder_at(uint8_t place) const {
+    return votes[place].has_mark && marks[place].is_lock() ? &marks[place].holder : nullptr;
+  }
+
+  PlaceMask voted(Vote::Kind kind) const {
+    unsigned mask = 0;
+    for (uint8_t i = 0; i < set.count; ++i) {
+      if (votes[i].kind == kind) mask |= 1u << i;
+    }
+    return static_cast<PlaceMask>(mask);
+  }
+  PlaceMask outstanding() const {
+    unsigned mask = 0;
+    for (uint8_t i = 0; i < set.count; ++i) {
+      if (votes[i].is_outstanding) mask |= 1u << i;
+    }
+    return static_cast<PlaceMask>(mask);
+  }
+  /// Returns the replicas that need the whole state or a new version before they can accept.
+  PlaceMask behind() const {
+    return static_cast<PlaceMask>(voted(Vote::Kind::kLagging) | voted(Vote::Kind::kOutran));
+  }
+  /// Returns the replicas that have the proposed state and may still be asked for it.
+  PlaceMask untried_sources() {
+    return static_cast<PlaceMask>(voted(Vote::Kind::kAccepted) & ~fetch().tried);
+  }
+};
+
+/// Returns true if only one replica may run the command under the proposed version.
+bool runs_on_one(const Operation& operation);
+
+/// Returns true if no replica can have accepted the proposal.
+bool is_certainly_unapplied(const Operation& operation);
+
+}  // namespace quorate::quorum

@@ -1,0 +1,270 @@
+#include "proxy/quorum/operations.h"
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "consensus/base/assert.h"
+#include "consensus/base/release.h"
+#include "consensus/ring/hash.h"
+#include "proxy/quorum/mutation.h"
+
+namespace quorate::quorum {
+
+namespace {
+
+/// Returns nullptr if `test` holds for none of the steps that have passed the queue and wait behind
+/// the key's first operation. Otherwise takes the first such step out of the queue.
+template <class Test>
+Operation* take_waiting_step(Key& key, Test test) {
+  key.may_have_steps = false;
+  for (Operation* before = key.first; before->next != key.unstarted; before = before->next) {
+    Operation& step = *before->next;
+    if (!step.command.step().passes_queue() || !step.is<Inconclusive>()) continue;
+    key.may_have_steps = true;
+    if (!test(step.command.step())) continue;
+    before->next = step.next;
+    if (key.last == &step) key.last = before;
+    return &step;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+Operations::Operations(const Context& context, Output& output, Counters& counters,
+                       Listener& listener)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      listener_(listener),
+      executing_(cluster::kSlots) {}
+
+Operation& Operations::add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command) {
+  if (free_.empty()) {
+    pool_.push_back(std::make_unique<Operation>());
+    pool_.back()->index = static_cast<uint32_t>(pool_.size() - 1);
+    free_.push_back(pool_.back()->index);
+  }
+  Operation& operation = *pool_[free_.back()];
+  free_.pop_back();
+  spare_bytes_ -= operation.spare_bytes;
+  operation.command_room = std::max(operation.command_room, command.size());
+  if (++operation.generation == 0) operation.generation = 1;
+  operation.begin(origin, id, command);
+  ++counts_[static_cast<size_t>(origin)];
+  const std::string_view name = operation.command.key();
+  enqueue(operation, command.is_coordinated()
+                         ? keys_.make_private(name, context_.table().slot_of(name))
+                         : key_of(name));
+  return operation;
+}
+
+Operation* Operations::find(OperationRef ref) {
+  if (ref.generation == 0 || ref.index >= pool_.size()) return nullptr;
+  Operation* operation = pool_[ref.index].get();
+  return operation->generation == ref.generation && !operation->is<Unused>() ? operation : nullptr;
+}
+
+void Operations::set_executing(Operation& operation, bool is_executing) {
+  if (operation.is_executing == is_executing) return;
+  operation.is_executing = is_executing;
+  uint32_t& executing = executing_[operation.key->slot];
+  executing = is_executing ? executing + 1 : executing - 1;
+}
+
+bool Operations::take_value(Operation& operation, size_t bytes) {
+  if (bytes <= limits::kSmallValueBytes) return true;
+  if (value_bytes_ - operation.value_bytes > context_.options().value_bytes) {
+    // A key's reads end in order. The first read must go on if the later reads keep values.
+    const Operation* later = operation.key->first == &operation ? operation.next : nullptr;
+    while (later != nullptr && later->value_bytes == 0) later = later->next;
+    if (later == nullptr) return false;
+  }
+  value_bytes_ += bytes - std::exchange(operation.value_bytes, bytes);
+  return true;
+}
+
+void Operations::answer(Operation& operation, End end) {
+  const std::string_view reply = operation.reply;
+  ASSERT(!operation.caller.is_answered);
+  ASSERT(!reply.empty());
+  operation.caller.is_answered = true;
+  if (operation.caller.origin == Origin::kStep) [[unlikely]]
+    return step_results_.push_back({&operation, end, reply});
+  if (end == End::kFailed) ++counters_.failed_ends;
+  if (end == End::kUnknown) ++counters_.unknown_ends;
+  if (operation.caller.origin == Origin::kClient) {
+    output_.ended.push_back({OperationId{operation.caller.id}, end, reply});
+  } else {
+    output_.guests_ended.push_back({GuestId{operation.caller.id}, end, reply});
+  }
+}
+
+void Operations::succeed(Operation& operation) { answer(operation, End::kSucceeded); }
+
+void Operations::succeed_direct_read(Operation& operation) {
+  answer(operation, End::kSucceeded);
+  if (operation.caller.origin == Origin::kClient)
+    output_.ended.back().found = operation.as<Ready>().found;
+}
+
+void Operations::fail(Operation& operation, std::string_view why) {
+  operation.reply.assign("-").append(why).append("\r\n");
+  answer(operation, End::kFailed);
+}
+
+void Operations::answer_unknown(Operation& operation) {
+  operation.reply = "-INDETERMINATE write outcome unknown";
+  if (!operation.proposal.version.is_zero()) {
+    operation.reply += " " + base::to_string(operation.proposal.version);
+  }
+  operation.reply += "\r\n";
+  answer(operation, End::kUnknown);
+}
+
+void Operations::finish(Operation& operation) {
+  ASSERT(operation.caller.is_answered);
+  if (operation.is_sweep()) listener_.on_sweep_operation_finished(operation);
+  operation.enter<Ready>();
+  wake(*operation.key);
+}
+
+void Operations::end_with(Operation& operation, End end, std::string_view reply) {
+  operation.reply.assign(reply);
+  answer(operation, end);
+  finish(operation);
+}
+
+void Operations::recycle() {
+  for (const uint32_t index : ended_) {
+    Operation& operation = *pool_[index];
+    value_bytes_ -= std::exchange(operation.value_bytes, 0);
+    const size_t most_spare = std::min(limits::kSpareBytes, context_.options().cache_bytes);
+    const size_t most = spare_bytes_ < most_spare ? limits::kWarmBytes : limits::kSmallBufferBytes;
+    if (operation.command_room > most) {
+      base::release(operation.command);
+      operation.command_room = 0;
+    }
+    operation.spare_bytes = operation.command_room;
+    for (std::string* text :
+         {&operation.state.payload, &operation.read_reply, &operation.reply,
+          &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply,
+          &operation.plan.messages, &operation.effects.bulks}) {
+      if (text->capacity() > most) base::release(*text);
+      operation.spare_bytes += text->capacity();
+    }
+    spare_bytes_ += operation.spare_bytes;
+    free_.push_back(index);
+  }
+  ended_.clear();
+}
+
+void Operations::wake(Key& key) {
+  if (key.is_woken) return;
+  key.is_woken = true;
+  woken_keys_.push_back(&key);
+}
+
+void Operations::join_queue(Operation& step) {
+  set_executing(step, false);
+  Key& alone = *step.key;
+  alone.first = alone.last = nullptr;
+  wake(alone);
+  Key& key = key_of(step.command.key());
+  step.enter<Queued>();
+  if (!step.command.step().passes_queue() || mutated(Mutation::kStepsWaitInQueue)) {
+    return enqueue(step, key);
+  }
+  step.enter<Inconclusive>();
+  step.key = &key;
+  key.may_have_steps = true;
+  Operation*& place = key.first == key.unstarted ? key.first : key.first->next;
+  step.next = std::exchange(place, &step);
+  if (step.next == nullptr) key.last = &step;
+  wake(key);
+}
+
+bool Operations::let_step_pass(Key& key) {
+  const redis::TransactionId holder = key.first->as<Blocked>().holder;
+  Operation* step =
+      take_waiting_step(key, [&](const redis::Step& one) { return one.passes_lock(holder); });
+  if (step == nullptr) return false;
+  key.first->enter<Inconclusive>();
+  key.is_exclusive = false;
+  step->next = std::exchange(key.first, step);
+  return true;
+}
+
+Operation* Operations::set_step_aside(Key& key) {
+  Operation* step = take_waiting_step(key, [](const redis::Step&) { return true; });
+  if (step == nullptr) return nullptr;
+  Key& alone = keys_.make_private(key.name, key.slot);
+  enqueue(*step, alone);
+  alone.unstarted = nullptr;
+  alone.is_exclusive = true;
+  return step;
+}
+
+void Operations::pop_front(Key& key) {
+  Operation& front = *key.first;
+  ASSERT(front.is<Ready>());
+  key.first = front.next;
+  if (key.unstarted == &front) key.unstarted = front.next;
+  if (key.first == nullptr) {
+    key.last = nullptr;
+    key.newest_read = {};
+  }
+  if (key.is_exclusive) {
+    key.is_exclusive = false;
+    // Direct reads queued behind this operation may have seen an older state, so they restart.
+    for (Operation* it = key.first; it != key.unstarted; it = it->next) {
+      it->direct.must_restart |= !mutated(Mutation::kReadOvertakesWrite);
+    }
+  }
+  end(front);
+}
+
+void Operations::drop_unstarted(Key& key) {
+  Operation& gone = *key.unstarted;
+  ASSERT(&gone != key.first);
+  Operation* before = key.first;
+  while (before->next != &gone) before = before->next;
+  before->next = key.unstarted = gone.next;
+  if (key.last == &gone) key.last = before;
+  end(gone);
+}
+
+void Operations::forget_state(std::string_view name, uint16_t slot) {
+  Key& key = keys_.use(name, ring::hash_of(ring::HashKind::kXxh3, name), slot);
+  if (key.has_operations() || key.is_woken) return;
+  key.is_known = false;
+  keys_.rest(key);
+}
+
+Key& Operations::key_of(std::string_view name) {
+  return keys_.use(name, ring::hash_of(ring::HashKind::kXxh3, name),
+                   context_.table().slot_of(name));
+}
+
+void Operations::enqueue(Operation& operation, Key& key) {
+  operation.key = &key;
+  operation.next = nullptr;
+  if (key.last == nullptr) {
+    key.first = &operation;
+  } else {
+    key.last->next = &operation;
+  }
+  key.last = &operation;
+  if (key.unstarted == nullptr) key.unstarted = &operation;
+  wake(key);
+}
+
+void Operations::end(Operation& operation) {
+  set_executing(operation, false);
+  operation.enter<Unused>();
+  --counts_[static_cast<size_t>(operation.caller.origin)];
+  ended_.push_back(operation.index);
+}
+
+}  // namespace quorate::quorum

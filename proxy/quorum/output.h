@@ -1,0 +1,170 @@
+// Output: the work that a coordinator leaves to its worker: requests to acceptors, replies,
+// forwards to the owners of slots, and wishes for the group.
+//
+// The lists are reused and keep their memory. The views point into the coordinator's operations and
+// keys, and stay valid until Coordinator::carried_out().
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/quorum/replicated_command.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/repair/copy_problems.h"
+
+namespace quorate::quorum {
+
+/// The caller chooses these ids. The coordinator only returns them with the outcome.
+enum class OperationId : uint64_t {};  ///< a client's command
+enum class GuestId : uint64_t {};      ///< a command that another worker or proxy forwarded
+/// The coordinator chooses these ids, and never uses an id twice.
+enum class RequestId : uint64_t {};
+enum class ForwardId : uint64_t {};
+
+/// The outcome of a command.
+enum class End : uint8_t {
+  kSucceeded,  ///< the reply is Redis' own, and may be an error of the command
+  kFailed,     ///< certainly not applied, now or later
+  kUnknown,    ///< the command may have been applied, or may still be applied
+  // Only forwards have these outcomes. Both mean certainly not applied.
+  kNotOwner,      ///< the receiver does not own the slot; the reply is the fence's "T:S"
+  kNotDelivered,  ///< the connection is missing (empty reply) or full (any other reply)
+};
+
+/// The state of a key on which a majority of its replicas agreed in a direct read.
+struct FoundState {
+  /// For an absent key: its tombstone, or the floor of forgotten tombstones.
+  base::Version version;
+  int64_t expires_at_ms = 0;
+  bool is_present = false;
+};
+
+struct Output {
+  struct Asked {
+    RequestId id{};
+    cluster::BackendSerial backend{};
+    redis::acceptor::Request request;
+  };
+  struct Ended {
+    OperationId id{};
+    End end{};
+    /// A complete RESP3 reply. kFailed and kUnknown carry an error such as TRYAGAIN or
+    /// INDETERMINATE.
+    std::string_view reply;
+    std::optional<FoundState> found{};  ///< set only by a direct read
+  };
+  struct Forwarded {
+    ForwardId id{};
+    cluster::SessionId to{};  ///< this process's own session means another worker
+    uint16_t slot = 0;
+    /// The highest term that the sender has seen in the slot's fences. The owner must know it, too.
+    base::Term seen;
+    const redis::ReplicatedCommand* command = nullptr;
+  };
+  struct GuestEnded {
+    GuestId id{};
+    End end{};
+    std::string_view reply;
+  };
+  /// A request to the group. The only response is a new table. Repeating a wish is harmless.
+  struct Wish {
+    enum class Kind : uint8_t {
+      kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
+      kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
+      kEndMove,             ///< the slot's new replicas have all its keys: EndMove
+    };
+    Kind kind{};
+    uint16_t slot = 0;
+    cluster::SessionId owner{};
+    uint32_t configuration = 0;  ///< kEndMove: the joint configuration whose keys were copied
+  };
+
+  std::vector<Asked> asked;
+  std::vector<Ended> ended;
+  std::vector<Forwarded> forwarded;
+  std::vector<GuestEnded> guests_ended;
+  std::vector<Wish> wishes;
+  /// The messages of chosen writes, for redis::take_message(). Each message appears once.
+  std::vector<std::string> published;
+
+  bool empty() const {
+    return asked.empty() && ended.empty() && forwarded.empty() && guests_ended.empty() &&
+           wishes.empty() && published.empty();
+  }
+  void clear() {
+    asked.clear();
+    ended.clear();
+    forwarded.clear();
+    guests_ended.clear();
+    wishes.clear();
+    published.clear();
+  }
+};
+
+/// Totals since the coordinator was created.
+struct Counters {
+  uint64_t direct_reads = 0;        ///< reads answered by a majority that agreed
+  uint64_t inconclusive_reads = 0;  ///< reads passed to the slot's owner
+  uint64_t hedged_reads = 0;        ///< extra requests because a replica was slow
+  uint64_t writes = 0;              ///< clients' writes that were chosen
+  uint64_t forwards = 0;
+  uint64_t takeovers = 0;      ///< slots activated under a term of this session
+  uint64_t emergencies = 0;    ///< takeovers begun without waiting for the group
+  uint64_t self_bumps = 0;     ///< slots whose term was raised to give up a proposal
+  uint64_t depositions = 0;    ///< slots lost to a higher term
+  uint64_t first_touches = 0;  ///< states read from a majority
+  uint64_t settlements = 0;    ///< states written again because the replicas disagreed
+  uint64_t need_state = 0;     ///< NEEDSTATE or TORN answers to proposals
+  uint64_t old_sequence = 0;   ///< OLD or OLDSEQ answers to proposals
+  uint64_t transfers = 0;      ///< states sent to lagging replicas
+  uint64_t copies = 0;         ///< transfers of large states, in parts
+  uint64_t expiries = 0;       ///< tombstones proposed for expired keys
+  uint64_t lazy_installs = 0;  ///< lagging fences raised after a takeover
+  uint64_t unknown_ends = 0;
+  uint64_t failed_ends = 0;
+  uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
+  uint64_t attempts_given_up = 0;       ///< attempts of such commands that had to begin again
+  uint64_t withdrawals = 0;             ///< proposals that only a minority had room for
+  uint64_t recovered_transactions = 0;  ///< records that an earlier term had left
+  uint64_t lock_waits = 0;              ///< operations that have met a transaction's lock
+  uint64_t sweeps = 0;                  ///< completed passes
+  uint64_t keys_looked_at = 0;          ///< keys that sweeps have checked
+  uint64_t keys_mended = 0;             ///< checked keys written again because a replica differed
+  uint64_t failed_copies = 0;           ///< errors from servers while a sweep repaired a key
+  uint64_t lost_keys = 0;               ///< keys whose newest value had no whole copy
+  uint64_t forgotten = 0;               ///< tombstones dropped, counted per replica
+  uint64_t purged = 0;  ///< keys dropped from servers that no longer hold their slot
+};
+
+/// An answer that no correct server can give.
+struct ServerDamage {
+  cluster::BackendSerial backend{};
+  uint16_t slot = 0;
+  std::string_view what;  ///< a string literal, for the operator
+};
+
+/// One worker's alarms for the operator.
+struct Alarms {
+  /// Slots that this worker does not hold, although no other proxy is their recorded owner.
+  uint32_t unowned_slots = 0;
+  std::vector<ServerDamage> damage;  ///< at most one entry per server
+  /// A key that a committed transaction cannot write, and the reason, as printable text; or empty.
+  std::string locked_key{};
+};
+
+/// The progress of the sweeps over this worker's slots.
+struct SweepProgress {
+  uint32_t slots = 0;          ///< owned slots
+  uint32_t slots_in_sync = 0;  ///< owned slots whose replicas all have every key's newest state
+  uint32_t slots_joint = 0;    ///< owned slots that are moving to new replicas
+  uint32_t slots_moved = 0;    ///< moving slots that are fully copied and wait for the group
+  bool is_under_way = false;
+  CopyReport copies;
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,177 @@
+#include "proxy/quorum/reads/direct_reader.h"
+
+#include <string_view>
+#include <utility>
+
+#include "consensus/base/version.h"
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/mutation.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/router.h"
+#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/reads/agreement.h"
+#include "proxy/quorum/requests.h"
+#include "proxy/quorum/servers.h"
+#include "proxy/quorum/timers.h"
+
+namespace quorate::quorum {
+
+DirectReader::DirectReader(const Context& context, Counters& counters, Operations& operations,
+                           Timers& timers, Requests& requests, Servers& servers, Slots& slots,
+                           Router& router)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      requests_(requests),
+      servers_(servers),
+      slots_(slots),
+      router_(router) {}
+
+void DirectReader::start(Operation& operation) {
+  operation.enter<Reading>().round.asked_at = context_.now();
+  operation.set.assign(context_.table(), operation.key->slot);
+  ReplicaSet& set = operation.set;
+  operation.votes.fill({});
+  if (!set.can_serve(set.all())) {
+    if (!operation.caller.is_answered) router_.fail_without_quorum(operation);
+    return operations_.finish(operation);
+  }
+  // Ask just a quorum, or all replicas in a joint phase. The first replica rotates, and replicas
+  // that lost a recent request come last.
+  unsigned asked = 0;
+  const uint32_t first = servers_.next_turn();
+  const bool only_one = mutated(Mutation::kReadOne);
+  for (int round = 0; round < 2; ++round) {
+    for (uint8_t i = 0; i < set.count; ++i) {
+      const auto place = static_cast<uint8_t>((first + i) % set.count);
+      if ((asked & 1u << place) != 0 || servers_.is_avoided(set.places[place]) != (round == 1)) {
+        continue;
+      }
+      if (asked != 0 && set.needed_next == 0 &&
+          (only_one || set.is_read_quorum(static_cast<PlaceMask>(asked)))) {
+        break;
+      }
+      ask(operation, place, asked == 0);
+      asked |= 1u << place;
+    }
+  }
+  if (set.count > set.needed) timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
+}
+
+void DirectReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
+  Vote& vote = operation.votes[place];
+  vote.is_outstanding = false;
+  if (answer == nullptr || !operations_.take_value(operation, answer->reply.size())) {
+    vote.kind = Vote::Kind::kUnsent;
+  } else if (answer->kind == acceptor::AnswerKind::kOk) {
+    record_read(operation, place, *answer);
+    slots_.note_seen(operation.key->slot, answer->floor);
+  } else {
+    vote.kind = Vote::Kind::kRefused;
+    if (answer->kind == acceptor::AnswerKind::kOtherConfiguration) {
+      if (mutated(Mutation::kReaderIgnoresConfiguration)) record_read(operation, place, *answer);
+      slots_.note_seen(operation.key->slot, answer->floor);
+    }
+  }
+  judge(operation);
+}
+
+void DirectReader::on_hedge(Operation& operation) {
+  for (uint8_t place = 0; place < operation.set.count; ++place) {
+    if (operation.votes[place].kind != Vote::Kind::kNotAsked) continue;
+    ++counters_.hedged_reads;
+    ask(operation, place, false);
+  }
+  if (std::exchange(operation.round().is_judged_later, false)) judge(operation);
+}
+
+void DirectReader::ask(Operation& operation, uint8_t place, bool wants_value) {
+  ReadRound& round = operation.round();
+  acceptor::Read read;
+  read.configuration = operation.set.configuration;
+  if (wants_value) {
+    round.value_place = place;
+    round.value_from |= bit_of(place);
+    read.form = operation.command.read_form();
+    if (read.form == acceptor::ReadForm::kCommand) operation.command.set_command_of(read);
+  }
+  requests_.ask_vote(operation, place, read);
+}
+
+void DirectReader::judge(Operation& operation) {
+  uint8_t place = 0;
+  PlaceMask agreeing = 0;
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  if (mutated(Mutation::kReadOne) && read != 0) {
+    return conclude(operation, operation.round().value_place, operation.set.all());
+  }
+  if (mutated(Mutation::kMaximumOfMajority) && operation.set.is_read_quorum(read)) {
+    uint8_t best = operation.round().value_place;
+    for (uint8_t i = 0; i < operation.set.count; ++i) {
+      if ((read & 1u << i) != 0 &&
+          operation.votes[i].effective_version() >= operation.votes[best].effective_version()) {
+        best = i;
+      }
+    }
+    return conclude(operation, best, bit_of(best));
+  }
+  if (find_agreement(operation, false, place, agreeing)) {
+    return conclude(operation, place, agreeing);
+  }
+  if (operation.outstanding() != 0) {
+    // The answers so far disagree. Wait kValueDelay for the slow replicas, then ask the owner.
+    if (!operation.set.is_read_quorum(read)) return;
+    const bool is_late = context_.now() - operation.round().asked_at >= limits::kValueDelay;
+    return is_late ? leave_to_owner(operation) : timers_.judge_later(operation);
+  }
+  bool asked_more = false;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if (operation.votes[i].kind != Vote::Kind::kNotAsked) continue;
+    ask(operation, i, false);
+    asked_more = true;
+  }
+  if (!asked_more) leave_to_owner(operation);
+}
+
+void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
+  const Vote& vote = operation.votes[place];
+  // Only the owner expires a key, by writing a tombstone. A reader's clock must not decide.
+  const bool is_present = vote.type != acceptor::Type::kNone;
+  if (is_present && context_.has_expired(vote.expires_at_ms)) return leave_to_owner(operation);
+  const redis::TransactionId* holder = operation.holder_at(place);
+  if (holder != nullptr && !may_pass_lock(operation, *holder)) return leave_to_owner(operation);
+  // Only the owner can give a version to an absent key (redis::Watched).
+  if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
+    return leave_to_owner(operation);
+  }
+  // A command that runs on the server gets its reply from there even if the key is absent.
+  const bool needs_value =
+      is_present || operation.command.read_form() == acceptor::ReadForm::kCommand;
+  if (needs_value &&
+      ((agreeing & 1u << operation.round().value_place) == 0 || !operation.round().has_value)) {
+    const auto ask_for_value = [&](uint8_t source) { ask(operation, source, true); };
+    if (waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) return;
+    if (++operation.direct.attempts >= limits::kDirectAttempts) return leave_to_owner(operation);
+    servers_.set_next_turn(place);  // this replica is asked for the value next
+    return start(operation);
+  }
+  const base::Version read_version =
+      is_present ? vote.version : version_of_absent(operation, place, agreeing);
+  operation.reply.clear();
+  operation.command.finish_read(
+      {value_version_of(operation, place, read_version), vote.type, vote.expires_at_ms, {}},
+      needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
+      operation.reply);
+  operation.enter<Ready>().found = {read_version, vote.expires_at_ms, is_present};
+  operations_.wake(*operation.key);
+}
+
+void DirectReader::leave_to_owner(Operation& operation) {
+  ++counters_.inconclusive_reads;
+  operation.enter<Inconclusive>();
+  operations_.wake(*operation.key);
+}
+
+}  // namespace quorate::quorum

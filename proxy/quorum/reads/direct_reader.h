@@ -1,0 +1,55 @@
+// DirectReader: reads a key from any proxy, in one round trip and without a lease.
+//
+// A version that a majority reports is chosen. It is also the newest version: every write that was
+// acknowledged before the read began is on a majority, and two majorities overlap. A read that
+// finds no such agreement, or a lock, goes to the slot's owner.
+#pragma once
+
+#include <cstdint>
+
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/replica_set.h"
+
+namespace quorate::quorum {
+
+class Operations;
+class Requests;
+class Router;
+class Servers;
+class Slots;
+class Timers;
+
+class DirectReader {
+ public:
+  DirectReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
+               Requests& requests, Servers& servers, Slots& slots, Router& router);
+
+  static bool can_read(const Operation& operation) {
+    const Origin origin = operation.caller.origin;
+    return operation.command.is_read() && !operation.command.has_several_keys() &&
+           (origin == Origin::kClient || (origin == Origin::kStep && operation.key->is_private));
+  }
+  void start(Operation& operation);
+  void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  /// Asks the remaining replicas, because the first ones are slow.
+  void on_hedge(Operation& operation);
+
+ private:
+  void ask(Operation& operation, uint8_t place, bool wants_value);
+  void judge(Operation& operation);
+  void conclude(Operation& operation, uint8_t place, PlaceMask agreeing);
+  void leave_to_owner(Operation& operation);
+
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  Requests& requests_;
+  Servers& servers_;
+  Slots& slots_;
+  Router& router_;
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,140 @@
+// Listing: lists the keys of a replicated pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
+//
+// Any N-q+1 replicas of a slot together hold every chosen key. So that many replicas are scanned,
+// one after the other in the order of the table. The last of them is the slot's "speaker". A key
+// from another replica is listed only if the speaker has no trace of it. So every key that exists
+// throughout is listed, and a key that all replicas have is listed once. (During a repair a key may
+// be listed twice, which SCAN allows.) KEYS and DBSIZE need no speaker: they keep the newest
+// version of each key.
+//
+// A transaction may be answered while its keys are still locked, so the meta of a locked key says
+// nothing. The caller reads the TYPE of such a key, and that read waits for the lock.
+//
+// A cursor has 53 bits, because some clients store cursors as floating point numbers. A SCAN can
+// skip one server that is unavailable at its start; any other unavailable server is an error. A
+// SCAN also fails, with TRYAGAIN, if the replicas of any slot have changed: it could miss keys that
+// have moved to a server that is already scanned.
+//
+//   bits 46..52  1 + the server's index          bits 39..45  1 + the skipped server's index
+//   bits 29..38  a hash of the slots' replicas   bits 0..28   the server's own cursor
+//
+// Pure. redis::KeyListings creates one object for each command.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backends/redis/quorum/acceptor.h"
+#include "backends/wire/glob.h"
+#include "consensus/base/random.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+
+namespace quorate::quorum {
+
+class Listing {
+ public:
+  enum class Kind : uint8_t { kScan, kKeys, kSize, kRandomKey };
+  struct Wanted {
+    Kind kind = Kind::kScan;
+    uint64_t cursor = 0;
+    std::optional<std::string> pattern;  ///< no pattern matches every key
+    std::optional<redis::acceptor::Type> type;
+    uint32_t count = 10;
+  };
+  /// A request to send. Its views point into the listing.
+  struct Asked {
+    uint32_t tag = 0;
+    cluster::BackendSerial backend{};
+    redis::acceptor::Request request;
+  };
+  /// A key whose TYPE the caller must read.
+  struct Locked {
+    uint32_t tag = 0;
+    std::string key;
+  };
+  using Answers = std::function<bool(cluster::BackendSerial)>;
+
+  /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
+  /// [COUNT n] [TYPE t]", "KEYS p", "DBSIZE" or "RANDOMKEY".
+  static std::optional<std::string> parse(std::span<const std::string_view> arguments,
+                                          Wanted& wanted);
+
+  /// `answers` returns true for the servers that are available.
+  Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> table, const Answers& answers,
+          int64_t now_ms, uint64_t seed);
+
+  /// Returns the requests that the caller must send now.
+  std::vector<Asked> take_asked() { return std::exchange(asked_, {}); }
+  /// `answer` is nullptr if the request was lost.
+  void on_answer(uint32_t tag, const redis::acceptor::Answer* answer);
+  std::vector<Locked> take_locked() { return std::exchange(locked_, {}); }
+  /// Takes the reply to the TYPE of a locked key.
+  void on_type(uint32_t tag, std::string_view reply);
+
+  /// Returns the number of keys that the listing holds in memory.
+  size_t remembered() const { return known_.size(); }
+  /// Returns the approximate size of these keys.
+  size_t held_bytes() const { return held_bytes_; }
+  /// Ends the listing with an error, because the worker's listings hold too many keys.
+  void give_up();
+
+  bool is_done() const { return is_done_; }
+  /// Appends the client's RESP3 reply. `now` is the current table. REQUIRES: is_done().
+  void append_reply(const cluster::ReplicaTable& now, std::string& out) const;
+
+ private:
+  static constexpr cluster::BackendIndex kNone = cluster::kNobody;
+
+  void begin(const Answers& answers);
+  void ask_part();
+  void go_on();
+  void end(std::string_view error);
+  void on_part(const redis::acceptor::Answer& answer);
+  bool is_whole() const { return wanted_.kind == Kind::kKeys || wanted_.kind == Kind::kSize; }
+  bool wants(std::string_view key, const redis::acceptor::Meta& meta);
+  bool wants_name(std::string_view key);
+  void check_locked(std::string_view key);
+  /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
+  cluster::BackendIndex speaker_of(uint16_t slot, cluster::BackendIndex asker,
+                                   bool& is_asked) const;
+  cluster::BackendIndex server_from(size_t index) const;
+  uint64_t cursor() const;
+
+  const Wanted wanted_;
+  const std::shared_ptr<const cluster::ReplicaTable> table_;
+  const uint64_t layout_;  ///< layout_of(*table_)
+  const int64_t now_ms_;
+  base::Random random_;
+  bool is_done_ = false;
+  std::string error_;
+  cluster::BackendIndex server_ = kNone;  // the current server; kNone after the last server
+  cluster::BackendIndex passed_over_ = kNone;
+  std::string place_ = "0";
+  uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
+  uint32_t checks_ = 0;
+  std::deque<std::string> checking_;  // keys whose type or speaker is asked; by tag - 1
+  std::vector<Asked> asked_;
+  std::vector<Locked> locked_;
+  struct Known {
+    base::Version version;
+    bool wanted = false;
+  };
+  size_t count_wanted() const;
+
+  std::vector<std::string> listed_;  // kScan, kRandomKey
+  size_t held_bytes_ = 0;
+  wire::GlobBudget glob_;
+  // A tree, because clients can choose names that all have the same std::hash.
+  std::map<std::string, Known> known_;  // kKeys, kSize
+};
+
+}  // namespace quorate::quorum

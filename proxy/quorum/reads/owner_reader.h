@@ -1,0 +1,69 @@
+// OwnerReader: "touches" a key: reads it from a quorum under the owner's term. The term was
+// installed in these replicas' fences before the read, so no earlier owner can still change the
+// result. This is the first phase of Paxos for the key.
+//
+// Executor continues if the replicas agree, and Reconciler if they differ. KeyChecker judges the
+// reads of a sweep.
+#pragma once
+
+#include <cstdint>
+
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/replica_set.h"
+
+namespace quorate::quorum {
+
+class Executor;
+class KeyChecker;
+class LockWaits;
+class Operations;
+class Proposer;
+class Reconciler;
+class Requests;
+class Servers;
+class Slots;
+class Timers;
+
+class OwnerReader {
+ public:
+  OwnerReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
+              Requests& requests, Servers& servers, Slots& slots, Proposer& proposer,
+              Reconciler& reconciler, KeyChecker& checker, Executor& executor,
+              LockWaits& lock_waits);
+
+  /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
+  void touch(Operation& operation, int preferred = -1);
+  /// Reads only the replicas `full`, and proposes their state again, even if they agree.
+  /// REQUIRES: they are a quorum, and no proposal of this term can still reach them.
+  void withdraw(Operation& operation, PlaceMask full);
+  void ask(Operation& operation, uint8_t place);
+  void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  /// Stops waiting for slow replicas.
+  void on_hedge(Operation& operation);
+  /// Decides the next step after a vote has changed.
+  void judge(Operation& operation);
+
+ private:
+  /// Returns true if every replica is asked whether its value exists: in a sweep of a moving slot.
+  static bool checks_values(const Operation& operation);
+  void judge_for_withdrawal(Operation& operation);
+  void on_torn_read(Operation& operation, uint8_t place);
+  void conclude(Operation& operation, uint8_t place, PlaceMask agreeing);
+
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  Requests& requests_;
+  Servers& servers_;
+  Slots& slots_;
+  Proposer& proposer_;
+  Reconciler& reconciler_;
+  KeyChecker& checker_;
+  Executor& executor_;
+  LockWaits& lock_waits_;
+};
+
+}  // namespace quorate::quorum

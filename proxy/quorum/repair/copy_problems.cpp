@@ -1,0 +1,53 @@
+#include "proxy/quorum/repair/copy_problems.h"
+
+namespace quorate::quorum {
+
+std::string printable(std::string_view text, size_t limit) {
+  constexpr std::string_view kHexDigits = "0123456789abcdef";
+  std::string shown;
+  for (const char letter : text.substr(0, limit)) {
+    const auto byte = static_cast<uint8_t>(letter);
+    if (byte >= ' ' && byte <= '~') {
+      shown += letter;
+    } else {
+      shown += {'\\', 'x', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
+    }
+  }
+  if (text.size() > limit) shown += "...";
+  return shown;
+}
+
+void CopyProblems::note_failure(cluster::BackendSerial backend, uint16_t slot, uint32_t pass,
+                                std::string_view key, std::string_view why) {
+  Failure& failure = failures_[{slot, backend}];
+  if (why.empty() && failure.has_reason && failure.pass == pass) return;
+  failure.has_reason = !why.empty();
+  if (why.empty()) why = "the copy did not arrive; the server's own log may say why";
+  failure.pass = pass;
+  failure.text.clear();
+  if (!key.empty()) failure.text.append("key '").append(printable(key, kTextBytes)).append("': ");
+  failure.text += printable(why, kTextBytes);
+}
+
+void CopyProblems::forget_slot(uint16_t slot) {
+  auto next = failures_.lower_bound({slot, cluster::BackendSerial{}});
+  while (next != failures_.end() && next->first.first == slot) next = failures_.erase(next);
+}
+
+void CopyProblems::note_loss(std::string_view key) {
+  if (lost_keys_.size() == kLostKeys) lost_keys_.erase(lost_keys_.begin());
+  lost_keys_.push_back(printable(key, kTextBytes));
+}
+
+CopyReport CopyProblems::report() const {
+  CopyReport result{.failures = {}, .lost_keys = lost_keys_};
+  for (const bool with_reason : {true, false}) {
+    for (const auto& [where, failure] : failures_) {
+      if (failure.has_reason == with_reason)
+        result.failures.try_emplace(where.second, failure.text);
+    }
+  }
+  return result;
+}
+
+}  // namespace quorate::quorum

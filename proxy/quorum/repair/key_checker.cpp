@@ -1,0 +1,129 @@
+#include "proxy/quorum/repair/key_checker.h"
+
+#include "consensus/cluster/record_keys.h"
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/router.h"
+#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/proposer.h"
+#include "proxy/quorum/reads/agreement.h"
+#include "proxy/quorum/repair/copier.h"
+#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/reconciler.h"
+#include "proxy/quorum/repair/scanner.h"
+#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/repair/tombstones.h"
+#include "proxy/quorum/servers.h"
+#include "proxy/quorum/timers.h"
+#include "proxy/quorum/transactions/lock_waits.h"
+
+namespace quorate::quorum {
+
+KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& operations,
+                       Timers& timers, const Servers& servers, const Slots& slots, Router& router,
+                       SweepSchedule& schedule, const SweepLedger& ledger, Scanner& scanner,
+                       Tombstones& tombstones, const Copier& copier, Proposer& proposer,
+                       Reconciler& reconciler, LockWaits& lock_waits, CopyWatch& copy_watch)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      servers_(servers),
+      slots_(slots),
+      router_(router),
+      schedule_(schedule),
+      ledger_(ledger),
+      scanner_(scanner),
+      tombstones_(tombstones),
+      copier_(copier),
+      proposer_(proposer),
+      reconciler_(reconciler),
+      lock_waits_(lock_waits),
+      copy_watch_(copy_watch) {}
+
+void KeyChecker::start(Operation& operation) {
+  if (!ledger_.in_pass(operation.key->slot)) return operations_.finish(operation);
+  router_.run_here(operation);
+}
+
+void KeyChecker::judge(Operation& operation) {
+  if (slots_.is_term_over(operation)) return operations_.finish(operation);
+  unsigned awaited = 0;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const bool is_awaited =
+        operation.votes[i].is_outstanding && !servers_.is_avoided(operation.set.places[i]);
+    if (is_awaited) awaited |= 1u << i;
+  }
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const bool is_enough = operation.set.is_read_quorum(read);
+  if (awaited != 0 && operation.as<Touching>().is_patient) {
+    if (operation.is_retry_armed) return;
+    operation.is_retry_armed = true;  // arm the timer only once per step
+    return timers_.arm(Timer::kSweepPatience, operation, limits::kSweepPatience);
+  }
+  if (!is_enough) return operations_.finish(operation);
+  // Find the newest stored version. A blank replica with a higher floor may still override it.
+  int newest = -1;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    if (vote.kind != Vote::Kind::kRead || vote.is_blank) continue;
+    if (newest < 0 || vote.version > operation.votes[static_cast<size_t>(newest)].version) {
+      newest = i;
+    }
+  }
+  if (newest < 0) {  // no replica has the key
+    operation.check.in_sync = read;
+    return operations_.finish(operation);
+  }
+  const auto place = static_cast<uint8_t>(newest);
+  const PlaceMask in_sync = agreeing_with(operation, place, false);
+  const Vote& vote = operation.votes[place];
+  const bool is_kept =
+      operation.holder_at(place) != nullptr && !mutated(Mutation::kExpireLockedKey);
+  const bool has_expired =
+      vote.type != acceptor::Type::kNone && context_.has_expired(vote.expires_at_ms) && !is_kept;
+  const bool all_agree = (read & ~in_sync) == 0 && operation.set.is_write_quorum(in_sync) &&
+                         !operation.attempt.damage.is_suspected;
+  if (all_agree && !has_expired) return conclude(operation, place, in_sync);
+  if (++operation.check.rounds > limits::kSweepRounds ||
+      operation.check.failed_copies >= limits::kFailedCopies) {
+    if (operation.set.is_write_quorum(in_sync) && !operation.attempt.damage.is_suspected) {
+      operation.check.in_sync = in_sync;
+    }
+    if (operation.check.failed_copies == 0) {
+      copy_watch_.note_given_up(operation, static_cast<PlaceMask>(read & ~in_sync));
+    }
+    return operations_.finish(operation);
+  }
+  if (all_agree) return proposer_.propose_deleted(operation, Purpose::kExpire);
+  if (reconciler_.awaits_witness(operation)) return operations_.finish(operation);  // retried later
+  const bool may_be_large =
+      vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
+  if (may_be_large && copier_.is_copying()) return scanner_.postpone(operation);
+  ++counters_.keys_mended;
+  reconciler_.reconcile(operation);
+}
+
+void KeyChecker::conclude(Operation& operation, uint8_t newest, PlaceMask in_sync) {
+  const Vote& vote = operation.votes[newest];
+  operation.check.in_sync = in_sync;
+  scanner_.note_checked(operation.key->name, vote.version);
+  const redis::TransactionId* holder = operation.holder_at(newest);
+  if (holder != nullptr &&
+      !(mutated(Mutation::kForgetLock) && vote.type == acceptor::Type::kNone)) {
+    lock_waits_.ask_about(operation.key->name, *holder);
+    schedule_.want_pass_soon();  // the home may have to settle the lane first
+  } else if (vote.type != acceptor::Type::kNone) {
+    schedule_.expect_expiry(vote.expires_at_ms);
+    lock_waits_.ask_about_record(operation.key->name);
+    // The home may fail to settle the lane, and tries again only if it is asked again.
+    if (cluster::is_record_key(operation.key->name)) schedule_.want_pass_soon();
+  } else {
+    tombstones_.add(*operation.key, vote.version);
+  }
+  operations_.finish(operation);
+}
+
+}  // namespace quorate::quorum

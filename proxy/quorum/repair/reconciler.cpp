@@ -1,0 +1,131 @@
+#include "proxy/quorum/repair/reconciler.h"
+
+#include <algorithm>
+#include <bit>
+#include <cstdint>
+
+#include "consensus/base/version.h"
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/mutation.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/proposer.h"
+#include "proxy/quorum/reads/agreement.h"
+#include "proxy/quorum/reads/newest.h"
+#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/servers.h"
+#include "proxy/quorum/suspects.h"
+#include "proxy/quorum/timers.h"
+
+namespace quorate::quorum {
+
+Reconciler::Reconciler(const Context& context, Counters& counters, Operations& operations,
+                       Timers& timers, const Servers& servers, CopyWatch& copy_watch,
+                       Suspects& suspects, Proposer& proposer)
+    : context_(context),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      servers_(servers),
+      copy_watch_(copy_watch),
+      suspects_(suspects),
+      proposer_(proposer) {}
+
+bool Reconciler::awaits_witness(const Operation& operation) const {
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    if (!vote.is_outstanding && vote.kind != Vote::Kind::kUnsent) continue;
+    if (!servers_.is_gone(operation.set.places[i].serial)) return newest_of(operation).is_disputed;
+  }
+  return false;
+}
+
+void Reconciler::reconcile(Operation& operation) {
+  if (operation.attempt.damage.torn != 0 && !pass_over_torn(operation)) return;
+  const Newest newest = newest_of(operation);
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    if ((newest.refuted & 1u << i) == 0) continue;
+    suspects_.accuse({operation.set.places[i].serial, operation.key->slot,
+                      "the server has lost or changed a key that a majority holds"},
+                     context_.now());
+  }
+  ++counters_.settlements;
+  const Vote vote = operation.votes[newest.place];
+  const std::string mark = mark_to_keep(operation, newest.place);
+  if (vote.type == acceptor::Type::kNone) {
+    return proposer_.propose_deleted(operation, Purpose::kReconcile, mark);
+  }
+  unsigned behind = 0;
+  for (uint8_t i = 0; i < operation.set.count; ++i) {
+    const Vote& other = operation.votes[i];
+    if (other.kind == Vote::Kind::kRead && !hold_the_same(other, vote)) behind |= 1u << i;
+  }
+  operation.state.type = vote.type;
+  operation.state.expires_at_ms = vote.expires_at_ms;
+  operation.state.recorded = mark;
+  proposer_.propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind),
+                            Purpose::kReconcile);
+}
+
+std::string Reconciler::mark_to_keep(const Operation& operation, uint8_t newest) const {
+  const Vote& vote = operation.votes[newest];
+  if (operation.holder_at(newest) != nullptr && !mutated(Mutation::kReconcileDropsLock)) {
+    return to_text(operation.marks[newest]);
+  }
+  // An older owner would compare the new version with the value's, and refuse every EXEC.
+  if (vote.type == acceptor::Type::kNone || !context_.table().has_transactions()) return {};
+  return to_text(redis::Mark{{}, value_version_of(operation, newest, vote.version)});
+}
+
+bool Reconciler::pass_over_torn(Operation& operation) {
+  const ReplicaSet& set = operation.set;
+  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const auto is_torn = [&](uint8_t i) {
+    return (read & operation.attempt.damage.torn & 1u << i) != 0 && !operation.votes[i].is_blank &&
+           operation.votes[i].type != acceptor::Type::kNone;
+  };
+  base::Version newest_whole;
+  for (uint8_t i = 0; i < set.count; ++i) {
+    const Vote& vote = operation.votes[i];
+    if (vote.kind != Vote::Kind::kRead || is_torn(i)) continue;
+    newest_whole = std::max(newest_whole, vote.effective_version());
+  }
+  PlaceMask ahead = 0;  // torn replicas that are newer than every whole copy
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (is_torn(i) && operation.votes[i].version > newest_whole) ahead |= bit_of(i);
+  }
+  const bool may_be_elsewhere =
+      read != set.all() ||
+      std::ranges::any_of(context_.table().slot(operation.key->slot).members.all(),
+                          &cluster::Members::Place::may_return);
+  const auto others = static_cast<PlaceMask>(read & ~ahead);
+  if (!set.is_read_quorum(others) && may_be_elsewhere) {
+    wait_for_whole_copy(operation, ahead);
+    return false;
+  }
+  operation.attempt.damage.is_loss = ahead != 0;
+  if (!set.is_read_quorum(others) && std::popcount(others) <= std::popcount(ahead)) {
+    proposer_.propose_deleted(operation, Purpose::kReconcile);
+    return false;
+  }
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (!is_torn(i)) continue;
+    Vote& vote = operation.votes[i];  // treat the replica as if it never had the key
+    vote.is_blank = true;
+    vote.has_mark = false;
+    vote.type = acceptor::Type::kNone;
+    vote.version = vote.gc_floor = {};
+  }
+  return true;
+}
+
+void Reconciler::wait_for_whole_copy(Operation& operation, PlaceMask torn) {
+  if (operation.is_sweep()) {
+    copy_watch_.note_missing_value(operation, torn);
+    return operations_.finish(operation);
+  }
+  if (operation.outstanding() != 0) return;
+  operation.is_retry_armed = false;  // the hedge may have set the flag
+  timers_.retry_later(operation);
+}
+
+}  // namespace quorate::quorum

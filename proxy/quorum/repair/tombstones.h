@@ -1,0 +1,65 @@
+// Tombstones: the last two stages of a sweep. A replica that has the newest state of every key of a
+// slot receives a floor: up to that version, a blank key counts as deleted on this replica. The
+// tombstones up to the floor are then dropped there.
+//
+// A floor is safe for three reasons. No earlier proposal was in flight when the scan began, so each
+// version up to the floor is chosen or never will be. Each chosen key is on at least one replica of
+// any majority, and a majority has listed all its keys. The replica that receives the floor was
+// seen to have the newest state of each listed key.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+
+#include "consensus/base/version.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/requests.h"
+
+namespace quorate::quorum {
+
+class Operations;
+class Slots;
+class SweepLedger;
+class SweepSchedule;
+
+class Tombstones {
+ public:
+  Tombstones(const Context& context, Counters& counters, Operations& operations, Requests& requests,
+             Slots& slots, SweepSchedule& schedule, SweepLedger& ledger);
+
+  void begin_pass();
+  /// Records a tombstone on which the replicas agree.
+  void add(const Key& key, const base::Version& version);
+
+  /// Returns true once all floors are sent and answered. Otherwise sends the next floors.
+  bool raise_floors();
+  void on_floor_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
+  /// Returns true once all tombstones are dealt with. Otherwise drops the next tombstones.
+  bool forget();
+  void on_forget_answer(const acceptor::Answer* answer);
+
+ private:
+  struct Tombstone {
+    uint16_t slot = 0;
+    std::string key;
+  };
+
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  Requests& requests_;
+  Slots& slots_;
+  SweepSchedule& schedule_;
+  SweepLedger& ledger_;
+
+  std::deque<Tombstone> found_;
+  size_t found_bytes_ = 0;
+  size_t next_slot_ = 0;  // an index into the slots of the pass
+  size_t next_tombstone_ = 0;
+  uint32_t under_way_ = 0;  // requests
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,57 @@
+// Scheduler: starts an operation when its turn comes, and resumes it when a timer fires.
+//
+// The operations of a key take effect in the order of their queue. Direct reads run side by side;
+// any other operation runs alone. Only the steps of transactions may pass others.
+#pragma once
+
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/output.h"
+
+namespace quorate::quorum {
+
+class DirectReader;
+class Handover;
+class KeyChecker;
+class Operations;
+class OwnerReader;
+class Proposer;
+class Router;
+class Slots;
+class Timers;
+class Transactions;
+
+class Scheduler {
+ public:
+  Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
+            Handover& handover, Router& router, DirectReader& direct_reader, Proposer& proposer,
+            KeyChecker& checker, OwnerReader& owner_reader, Transactions& transactions);
+
+  /// Advances the queues that have changed. Called after every event.
+  void run_queues();
+  void on_time();
+
+ private:
+  void run_queue(Key& key);
+  /// Returns true if a step has become the first in the queue.
+  bool serve_waiting_steps(Key& key);
+  void start_exclusive(Operation& operation);
+  void on_hedge(Operation& operation);
+  void on_retry(Operation& operation);
+  void on_deadline(Operation& operation);
+  void on_proposal_deadline(Operation& operation);
+
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  const Slots& slots_;
+  Handover& handover_;
+  Router& router_;
+  DirectReader& direct_reader_;
+  Proposer& proposer_;
+  KeyChecker& checker_;
+  OwnerReader& owner_reader_;
+  Transactions& transactions_;
+};
+
+}  // namespace quorate::quorum

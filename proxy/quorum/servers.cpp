@@ -1,0 +1,88 @@
+#include "proxy/quorum/servers.h"
+
+#include <algorithm>
+#include <bit>
+
+#include "backends/redis/quorum/dump_format.h"
+#include "consensus/base/assert.h"
+#include "proxy/quorum/limits.h"
+
+namespace quorate::quorum {
+
+Servers::Servers(const Context& context) : context_(context) {}
+
+void Servers::adopt() {
+  const auto& backends = context_.table().backends();
+  avoided_until_.assign(backends.size(), base::Instant{});
+  const auto is_removed = [&](const auto& entry) {
+    return std::ranges::find(backends, entry.first, &cluster::ReplicaBackend::serial) ==
+           backends.end();
+  };
+  std::erase_if(silent_since_, is_removed);
+  std::erase_if(releases_, is_removed);
+}
+
+void Servers::note_lost_request(cluster::BackendSerial backend) {
+  const auto& backends = context_.table().backends();
+  for (size_t i = 0; i < backends.size() && i < avoided_until_.size(); ++i) {
+    if (backends[i].serial == backend) {
+      avoided_until_[i] = context_.now() + limits::kAvoidDelay;
+      silent_since_.try_emplace(backend, context_.now());
+    }
+  }
+}
+
+bool Servers::is_avoided(const ReplicaSet::Place& place) const {
+  return place.index < avoided_until_.size() && avoided_until_[place.index] > context_.now();
+}
+
+bool Servers::is_gone(cluster::BackendSerial serial) const {
+  const auto silent = silent_since_.find(serial);
+  if (silent == silent_since_.end()) return false;
+  const cluster::ReplicaBackend* backend = context_.table().find_backend(serial);
+  return context_.now() - silent->second >= context_.options().request_timeout ||
+         backend == nullptr || backend->state == cluster::BackendState::kEjected;
+}
+
+bool Servers::seems_without_quorum(uint16_t slot) const {
+  if (silent_since_.empty()) return false;
+  const ReplicaSet set(context_.table(), slot);
+  unsigned answering = 0;
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (!silent_since_.contains(set.places[i].serial)) answering |= 1u << i;
+  }
+  return !set.can_serve(static_cast<PlaceMask>(answering));
+}
+
+uint32_t Servers::release_of(const ReplicaSet::Place& place) const {
+  const auto known = releases_.find(place.serial);
+  return known == releases_.end() ? UINT32_MAX : known->second;
+}
+
+std::optional<uint32_t> Servers::oldest_of_mixed_releases() const {
+  // A server that has not been reached may run any release.
+  const auto is_unknown = [this](const cluster::ReplicaBackend& backend) {
+    return backend.admitted() && !releases_.contains(backend.serial);
+  };
+  uint32_t oldest = std::ranges::any_of(context_.table().backends(), is_unknown)
+                        ? redis::kOldestRelease
+                        : UINT32_MAX;
+  uint32_t newest = 0;
+  for (const auto& [backend, release] : releases_) {
+    oldest = std::min(oldest, release);
+    newest = std::max(newest, release);
+  }
+  return oldest < newest ? std::optional(oldest) : std::nullopt;
+}
+
+uint8_t Servers::oldest_of(const ReplicaSet& set, PlaceMask places) const {
+  ASSERT(places != 0);
+  auto oldest = static_cast<uint8_t>(std::countr_zero(places));
+  for (uint8_t i = oldest; i < set.count; ++i) {
+    if ((places & 1u << i) == 0) continue;
+    if (release_of(set.places[i]) < release_of(set.places[oldest])) oldest = i;
+  }
+  return oldest;
+}
+
+}  // namespace quorate::quorum

@@ -1,0 +1,59 @@
+// Servers: this worker's observations of the pool's servers: which servers lose requests, and which
+// Redis release each server runs. Other parts use them to choose a replica.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "consensus/base/time.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/replica_set.h"
+
+namespace quorate::quorum {
+
+class Servers {
+ public:
+  explicit Servers(const Context& context);
+
+  /// Follows a new table: forgets the servers that were removed.
+  void adopt();
+
+  void note_answer(cluster::BackendSerial backend) {
+    if (!silent_since_.empty()) silent_since_.erase(backend);
+  }
+  void note_lost_request(cluster::BackendSerial backend);
+  /// Returns true if the server has lost a request recently.
+  bool is_avoided(const ReplicaSet::Place& place) const;
+  /// Returns true if the server loses all requests, and is ejected or has done so for a whole
+  /// request timeout. A short silence may only mean a slow server or a reconnect.
+  bool is_gone(cluster::BackendSerial serial) const;
+  /// Returns true if so many replicas lost their last request that a write would end as unknown.
+  bool seems_without_quorum(uint16_t slot) const;
+
+  void note_release(cluster::BackendSerial backend, uint32_t release) {
+    releases_[backend] = release;
+  }
+  /// Returns UINT32_MAX if the release is not known.
+  uint32_t release_of(const ReplicaSet::Place& place) const;
+  /// Returns the place with the oldest release. REQUIRES: `places` is not empty.
+  uint8_t oldest_of(const ReplicaSet& set, PlaceMask places) const;
+
+  /// Returns the oldest release of all servers, or nullopt if no server is known to be newer.
+  std::optional<uint32_t> oldest_of_mixed_releases() const;
+
+  /// Returns the replica to try first, modulo the size of the set. Rotating it spreads the load.
+  uint32_t next_turn() { return turn_++; }
+  void set_next_turn(uint8_t place) { turn_ = place; }
+
+ private:
+  const Context& context_;
+
+  std::vector<base::Instant> avoided_until_;  // by BackendIndex
+  std::map<cluster::BackendSerial, base::Instant> silent_since_;
+  std::map<cluster::BackendSerial, uint32_t> releases_;
+  uint32_t turn_ = 0;
+};
+
+}  // namespace quorate::quorum

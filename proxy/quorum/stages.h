@@ -1,0 +1,90 @@
+// The stages of an operation. A field of a stage exists only during that stage.
+//
+//   Queued ─► Reading ─► Ready                                 a direct read: a quorum agrees
+//     │          └─► Inconclusive
+//     └─► Routing ◄───────┘
+//            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
+//            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
+//                    │                │  └──◄─────┘ after a reconciliation or expiry; to withdraw
+//                    │                └─► Blocked ─► Inconclusive     a transaction's lock
+//                    └─► Transacting ─► Ready, or Routing again       a command of several keys
+#pragma once
+
+#include <cstdint>
+#include <variant>
+
+#include "backends/redis/quorum/lock_mark.h"
+#include "consensus/base/time.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/replica_set.h"
+
+namespace quorate::quorum {
+
+/// One round of reads. Every replica that is asked reports its version; few send the value.
+struct ReadRound {
+  base::Instant asked_at{};
+  PlaceMask value_from = 0;      ///< replicas that were asked for the value
+  uint8_t value_place = 0;       ///< the replica whose value Operation::read_reply holds or awaits
+  bool has_value = false;        ///< Operation::read_reply is valid
+  bool is_judged_later = false;  ///< Timers::judge_later() is pending
+};
+
+/// The search for the proposed state, which lagging replicas need.
+struct Fetch {
+  bool is_outstanding = false;
+  PlaceMask tried = 0;  ///< replicas that were asked and have not delivered the state
+};
+
+/// The operation has ended, or was never started.
+struct Unused {};
+/// The operation waits for earlier operations on its key.
+struct Queued {};
+/// A direct read is in flight.
+struct Reading {
+  ReadRound round;
+};
+/// The operation needs the owner, and waits for earlier operations on its key. It is a direct read
+/// without a result, a step that has passed the queue, or an operation that such a step has passed.
+struct Inconclusive {};
+/// The operation looks for the owner, or pauses before it looks again.
+struct Routing {};
+/// Another worker or proxy executes the command.
+struct Forwarded {
+  cluster::SessionId to{};
+  uint32_t stamp = 0;  ///< the upper half of the ForwardId
+};
+/// This worker is installing a term for the slot.
+struct WaitingForSlot {};
+/// The owner reads a quorum under its term.
+struct Touching {
+  ReadRound round;
+  bool is_patient = true;          ///< the owner waits for slow replicas before it reconciles
+  bool is_for_withdrawal = false;  ///< see OwnerReader::withdraw()
+};
+/// The owner has proposed a version.
+struct Proposing {
+  Fetch fetch;
+};
+/// The version is chosen, and the owner sends it to lagging replicas.
+struct Repairing {
+  Fetch fetch;
+};
+/// The operation waits at the owner until a transaction's lock has ended.
+struct Blocked {
+  redis::TransactionId holder;
+  base::Instant since{};
+  base::Instant asks_at{};  ///< when to ask the home next
+};
+/// This worker coordinates the command of several keys (transactions/home.h).
+struct Transacting {};
+/// The operation is complete, and leaves the queue after the operations before it.
+struct Ready {
+  FoundState found;  ///< the result of a direct read
+};
+
+using OperationStage =
+    std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded, WaitingForSlot,
+                 Touching, Proposing, Repairing, Blocked, Transacting, Ready>;
+
+}  // namespace quorate::quorum

@@ -1,0 +1,84 @@
+// Committer: the second phase of an attempt. It also finishes the transactions whose records an
+// earlier home has left.
+//
+//   commit    writes the record, under the transaction's term or not at all
+//   confirm   each locked key gets its change and loses its lock; repeated until all have succeeded
+//   release   deletes the record of an idle lane; in a busy lane the next commit replaces it
+//
+// The client gets its reply after the commit, or after the confirms if the reply needs theirs. When
+// the term ends, the rest is left to the next home.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/quorum/replicated_command.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/transactions/attempt_listener.h"
+#include "proxy/quorum/transactions/lanes.h"
+#include "proxy/quorum/transactions/prepared.h"
+#include "proxy/quorum/transactions/steps.h"
+
+namespace quorate::quorum {
+
+class Committer {
+ public:
+  Committer(const Context& context, Output& output, Counters& counters, Operations& operations,
+            Steps& steps, Lanes& lanes, AttemptListener& listener)
+      : context_(context),
+        output_(output),
+        counters_(counters),
+        operations_(operations),
+        steps_(steps),
+        lanes_(lanes),
+        listener_(listener) {}
+
+  void commit(Prepared prepared);
+  void on_result(const StepResult& result);
+  /// Starts the releases that are due.
+  void release_records();
+  /// Repeats the steps that have failed.
+  void on_tick();
+  bool is_idle() const { return open_.empty() && !lanes_.has_spent_records(); }
+  /// Returns Alarms::locked_key.
+  std::string locked_key() const;
+
+ private:
+  /// A transaction, or a release if it has no confirms.
+  struct Open {
+    Lane lane;
+    std::vector<redis::ReplicatedCommand> confirms{};  ///< the plan's changes, then the unlocks
+    Prepared prepared{};                               ///< empty for another home's transaction
+    std::vector<std::string> results{};                ///< of the changes, if the reply needs them
+    std::vector<uint32_t> due{};                       ///< the confirms that are not running
+    size_t outstanding = 0;
+    base::Instant failing_since = base::kNever;
+    std::string failure{};  ///< of the last confirm that has failed
+  };
+
+  void on_commit(uint64_t number, const StepResult& result);
+  void on_confirm(uint64_t number, uint32_t item, const StepResult& result);
+  void on_release(uint64_t number, const StepResult& result);
+  void on_settle(const StepResult& result);
+  void begin_confirms(uint64_t number);
+  /// Starts the steps that are due, or else frees the lane. REQUIRES: no step is running.
+  void advance(uint64_t number);
+  /// Replies to the client if it still waits. An empty `reply` means that the results are lost.
+  void answer(const Open& open, std::string_view reply);
+
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  Steps& steps_;
+  Lanes& lanes_;
+  AttemptListener& listener_;
+
+  std::map<uint64_t, Open> open_;
+};
+
+}  // namespace quorate::quorum

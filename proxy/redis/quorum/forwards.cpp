@@ -1,0 +1,129 @@
+#include "proxy/redis/quorum/forwards.h"
+
+#include <utility>
+
+#include "consensus/base/release.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/redis/common/queued_commands.h"
+
+namespace quorate::redis {
+
+using quorum::End;
+
+namespace {
+
+constexpr std::string_view kNoRoom = "no room";
+
+/// Returns one byte for `end`, followed by the reply.
+std::string encode_outcome(End end, std::string_view reply) {
+  std::string text(1, static_cast<char>(end));
+  return text.append(reply);
+}
+
+}  // namespace
+
+std::string Forwards::not_delivered() { return encode_outcome(End::kNotDelivered, {}); }
+
+std::string Forwards::not_yet() { return encode_outcome(End::kNotOwner, "0:0"); }
+
+std::string Forwards::no_room() { return encode_outcome(End::kNotDelivered, kNoRoom); }
+
+std::string Forwards::too_long() {
+  return encode_outcome(End::kUnknown,
+                        "-INDETERMINATE executed, but the reply is too long to be passed on\r\n");
+}
+
+std::string Forwards::without_reply(std::string_view outcome) {
+  if (!outcome.empty() && static_cast<End>(outcome[0]) == End::kFailed) {
+    return encode_outcome(End::kFailed, "-OOM nothing was applied, and the error has no room\r\n");
+  }
+  return encode_outcome(End::kUnknown,
+                        "-INDETERMINATE executed, but the reply has no room within max_memory\r\n");
+}
+
+void Forwards::send(const ReplicatedPool& pool, const quorum::Output::Forwarded& forwarded) {
+  relay::Forward forward;
+  forward.header = {.from = relay_.pools.plan().session,
+                    .worker = relay_.worker,
+                    .to = forwarded.to,
+                    .pool = pool.table->pool(),
+                    .slot = forwarded.slot,
+                    .id = static_cast<uint64_t>(forwarded.id),
+                    .seen = forwarded.seen};
+  forwarded.command->encode(forward.bytes);
+  forward.is_local = forwarded.to == relay_.pools.plan().session;
+  relay_.turn.forwards.push_back(std::move(forward));
+}
+
+void Forwards::on_forward(const relay::Forward& forward) {
+  ReplicatedPool* pool = nullptr;
+  pools_.for_each([&](ReplicatedPool& one) {
+    if (one.table->pool() == forward.header.pool) pool = &one;
+  });
+  if (forward.is_reply) {
+    if (pool == nullptr || forward.bytes.empty()) return;
+    const auto end = static_cast<End>(forward.bytes[0]);
+    if (end > End::kNotDelivered) return;
+    pools_.coordinator_of(*pool).on_forward_reply(quorum::ForwardId{forward.header.id}, end,
+                                                  std::string_view(forward.bytes).substr(1),
+                                                  pools_.now());
+    if (forward.room != nullptr) pools_.carry_out(*pool);  // while the copies have their room
+    return;
+  }
+  Guest& guest = guests_.emplace(forward);
+  const base::SlabId id = guest.id;
+  // A local command has had its reservation. The sender repeats a refused command.
+  const bool has_room =
+      pool == nullptr || forward.is_local || has_room_for(*pool, forward.bytes.size());
+  const bool is_crowded = guests_.size() > limits::kReplicatedOperations;
+  // Commands that wait for a lock may hold all the room. So a small step that frees their key needs
+  // none; the coordinator bounds such steps.
+  const bool is_urgent = (!has_room || is_crowded) &&
+                         forward.bytes.size() <= quorum::limits::kSmallValueBytes &&
+                         command_.decode(forward.bytes) && command_.step().frees_keys();
+  if (!has_room && !is_urgent) return answer_guest(id, End::kNotDelivered, kNoRoom);
+  if (pool == nullptr || (is_crowded && !is_urgent) ||
+      forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
+    return answer_guest(id, End::kNotOwner, "0:0");
+  }
+  if (forward.is_restricted && !command_.is_allowed_to_clients()) {
+    return answer_guest(id, End::kFailed, "-NOPERM an observer may not forward this command\r\n");
+  }
+  pools_.coordinator_of(*pool).on_forward(quorum::GuestId{number_of(id)}, command_,
+                                          forward.header.seen, pools_.now());
+  if (command_.size() > quorum::limits::kWarmBytes) base::release(command_);
+}
+
+bool Forwards::has_room_for(const ReplicatedPool& pool, size_t bytes) const {
+  // The pieces and the joined command are resident already. If they counted twice, the owner would
+  // refuse for ever a command that the sender has room for.
+  const size_t copies = copies_of_command(*relay_.pools[pool.id].plan) - 2;
+  return !relay_.facts.memory.is_full() && relay_.memory.fits(bytes * copies);
+}
+
+void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {
+  const Guest* guest = guests_.find(id);
+  if (guest == nullptr) return;
+  relay::Forward forward;
+  forward.header = guest->header;
+  forward.bytes = encode_outcome(end, reply);
+  forward.way_back = guest->way_back;
+  forward.is_reply = true;
+  forward.is_local = guest->is_local;
+  relay_.turn.forwards.push_back(std::move(forward));
+  guests_.erase(id);
+}
+
+void Forwards::on_peer_lost(cluster::SessionId session) {
+  pools_.for_each([&](ReplicatedPool& pool) {
+    pools_.coordinator_of(pool).on_peer_lost(session, pools_.now());
+  });
+}
+
+void Forwards::on_peer_absent(cluster::SessionId session) {
+  pools_.for_each([&](ReplicatedPool& pool) {
+    pools_.coordinator_of(pool).on_peer_absent(session, pools_.now());
+  });
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,126 @@
+#include "proxy/redis/quorum/key_listings.h"
+
+#include <array>
+#include <string>
+
+#include "consensus/base/assert.h"
+#include "proxy/quorum/limits.h"
+
+namespace quorate::redis {
+
+Progress KeyListings::begin(Session& session, quorum::Listing::Wanted wanted) {
+  if (!has_room(session, 1)) return Wait::kBackend;
+  bool is_silent = false;
+  const uint32_t slot = relay_.output.open_slot(session, is_silent);
+  if (pools_.find(session.pool) == nullptr) {
+    relay_.output.answer_slot(session.id, slot, kUnknownPoolError, is_silent);
+    return kDone;
+  }
+  RunningListing& listing = open(session, session.pool, std::move(wanted));
+  listing.slot = slot;
+  listing.is_silent = is_silent;
+  advance(listing);
+  return kDone;
+}
+
+bool KeyListings::has_room(Session& session, size_t count) {
+  if (listings_.size() == 0 || listings_.size() + count <= limits::kListings) return true;
+  operations_.wait_for_room(session);
+  return false;
+}
+
+void KeyListings::begin_part(const Session& session, cluster::PoolId pool,
+                             quorum::Listing::Wanted wanted, base::SlabId join, uint32_t fragment) {
+  if (pools_.find(pool) == nullptr) {
+    return relay_.joins.answer_fragment(join, fragment, kUnknownPoolError);
+  }
+  RunningListing& listing = open(session, pool, std::move(wanted));
+  listing.join = join;
+  listing.slot = fragment;
+  advance(listing);
+}
+
+KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::PoolId id,
+                                               quorum::Listing::Wanted wanted) {
+  ReplicatedPool& pool = pools_[id];
+  const auto is_reachable = [&](cluster::BackendSerial serial) {
+    return pools_.link_to(pool, serial) != nullptr;
+  };
+  RunningListing& listing = listings_.emplace(
+      id,
+      std::make_unique<quorum::Listing>(std::move(wanted), pool.table, is_reachable,
+                                        pools_.now().wall.count() / 1000, relay_.random.next()));
+  listing.session = session.id;
+  listing.resp3 = session.flavor == link::Flavor::kResp3;
+  return listing;
+}
+
+void KeyListings::on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer) {
+  RunningListing* listing = listings_.find(id);
+  if (listing == nullptr) return;
+  listing->keys->on_answer(tag, answer);
+  advance(*listing);
+}
+
+void KeyListings::read_locked_keys() {
+  while (!locked_keys_.empty()) {
+    const LockedKey& next = locked_keys_.front();
+    if (const RunningListing* listing = listings_.find(next.listing)) {
+      const std::array<std::string_view, 2> words{"TYPE", next.locked.key};
+      ReplicatedCommand read;
+      const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
+      ASSERT(!refusal);
+      if (!operations_.read_for_listing(listing->pool, next.listing, next.locked.tag, read)) return;
+    }
+    locked_keys_.pop_front();
+  }
+}
+
+void KeyListings::on_type(base::SlabId id, uint32_t tag, std::string_view reply) {
+  RunningListing* listing = listings_.find(id);
+  if (listing == nullptr) return;
+  listing->keys->on_type(tag, reply);
+  advance(*listing);
+}
+
+void KeyListings::advance(RunningListing& listing) {
+  const base::SlabId id = listing.id;
+  size_t remembered = 0;
+  listings_.for_each([&](const RunningListing& one) { remembered += one.keys->remembered(); });
+  const bool is_abandoned = relay_.clients.find(listing.session) == nullptr;
+  constexpr size_t kCopies = 3;  // the reply, its RESP2 form, the client's output
+  if (is_abandoned || remembered > quorum::limits::kListedKeys ||
+      !relay_.memory.reserve(listing.reservation, kCopies * listing.keys->held_bytes())) {
+    listing.keys->give_up();
+  }
+  ReplicatedPool& pool = pools_[listing.pool];
+  for (const quorum::Listing::Asked& one : listing.keys->take_asked()) {
+    requests_.add(pool, one.backend, one.request, {}, id, one.tag);
+  }
+  for (quorum::Listing::Locked& one : listing.keys->take_locked()) {
+    locked_keys_.push_back({id, std::move(one)});
+  }
+  pools_.touch(pool);  // pump() sends the requests and wakes the waiting sessions
+  if (!listing.keys->is_done()) return;
+  std::string reply;
+  if (!listing.is_silent) {
+    std::string resp3;
+    listing.keys->append_reply(*pool.table, resp3);
+    if (!listing.resp3) wire::append_as_resp2(resp3, wire::ReplyShape{}, reply);
+    if (listing.resp3) reply = std::move(resp3);
+  }
+  if (listing.join) {
+    relay_.joins.answer_fragment(*listing.join, listing.slot, reply);
+  } else {
+    relay_.output.answer_slot(listing.session, listing.slot, reply);
+  }
+  listings_.erase(id);
+}
+
+bool KeyListings::has_any_in(cluster::PoolId pool) {
+  bool has_any = false;
+  listings_.for_each([&](const RunningListing& one) { has_any = has_any || one.pool == pool; });
+  return has_any;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,73 @@
+// KeyListings: the running SCAN, KEYS and similar commands in replicated pools. A
+// quorum::Listing decides which replicas to ask and merges their keys; this class sends its
+// requests and delivers its reply. limits::kListings bounds the number of listings.
+#pragma once
+
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include "proxy/quorum/reads/listing.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/quorum/client_operations.h"
+#include "proxy/redis/quorum/replica_requests.h"
+
+namespace quorate::redis {
+
+class KeyListings {
+ public:
+  KeyListings(Core& relay, ReplicatedPools& pools, ReplicaRequests& requests,
+              ClientOperations& operations)
+      : relay_(relay), pools_(pools), requests_(requests), operations_(operations) {}
+
+  /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
+  Progress begin(Session& session, quorum::Listing::Wanted wanted);
+  /// Returns true if `count` more listings may begin. Otherwise queues the session.
+  bool has_room(Session& session, size_t count);
+  /// Begins a listing of `pool`, whose reply fills a fragment of `join`. REQUIRES: has_room().
+  void begin_part(const Session& session, cluster::PoolId pool, quorum::Listing::Wanted wanted,
+                  base::SlabId join, uint32_t fragment);
+  /// Handles a replica's answer. `answer` is nullptr if the request was lost.
+  void on_answer(base::SlabId id, uint32_t tag, const acceptor::Answer* answer);
+  /// Begins the reads of as many locked keys as there is room for.
+  void read_locked_keys();
+  /// Handles the reply to one of these reads.
+  void on_type(base::SlabId id, uint32_t tag, std::string_view reply);
+  bool has_any_in(cluster::PoolId pool);
+
+ private:
+  struct RunningListing {
+    RunningListing(base::SlabId listing, cluster::PoolId pool_id,
+                   std::unique_ptr<quorum::Listing> list)
+        : id(listing), pool(pool_id), keys(std::move(list)) {}
+    const base::SlabId id;
+    const cluster::PoolId pool;
+    const std::unique_ptr<quorum::Listing> keys;
+    base::SlabId session{};
+    std::optional<base::SlabId> join{};
+    uint32_t slot = 0;  ///< with `join`: the fragment
+    bool is_silent = false;
+    bool resp3 = false;
+    base::Reservation reservation{};  ///< for the copies of the reply
+  };
+
+  struct LockedKey {
+    base::SlabId listing;
+    quorum::Listing::Locked locked;
+  };
+
+  RunningListing& open(const Session& session, cluster::PoolId id, quorum::Listing::Wanted wanted);
+  /// Queues the listing's next requests, or replies to the client if the listing is done.
+  void advance(RunningListing& listing);
+
+  Core& relay_;
+  ReplicatedPools& pools_;
+  ReplicaRequests& requests_;
+  ClientOperations& operations_;
+  base::Slab<RunningListing> listings_;
+  std::deque<LockedKey> locked_keys_;  // at most one part of a scan for each listing
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,47 @@
+#include "proxy/redis/quorum/publications.h"
+
+#include "backends/redis/quorum/script_effects.h"
+#include "backends/wire/resp_write.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/quorum/versioned_links.h"
+
+namespace quorate::redis {
+
+void Publications::add(const std::string& messages) {
+  if (bytes_ >= kMostBytes) return;
+  bytes_ += messages.size();
+  waiting_.push_back(messages);
+}
+
+void Publications::send(const Receiver& receiver) {
+  while (!waiting_.empty()) {
+    std::string_view rest = std::string_view(waiting_.front()).substr(sent_of_front_);
+    while (const auto message = take_message(rest)) {
+      link::Link* link = link_for(message->channel);
+      if (link == nullptr) return relay_.turn.wake_in(quorum::limits::kRetryDelay);
+      std::string command;
+      wire::append_command(command, {message->command, message->channel, message->payload});
+      send_versioned(relay_, receiver, *link, command, {}, 1);  // no owner: the reply is dropped
+      sent_of_front_ = waiting_.front().size() - rest.size();
+    }
+    bytes_ -= waiting_.front().size();
+    waiting_.pop_front();
+    sent_of_front_ = 0;
+  }
+}
+
+link::Link* Publications::link_for(std::string_view channel) {
+  const auto ready = [this](link::Backend& backend) {
+    link::Link* link = versioned_link(relay_, backend);
+    return link != nullptr && link->state() == link::LinkState::kReady ? link : nullptr;
+  };
+  PoolRuntime& pool = relay_.pools[pool_];
+  if (link::Link* link = ready(relay_.backends.for_key(pool, channel))) return link;
+  for (const cluster::BackendId backend : pool.plan->members) {
+    if (link::Link* link = ready(relay_.backends[backend])) return link;
+  }
+  return nullptr;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,44 @@
+// Publications: the messages of scripts and transactions of replicated pools, from the moment their
+// change is chosen until they are sent to a server.
+//
+// A message goes to the channel's home. If the home has no connection, any other server will do,
+// because proxies subscribe on all servers (subscriptions.h). A message waits while no server can
+// take it. There is no retry: like any Redis message, it is lost if the connection breaks just
+// then.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "backends/link/link.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::redis {
+
+class Publications {
+ public:
+  Publications(Core& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
+
+  /// Queues `messages`, in the format of take_message(). Drops them if kMostBytes are
+  /// waiting.
+  void add(const std::string& messages);
+  /// Sends the waiting messages in order. Schedules another attempt if some cannot be sent.
+  void send(const Receiver& receiver);
+
+ private:
+  static constexpr size_t kMostBytes = size_t{64} << 20;
+
+  /// Returns nullptr if no server can take a message now.
+  link::Link* link_for(std::string_view channel);
+
+  Core& relay_;
+  const cluster::PoolId pool_;
+  std::deque<std::string> waiting_;
+  size_t sent_of_front_ = 0;
+  size_t bytes_ = 0;
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,204 @@
+#include "proxy/redis/quorum/replica_tracking.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "backends/redis/quorum/acceptor.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+
+namespace quorate::redis {
+
+namespace {
+
+/// The time between two tests of a tracking link.
+constexpr std::chrono::milliseconds kTestLinksEvery{1000};
+/// The expired or forgotten keys that one timer event removes.
+constexpr size_t kKeysAtOnce = 256;
+
+/// Returns true if the reply to the GET of a meta shows no state that is newer than `found`.
+bool is_witness(std::string_view reply, const quorum::FoundState& found) {
+  wire::RespElement element;
+  if (!wire::RespCursor(reply).read(element)) return false;
+  // A replica without the meta may have forgotten a newer tombstone.
+  if (element.is_nil()) return !found.is_present;
+  const auto meta = element.is_bulk() ? acceptor::parse_meta(element.text) : std::nullopt;
+  return meta && meta->version <= found.version;
+}
+
+bool has_same_replicas(const cluster::ReplicaTable& one, const cluster::ReplicaTable& other) {
+  if (&one == &other) return true;
+  if (one.cluster() != other.cluster() || one.pool() != other.pool()) return false;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    if (one.slot(slot).configuration != other.slot(slot).configuration) return false;
+  }
+  return true;
+}
+
+int64_t milliseconds_of(quorum::Now now) {
+  return std::chrono::duration_cast<std::chrono::milliseconds>(now.wall).count();
+}
+
+}  // namespace
+
+// --- finding witnesses ---
+
+void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view key,
+                            const quorum::FoundState& found) {
+  if (key.size() > limits::kTrackedKeyBytes) return queue_.add_key(session, slot, key);
+  const ReplicatedPool& pool = pools_[session.pool];
+  if (active_.empty()) next_test_ = relay_.turn.now() + kTestLinksEvery;
+  const cluster::ReplicaTable& table = *pool.table;
+  active_.try_emplace(pool.id, pool.table);
+  const TrackedKeys::State state{
+      .version = found.is_present ? std::optional(found.version) : std::nullopt,
+      .expires_at_ms = found.is_present ? found.expires_at_ms : 0};
+  if (!keys_.add(pool.id, key, state, {session.id, slot})) return;
+  arm_timer();
+
+  // While a slot moves, a write needs a majority of the old members, too.
+  const cluster::Members& members = table.slot(table.slot_of(key)).members;
+  Check& check = checks_.emplace();
+  check.pool = pool.id;
+  check.key = key;
+  check.found = found;
+  check.missing = members.majority();
+  std::string request;
+  wire::append_command(request, {"GET", std::string(acceptor::kMetaPrefix).append(key)});
+  for (const cluster::Members::Place& place : members.all()) {
+    if (place.backend == cluster::kNobody) continue;
+    const auto id = pool.backends.find(table.backends()[place.backend].serial);
+    link::Link* link = id != pool.backends.end() ? link_to(relay_.backends[id->second]) : nullptr;
+    if (link == nullptr) continue;
+    relay_.requests.send(*link, request, *this, {.owner = check.id, .arrival = relay_.turn.now()});
+    ++check.open;
+  }
+  judge(check);
+}
+
+link::Link* ReplicaTracking::link_to(link::Backend& backend) {
+  if (!backend.available()) return nullptr;
+  link::Link& link = backend.tracking_link();
+  if (link.state() == link::LinkState::kClosed) {
+    if (!relay_.backends.ensure_open(link)) return nullptr;
+    ask_to_track(link);
+  }
+  return link.takes_requests() && link.has_room() ? &link : nullptr;
+}
+
+void ReplicaTracking::ask_to_track(link::Link& link) {
+  std::string request;
+  wire::append_command(request, {"CLIENT", "TRACKING", "ON"});
+  relay_.requests.send(link, request, *this, {.arrival = relay_.turn.now()});
+}
+
+void ReplicaTracking::on_reply(link::Link& link, link::Pending& pending,
+                               const link::ReplyPiece& piece) {
+  if (!piece.last) return;
+  uint64_t& confirmed = confirmed_[link.backend()];
+  if (pending.owner == base::SlabId{}) {
+    if (piece.view() == "+OK\r\n") confirmed = link.opening();
+  } else if (Check* check = checks_.find(pending.owner)) {
+    count_answer(*check, confirmed == link.opening() && piece.whole() &&
+                             is_witness(piece.view(), check->found));
+  }
+}
+
+void ReplicaTracking::on_no_reply(link::Backend&, const link::Pending& pending, RequestEnd) {
+  if (Check* check = checks_.find(pending.owner)) count_answer(*check, false);
+}
+
+void ReplicaTracking::count_answer(Check& check, bool is_witness) {
+  --check.open;
+  if (is_witness) --check.missing;
+  judge(check);
+}
+
+void ReplicaTracking::judge(Check& check) {
+  const bool has_failed = check.open < check.missing;
+  if (has_failed) keys_.invalidate(check.pool, check.key);
+  if (has_failed || check.missing == 0) checks_.erase(check.id);
+}
+
+// --- changes ---
+
+bool ReplicaTracking::on_push(link::Link& link, const link::ReplyPiece& piece) {
+  if (link.kind() != link::LinkKind::kTracking || !link.framer.piece_is_push()) return false;
+  const cluster::PoolId pool = relay_.backends.of(link).pool();
+  std::string_view message = piece.view();
+  if (!piece.first || !message.starts_with(kInvalidate)) return true;
+  message.remove_prefix(kInvalidate.size());
+  wire::RespCursor cursor(message);
+  wire::RespElement element;
+  if (!piece.whole() || !cursor.read(element) || !element.is_array()) {
+    invalidate_all(pool);
+    return true;
+  }
+  while (cursor.read(element)) {
+    if (!element.text.starts_with(acceptor::kMetaPrefix)) continue;
+    keys_.invalidate(pool, element.text.substr(acceptor::kMetaPrefix.size()));
+  }
+  return true;
+}
+
+void ReplicaTracking::on_tracking_link_lost(link::Backend& backend) {
+  invalidate_all(backend.pool());
+}
+
+void ReplicaTracking::on_plan() {
+  constexpr size_t kTrackedDivisor = 8;
+  keys_.set_bound_in_sum(
+      std::min(limits::kTrackedBytes / relay_.facts.workers, relay_.memory.share(kTrackedDivisor)));
+  std::erase_if(active_, [this](const auto& one) { return pools_.find(one.first) == nullptr; });
+  for (auto& [id, table] : active_) {
+    const auto before = std::exchange(table, pools_[id].table);
+    if (!has_same_replicas(*before, *table)) invalidate_all(id);
+  }
+}
+
+void ReplicaTracking::invalidate_all(cluster::PoolId pool) {
+  for (const base::SlabId id : keys_.readers_of(pool)) {
+    keys_.forget(id);
+    if (Session* session = relay_.clients.find_live(id)) queue_.add_all(*session);
+  }
+}
+
+// --- time ---
+
+void ReplicaTracking::on_time() {
+  if (keys_.catch_up(milliseconds_of(pools_.now()), kKeysAtOnce)) {
+    relay_.turn.wake_in(std::chrono::milliseconds(1));
+  }
+  if (next_test_ <= relay_.turn.now()) {
+    next_test_ = relay_.turn.now() + kTestLinksEvery;
+    for (auto pool = active_.begin(); pool != active_.end();) {
+      pool = keep_links(pool->first) ? std::next(pool) : active_.erase(pool);
+    }
+  }
+  if (!active_.empty()) arm_timer();
+}
+
+bool ReplicaTracking::keep_links(cluster::PoolId pool) {
+  const bool is_used = relay_.facts.pool_tracking[pool] != 0;
+  if (!relay_.facts.in_touch) invalidate_all(pool);
+  for (const auto& [serial, id] : pools_[pool].backends) {
+    link::Link& link = relay_.backends[id].tracking_link();
+    if (!is_used) {
+      relay_.losses.give_up(link);
+    } else if (link.state() == link::LinkState::kReady && link.pendings().empty()) {
+      ask_to_track(link);
+    }
+  }
+  return is_used;
+}
+
+void ReplicaTracking::arm_timer() {
+  relay_.turn.wake_at(next_test_);
+  const auto expiry = keys_.next_expiry();
+  if (!expiry) return;
+  const int64_t left = *expiry - milliseconds_of(pools_.now());
+  relay_.turn.wake_in(
+      std::chrono::milliseconds(std::clamp<int64_t>(left, 1, kTestLinksEvery.count())));
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,195 @@
+#include "proxy/relay/backends/backends.h"
+
+#include <algorithm>
+#include <chrono>
+#include <string>
+#include <utility>
+
+#include "consensus/cluster/canary_keys.h"
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+
+Backends::~Backends() {
+  for_each([this](Backend& backend) {
+    backend.for_each_link([this](Link& link) { link.close(chunks_); });
+    for (auto& deferred : backend.waiters.deferred) deferred.bytes.clear(chunks_);
+  });
+}
+
+bool Backends::adopt(const std::shared_ptr<const BackendPlan>& plan) {
+  table_.resize(std::max<size_t>(table_.size(), plan->id + 1));
+  plans_.resize(table_.size());
+  const auto before = std::exchange(plans_[plan->id], plan);
+  const auto& pool_limits = pools_.plan().pools[plan->pool]->limits;
+  auto& backend = table_[plan->id];
+  if (backend == nullptr || cleared_.erase(plan->id) != 0) {
+    backend = std::make_unique<Backend>(plan->id, plan->pool, plan->label, pool_limits);
+  } else {
+    backend->set_limits(pool_limits);
+    if (backend->removed()) backend->set_added_again();
+    // A new server process was admitted, so the failures of the old process do not count.
+    if (before->run_id != plan->run_id) backend->end_backoff(turn_.now());
+  }
+  const bool was_ejected = backend->ejected();
+  backend->set_ejected(plan->state == cluster::BackendState::kEjected);
+  return backend->ejected() && !was_ejected;
+}
+
+void Backends::clear_pool(cluster::PoolId pool) {
+  for (auto& backend : table_) {
+    if (backend == nullptr || backend->pool() != pool) continue;
+    backend =
+        std::make_unique<Backend>(backend->number(), pool, backend->label(), backend->limits());
+    backend->set_removed();
+    cleared_.insert(backend->number());
+  }
+}
+
+void Backends::limit_queues(size_t bytes) {
+  size_t count = 0;
+  for_each([&count](const Backend& backend) { count += backend.removed() ? 0 : 1; });
+  queue_bytes_ = bytes / std::max<size_t>(count, 1);
+  for_each([this](Backend& backend) {
+    backend.for_each_link([this](Link& link) {
+      if (!link.is_lent()) link.limit_queue(queue_bytes_);
+    });
+  });
+}
+
+link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
+  const PoolPlan& home = *pools_[session.home].plan;
+  if (home.reserves_keys()) {
+    const bool is_of_drill = home.is_drilled && cluster::is_canary_key(key);
+    const bool is_mark =
+        !is_of_drill && !home.shards.empty() && key.starts_with(cluster::kReservedKeyPrefix);
+    if (is_mark || is_of_drill != session.is_canary) return *table_[home.key_refuser];
+  }
+  const PrefixPlan* rule = cluster::rule_for(home.prefixes, key);
+  if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
+  return for_only_key(pools_[rule != nullptr ? rule->holder : session.home], key);
+}
+
+Backend& Backends::any(PoolRuntime& pool, const Session& session) {
+  const auto& members = pool.plan->members;
+  const size_t count = members.size();
+  ASSERT(count > 0);
+  for (size_t i = 0; i < count; ++i) {
+    Backend& candidate = *table_[members[(session.id.place + i) % count]];
+    if (candidate.available()) return candidate;
+  }
+  return *table_[members[session.id.place % count]];
+}
+
+Backend* Backends::at_address(const PoolPlan& plan, std::string_view host, uint16_t port) {
+  const auto is_it = [&](cluster::BackendId id) {
+    const BackendPlan& server = *plans_[id];
+    return server.port == port && server.host == host;
+  };
+  for (const cluster::BackendId member : plan.members) {
+    if (is_it(member)) return table_[member].get();
+  }
+  for (const auto& replicas : plan.replicas) {
+    for (const cluster::BackendId replica : replicas) {
+      if (is_it(replica)) return table_[replica].get();
+    }
+  }
+  return nullptr;
+}
+
+bool Backends::is_replica(const Backend& backend) const {
+  const PoolPlan& plan = *pools_[backend.pool()].plan;
+  return std::ranges::any_of(plan.replicas, [&](const auto& replicas) {
+    return std::ranges::find(replicas, backend.number()) != replicas.end();
+  });
+}
+
+void Backends::open(Link& link) {
+  link.open(turn_.now(), ++openings_);
+  if (!link.is_lent()) link.limit_queue(queue_bytes_);
+  link.redis.follows_redirects = pool_of(link).plan->follows_servers;
+  link.redis.awaits_echoes = pool_of(link).plan->may_hold_replies();
+  turn_.links_to_open.push_back(&link);
+  if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
+  turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);
+}
+
+void Backends::preconnect(PoolRuntime& pool) {
+  for (const cluster::BackendId member : pool.plan->members) {
+    Backend& backend = *table_[member];
+    if (!backend.available()) continue;
+    for (uint32_t place = 0; place < pool.plan->limits.connections; ++place) {
+      Link& link = backend.main_link(first_flavor(backend), place);
+      if (link.state() == LinkState::kClosed) open(link);
+    }
+  }
+}
+
+void Backends::reconnect(Backend& backend) {
+  Link& link = backend.main_link(first_flavor(backend), 0);
+  if (link.state() == LinkState::kClosed) open(link);
+}
+
+Link* Backends::find_opening(cluster::BackendId server, uint64_t opening) {
+  Link* found = nullptr;
+  table_[server]->for_each_link([&](Link& link) {
+    if (link.opening() == opening && link.state() == LinkState::kConnecting) found = &link;
+  });
+  return found;
+}
+
+base::Instant Backends::deadline_of(const Pending& pending, const Link& link) const {
+  const base::Duration patience = std::chrono::seconds(limits::kSlowReaderSeconds);
+  const link::PoolLimits& rules = of(link).limits();
+  base::Duration limit = rules.wait_limit();
+  // Without a request_timeout a command waits as long as its connection brings replies.
+  if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
+      link.wants_reading) {
+    return std::max(pending.arrival, link.times.last_received) + limit;
+  }
+  if (!link.is_lent()) {
+    return std::clamp(link.times.progress, pending.arrival, pending.arrival + patience) + limit;
+  }
+  if (!link.wants_reading) limit = std::max(limit, patience);
+  // The command may block without a limit, so only the progress of its reply counts.
+  if (pending.arrival == base::kNever) return link.times.progress + limit;
+  return std::max(pending.arrival, link.times.progress) + limit;
+}
+
+void Backends::report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss) {
+  if (!turn_.has_room_for_event()) return;
+  const Backend& subject = *table_[backend];
+  const auto failures = static_cast<uint32_t>(subject.counters.failures_in_a_row);
+  turn_.events.push_back({backend, kind, loss, failures,
+                          loss == LinkLoss::kGreeting ? subject.last_refusal : std::string()});
+}
+
+link::Flavor Backends::first_flavor(const Backend& backend) const {
+  const PoolPlan& plan = *pools_.plan().pools[backend.pool()];
+  if (plan.protocol == cluster::Protocol::kRedis) {
+    return plan.versioned() ? link::Flavor::kResp3 : link::Flavor::kResp2;
+  }
+  const bool wants_login = !plans_[backend.number()]->password.empty();
+  return wants_login && backend.counters.failures_in_a_row % 2 == 1 ? link::Flavor::kMemcachedBinary
+                                                                    : link::Flavor::kMemcachedText;
+}
+
+bool Backends::ensure_open(Link& link) {
+  if (link.state() != LinkState::kClosed) return true;
+  if (turn_.now() < link.times.not_before) return false;
+  open(link);
+  return true;
+}
+
+Link* Backends::take_resumable() {
+  if (resumable_.empty()) return nullptr;
+  Link* link = resumable_.back();
+  resumable_.pop_back();
+  return link;
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,63 @@
+// Handshakes: sends the dialect's greeting on a new connection and checks the replies. Queued
+// requests leave only after the handshake, so a failed handshake executes no command.
+//
+// In a cluster, the handshake also checks the server's mark (consensus/cluster/mark_check.h).
+#pragma once
+
+#include "consensus/base/byte_chain.h"
+#include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/links.h"
+#include "proxy/relay/backends/losses.h"
+#include "proxy/relay/backends/requests.h"
+#include "proxy/relay/clients/clients.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/receiver.h"
+#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Handshakes {
+ public:
+  Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
+             Backends& backends, Clients& clients, Links& links, Losses& losses, Leads& leads,
+             Requests& requests, uint64_t worker_id)
+      : chunks_(chunks),
+        dialects_(dialects),
+        receivers_(receivers),
+        turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        links_(links),
+        losses_(losses),
+        leads_(leads),
+        requests_(requests),
+        worker_id_(worker_id) {}
+
+  /// Sends the greeting on a link whose socket has connected.
+  void begin(link::Link& link);
+  /// Checks one reply. A refusal closes the link, and the last reply makes the link ready.
+  void on_reply(link::Link& link, const link::ReplyPiece& piece);
+  /// Reacts to a new plan of the backend: tries a refused server again, and shows a primary that is
+  /// being fenced that this worker knows the change.
+  void on_new_view(link::Backend& backend, uint32_t former_fence);
+
+ private:
+  /// Returns why the server must not be used, or "".
+  std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
+  void on_ready(link::Backend& backend, link::Link& link);
+
+  base::ChunkPool& chunks_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Links& links_;
+  Losses& losses_;
+  Leads& leads_;
+  Requests& requests_;
+  const uint64_t worker_id_;  // random
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,306 @@
+#include "proxy/relay/backends/held_requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <set>
+#include <utility>
+#include <vector>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::Pending;
+
+namespace {
+
+/// The held requests of all workers take at most max_memory divided by this.
+constexpr size_t kHeldDivisor = 16;
+/// The time between two attempts.
+constexpr std::chrono::milliseconds kPause{20};
+/// The start of a hold is stored in 16 bits, in this unit. kLongestHold fits into these bits.
+constexpr std::chrono::milliseconds kTick{16};
+constexpr base::Duration kLongestHold = std::chrono::minutes(15);
+/// In place of a hash slot: the request is ordered with all requests to its backend.
+constexpr uint16_t kWholeShard = UINT16_MAX - 1;
+
+/// Never returns 0, which marks a request that was not held yet, nor an opcode of the dialect.
+uint16_t tick_of(base::Instant now) {
+  constexpr uint16_t kFirstTick = 5;
+  return std::max(static_cast<uint16_t>(now.time_since_epoch() / kTick), kFirstTick);
+}
+
+}  // namespace
+
+HeldRequests::~HeldRequests() {
+  for (HeldRequest& held : queue_) held.bytes.clear(chunks_);
+}
+
+HeldRequest HeldRequests::copy_front(Link& link, std::string_view answer) {
+  HeldRequest held{.pending = link.pendings().front(),
+                   .bytes = {},
+                   .backend = link.backend(),
+                   .retry_at = turn_.now() + kPause,
+                   .answer = std::string(answer)};
+  link.requests().copy_range(chunks_, link.front_begin(), held.pending.end, held.bytes);
+  return held;
+}
+
+void HeldRequests::hold(Session& session, HeldRequest held) {
+  const base::Duration limit = backends_[held.backend].limits().wait_limit();
+  const size_t size = held.bytes.size();
+  const uint16_t tick = tick_of(turn_.now());
+  if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
+  const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
+  const size_t most_bytes = std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
+  if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
+      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > most_bytes) {
+    return give_up(held);
+  }
+  if (leads_.is_in_shard(backends_[held.backend])) {
+    held.key_slot = kWholeShard;
+    session.keeps_order = true;  // a retry may use another link than the session's next command
+  } else if (!held.key_slot) {
+    std::string text(size, '\0');
+    held.bytes.copy_out(0, size, text.data());
+    held.key_slot = key_slot_in(session, text);
+  }
+  ++session.deferred;
+  held_bytes_ += size;
+  turn_.wake_at(held.retry_at);
+  queue_.push_back(std::move(held));
+}
+
+void HeldRequests::hold_for_primary(Link& link, const Pending& pending, uint64_t begin) {
+  base::ByteChain bytes;
+  link.requests().copy_range(chunks_, begin, pending.end, bytes);
+  hold_unexecuted(backends_.of(link), pending, std::move(bytes));
+}
+
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
+                                   std::string_view text) {
+  base::ByteChain bytes;
+  bytes.append(chunks_, text);
+  hold_unexecuted(backend, pending, std::move(bytes));
+}
+
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
+                                   base::ByteChain bytes) {
+  HeldRequest held{.pending = pending,
+                   .bytes = std::move(bytes),
+                   .backend = backend.number(),
+                   .retry_at = turn_.now(),
+                   .answer = {},
+                   .is_lost = true};
+  Session* session = joins_.session_of(pending);
+  if (session == nullptr) return give_up(held);
+  dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
+  hold(*session, std::move(held));
+}
+
+bool HeldRequests::stand_in(const Pending& pending) {
+  const Session* session = joins_.session_of(pending);
+  if (session == nullptr) return false;
+  const std::string_view reply = dialects_.of(*session).stand_in(*session, pending);
+  if (!reply.empty()) answer(pending, reply);
+  return !reply.empty();
+}
+
+bool HeldRequests::send_again(Session& session, Backend& backend, Pending pending,
+                              base::ByteChain& bytes, bool asking) {
+  if (!backend.available()) return false;
+  Link* link = nullptr;
+  if (pending.is_blocking) {
+    const auto pin = links_.pin(session, backend, session.slots.in_flight());
+    if (pin.result != PinResult::kPinned) return false;
+    link = session.pin;
+    std::string text(bytes.size(), '\0');
+    bytes.copy_out(0, text.size(), text.data());
+    // The command's own timeout starts again on the new server.
+    pending.arrival = dialects_.of(session).blocking_deadline(text);
+  } else {
+    link = &backend.main_link(session.flavor, session.id.place);
+    if (!backends_.ensure_open(*link) || !link->has_room()) return false;
+    pending.arrival = turn_.now();
+  }
+  if (session.tracking != nullptr) [[unlikely]]
+    leave_tracking_link(session, pending, bytes);
+  pending.is_retry = true;
+  requests_.select_database(*link, pending.detail);
+  const Fenced fenced(fences_, *link, pending.needs_fences);
+  std::string text(bytes.size(), '\0');
+  bytes.copy_out(0, text.size(), text.data());
+  dialects_.of(session).prepare_retry(session, *link, pending, text, asking);
+  turn_.copy_borrowed(*link, chunks_);
+  link->requests().append(chunks_, bytes);
+  requests_.expect(*link, pending);
+  ++backend.counters.requests;
+  ++backend.counters.retried;
+  if (joins_.receives(pending)) joins_.move_fragment(pending, backend.number());
+  turn_.attend(*link);
+  return true;
+}
+
+void HeldRequests::leave_tracking_link(Session& session, const Pending& pending,
+                                       const base::ByteChain& bytes) {
+  session.keeps_order = true;       // the next commands use the session's own links again
+  if (pending.is_blocking) return;  // a blocking command goes to another of these links
+  std::string text(bytes.size(), '\0');
+  bytes.copy_out(0, text.size(), text.data());
+  dialects_.of(session).on_untracked(session, *joins_.slot_of(pending), text);
+}
+
+void HeldRequests::retry(bool all) {
+  if (queue_.empty()) return;
+  auto waiting = std::exchange(queue_, {});
+  held_bytes_ = 0;
+  std::set<uint64_t> behind;  // clients with an earlier request that is still held
+  Askers askers;
+  for (HeldRequest& held : waiting) {
+    Session* session = joins_.session_of(held.pending);
+    if (session == nullptr) {
+      give_up(held);
+      continue;
+    }
+    const bool due = all || held.retry_at <= turn_.now();
+    if (!due || behind.contains(session->client_id)) {
+      behind.insert(session->client_id);
+      held_bytes_ += held.bytes.size();
+      turn_.wake_at(std::max(held.retry_at, turn_.now()));
+      queue_.push_back(std::move(held));
+      continue;
+    }
+    --session->deferred;
+    if (!awaits_lead(*session, held, askers) && retry_now(*session, held)) continue;
+    behind.insert(session->client_id);
+    held.retry_at = turn_.now() + kPause;
+    hold(*session, std::move(held));
+  }
+}
+
+bool HeldRequests::awaits_lead(const Session& session, const HeldRequest& held, Askers& askers) {
+  Backend& from = backends_[held.backend];
+  if (!leads_.is_in_shard(from)) return false;
+  if (leads_.holds_commands(leads_.lead_of(from))) return true;
+  const auto [entry, is_new] = askers.try_emplace(held.backend);
+  std::set<uint64_t>& clients = entry->second;
+  if (is_new) {
+    from.for_each_link([&](Link& link) {
+      for (uint32_t i = 0; i < link.pendings().size(); ++i) {
+        if (const Session* asker = joins_.session_of(link.pendings()[i]))
+          clients.insert(asker->client_id);
+      }
+    });
+  }
+  return clients.contains(session.client_id);
+}
+
+bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
+  std::string text(held.bytes.size(), '\0');
+  held.bytes.copy_out(0, text.size(), text.data());
+  const auto key = dialects_.of(session).first_key_of(text);
+  Backend& from = backends_[held.backend];
+  PoolRuntime& pool = pools_[from.pool()];
+  if (const Admission admission = dialects_.of(session).admit_retry(*pool.plan, text);
+      !admission.passes()) {
+    if (admission.refusal.empty()) return false;
+    held.bytes.clear(chunks_);
+    answer(held.pending, "-" + admission.refusal + "\r\n");
+    return true;
+  }
+  // Sentinels name one primary, which also takes the requests without a key.
+  const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
+  Backend& home = has_one_primary ? backends_[pool.plan->members.front()]
+                  : key           ? backends_.for_key(pool, *key)
+                                  : leads_.lead_of(from);
+  if (!leads_.is_in_shard(home)) return send_again(session, home, held.pending, held.bytes, false);
+  if (leads_.holds_commands(home)) return false;
+  if (home.available()) return send_again(session, home, held.pending, held.bytes, false);
+  give_up(held);  // no successor will come
+  return true;
+}
+
+void HeldRequests::sort_by_slots() {
+  std::ranges::stable_sort(queue_, {}, [this](const HeldRequest& held) {
+    const Session* session = joins_.session_of(held.pending);
+    return session != nullptr ? *joins_.slot_of(held.pending) - session->slots.head() : 0;
+  });
+}
+
+void HeldRequests::give_up(HeldRequest& held) {
+  held.bytes.clear(chunks_);
+  const Pending& pending = held.pending;
+  if (!held.is_lost) return answer(pending, held.answer);
+  Backend& backend = backends_[held.backend];
+  ++backend.counters.unavailable;
+  if (joins_.receives(pending)) {
+    return static_cast<Receiver&>(joins_).on_no_reply(backend, pending, RequestEnd::kNotExecuted);
+  }
+  Session* session = clients_.find_live(pending.owner);
+  if (session == nullptr) return;
+  ++pools_[backend.pool()].counters.own_errors;
+  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, held.answer);
+  if (pending.shape == kSilent || !clients_.hang_up(*session)) answer(pending, held.answer);
+}
+
+void HeldRequests::answer(const Pending& pending, std::string_view reply) {
+  if (joins_.receives(pending)) {
+    joins_.end_fragment(pending, reply);
+  } else {
+    output_.answer_slot(pending.owner, pending.slot, reply, pending.shape == kSilent);
+  }
+}
+
+uint16_t HeldRequests::key_slot_in(const Session& session, std::string_view request) const {
+  const auto key = dialects_.of(session).first_key_of(request);
+  return key ? ring::redis_cluster_slot(*key) : uint16_t{UINT16_MAX};
+}
+
+std::optional<HeldRequests::Answered> HeldRequests::find_overtaking(Link& link) {
+  const Pending& pending = link.pendings().front();
+  Session* session = joins_.session_of(pending);
+  if (session == nullptr || session->deferred == 0 || pending.is_upload ||
+      link.front_begin() >= pending.end) {
+    return std::nullopt;
+  }
+  uint16_t key_slot = kWholeShard;
+  if (!leads_.is_in_shard(backends_.of(link))) {
+    std::string text;
+    requests_.copy_front(link, pending, text);
+    key_slot = key_slot_in(*session, text);
+  }
+  const auto slot = joins_.slot_of(pending);
+  if (key_slot == UINT16_MAX || !slot) return std::nullopt;
+  const Answered later{
+      .session = *session, .slot = *slot, .backend = link.backend(), .key_slot = key_slot};
+  for (const HeldRequest& held : queue_) {
+    if (is_overtaken(held, later)) return later;
+  }
+  return std::nullopt;
+}
+
+bool HeldRequests::is_overtaken(const HeldRequest& held, const Answered& later) {
+  if (held.key_slot != later.key_slot || held.backend != later.backend) return false;
+  if (joins_.session_of(held.pending) != &later.session) return false;
+  const auto slot = joins_.slot_of(held.pending);
+  return slot && static_cast<int32_t>(*slot - later.slot) < 0;
+}
+
+void HeldRequests::end_overtaken(const Answered& later) {
+  std::vector<HeldRequest> overtaken;
+  for (auto held = queue_.begin(); held != queue_.end();) {
+    if (!is_overtaken(*held, later)) {
+      ++held;
+      continue;
+    }
+    held_bytes_ -= held->bytes.size();
+    overtaken.push_back(std::move(*held));
+    held = queue_.erase(held);
+  }
+  for (HeldRequest& held : overtaken) {
+    --later.session.deferred;
+    give_up(held);
+  }
+}
+
+}  // namespace quorate::relay

@@ -1,0 +1,237 @@
+#include "proxy/relay/backends/losses.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+
+void Losses::drop(Link& link, LinkLoss loss) {
+  if (link.state() == LinkState::kClosed) return;
+  receivers_.notify(&Receiver::on_link_closing, link, loss);
+  Backend& backend = backends_.of(link);
+  const LinkState state = link.state();
+  const bool served = state == LinkState::kReady || state == LinkState::kRetiring;
+  if (!link.is_for_busy_server()) record(link, loss, served);
+
+  if (turn_.borrowed().link == &link) turn_.take_borrowed();
+  const bool may_retry = served && state != LinkState::kRetiring && !link.is_lent() &&
+                         backend.available() && turn_.now() >= link.times.not_before;
+  std::vector<Pending> again;
+  base::ByteChain bytes;
+  end_requests(link, may_retry, again, bytes);
+
+  // A dead session must forget the link too: the link may be lent again before the session is
+  // freed.
+  Session* owner = link.is_lent() ? clients_.find(link.owner) : nullptr;
+  link.close(chunks_);
+  if (link.io != nullptr) {
+    link.wants_close = true;
+    turn_.attend(link);
+  }
+  if (link.is_lent()) {
+    if (owner != nullptr) lose_lent(*owner, link);
+    if (link.owner != base::SlabId{}) backend.give_back(link);
+  } else if (link.is_feed()) {
+    receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
+  } else if (link.kind() == link::LinkKind::kTracking) {
+    if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
+  } else if (link.kind() == link::LinkKind::kEchoes || link.is_for_busy_server()) {
+    // The next round or request opens the link again.
+  } else if (state == LinkState::kRetiring) {
+    // Backend::forget_closed() frees the link when the io layer is done with it.
+  } else if (!again.empty()) {
+    requeue(link, again, bytes);
+  } else if (backend.available() && backend.limits().preconnect && !leads_.is_led(backend) &&
+             turn_.now() >= link.times.not_before) {
+    backends_.open(link);
+  }
+
+  if (!backend.available()) refuse_waiters(backend);
+  if (backend.down()) turn_.wake_at(backend.retry_at());
+  links_.serve_side_waiters(backend);
+  links_.wake_queue_waiters(backend);
+  links_.dismiss_waiters(link);
+  if (!backend.waiters.for_pin.empty()) links_.wake_pin_waiters(backend);
+}
+
+void Losses::record(Link& link, LinkLoss loss, bool served) {
+  Backend& backend = backends_.of(link);
+  const bool was_down = backend.down();
+  if (served) --backend.counters.connected;
+  if (!served && link.kind() == link::LinkKind::kPinned) --backend.waiters.pinned_opening;
+  // A link that no session has waited for may time out on a busy server. That is not a failure.
+  const bool was_ahead_of_need =
+      !served && loss == LinkLoss::kTimedOut && link.is_lent() && link.owner == base::SlabId{};
+  if (was_ahead_of_need) {
+    link.times.not_before = turn_.now() + backend.limits().reconnect_backoff_max;
+  } else if (loss != LinkLoss::kUnwanted) {
+    ++(served ? backend.counters.connections_lost : backend.counters.connect_failures);
+    // Healthy servers close connections, too (idle time-outs, CLIENT KILL). A pause is needed only
+    // if the next connection may end as quickly.
+    const base::Duration age = turn_.now() - link.times.opened;
+    const bool was_useful = loss == LinkLoss::kClosed &&
+                            (link.has_answered() || age >= backend.limits().reconnect_backoff);
+    if (!served || (age < kYoungLink && !was_useful))
+      backend.on_failure(link, turn_.now(), random_);
+    const auto kind = backend.down() && !was_down ? LinkEvent::Kind::kDown
+                      : served                    ? LinkEvent::Kind::kLost
+                                                  : LinkEvent::Kind::kFailed;
+    backends_.report(link.backend(), kind, loss);
+  }
+}
+
+void Losses::end_request(Backend& backend, const Pending& pending, RequestEnd end) {
+  switch (end) {
+    case RequestEnd::kNotExecuted: ++backend.counters.unavailable; break;
+    case RequestEnd::kTimedOut: ++backend.counters.timed_out; break;
+    case RequestEnd::kUnknown:
+      ++backend.counters.unknown;
+      if (pending.is_blocking) ++backend.counters.unknown_pops;
+      break;
+  }
+  if (pending.kind == PendingKind::kDiscard) return;
+  if (pending.kind == PendingKind::kReceiver) {
+    return receivers_[pending.receiver].on_no_reply(backend, pending, end);
+  }
+  Session* session = clients_.find_live(pending.owner);
+  if (session == nullptr) return;
+  ++pools_[session->pool].counters.own_errors;
+  const bool is_silent = pending.shape == kSilent;
+  if (!is_silent && !pending.is_blocking && clients_.hang_up(*session)) return;
+  scratch_.clear();
+  dialects_.of(*session).append_end(scratch_, backend, pending, end);
+  if (pending.is_blocking) return output_.close_blocked(*session, pending.slot, scratch_);
+  output_.answer(*session, pending.slot, scratch_, is_silent);
+}
+
+void Losses::cancel_partial_reply(Link& link) {
+  if (!link.partly_delivered() || link.pendings().empty()) return;
+  const Pending& front = link.pendings().front();
+  Session* session = front.kind == PendingKind::kClient ? clients_.find_live(front.owner) : nullptr;
+  if (session == nullptr) return;
+  if (!session->slots.take_back(chunks_, front.slot)) clients_.break_off(*session);
+}
+
+void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& again,
+                          base::ByteChain& bytes) {
+  auto& pendings = link.pendings();
+  const auto& requests = link.requests();
+  Backend& backend = backends_.of(link);
+  backend.counters.in_flight -= pendings.size();
+
+  // A read is not retried if a later write of its session was sent: the read could see that write.
+  ++loss_number_;
+  for (uint32_t i = pendings.size(); i-- > 0;) {
+    Pending& pending = pendings[i];
+    Session* session = joins_.session_of(pending);
+    if (session == nullptr) continue;
+    const bool sent = pending.end <= requests.sent();
+    if (sent && pending.is_write) session->loss_number = loss_number_;
+    if (sent && session->loss_number == loss_number_) pending.is_retry = true;
+  }
+
+  cancel_partial_reply(link);
+
+  const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
+  const bool moves = leads_.is_in_shard(backend) && (may_retry || waits_for_lead(backend));
+  uint64_t begin = link.front_begin();
+  for (uint32_t i = 0; i < pendings.size(); ++i) {
+    const Pending& pending = pendings[i];
+    begin = link.fences.skip(begin);
+    const uint64_t first = std::exchange(begin, std::min(pending.end, requests.end()));
+    if (pending.kind == PendingKind::kDiscard) continue;
+    const bool sent = pending.end <= requests.sent();
+    const bool has_foreign_bytes = i == 0 && link.was_answered_early();
+    const bool kept = first >= requests.kept() && !pending.is_upload && !has_foreign_bytes;
+    // A blocking read may outlast several primaries.
+    const bool is_first = !pending.is_retry || (moves && pending.is_blocking);
+    const bool is_wanted = !pending.is_write && is_first && joins_.session_of(pending) != nullptr;
+    // A client that was closed for an earlier loss may have reconnected and repeated the command.
+    const bool is_abandoned = !sent && joins_.is_abandoned(pending);
+    const bool repeatable = kept && joins_.is_command(pending) && !pending.is_timed_out &&
+                            !is_abandoned && (!sent || is_wanted);
+    const RequestEnd end =
+        sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted;
+    if (moves && HeldRequests::is_bound(link, pending)) {
+      if (end == RequestEnd::kUnknown || !held_.stand_in(pending))
+        end_request(backend, pending, end);
+    } else if (moves && repeatable) {
+      Pending held = pending;
+      if (sent && held.is_blocking) held.opcode = 0;  // the time on the server was no hold
+      held_.hold_for_primary(link, held, first);
+    } else if (may_retry && repeatable && is_of_replica) {
+      held_.hold_for_primary(link, pending, first);
+    } else if (may_retry && repeatable) {
+      requests.copy_range(chunks_, first, begin, bytes);
+      again.push_back(pending);
+      again.back().end = begin - first;  // the length, until requeue() sets the new end
+      if (sent) {
+        again.back().is_retry = true;
+        ++backend.counters.retried;
+      }
+    } else {
+      end_request(backend, pending, end);
+    }
+  }
+}
+
+void Losses::requeue(Link& link, const std::vector<Pending>& again, base::ByteChain& bytes) {
+  backends_.open(link);
+  for (Pending pending : again) {
+    if (link.speaks_resp()) requests_.select_database(link, pending.detail);
+    const Fenced fenced(fences_, link, pending.needs_fences);
+    base::ByteChain one;
+    const size_t length = static_cast<size_t>(pending.end);
+    bytes.append_range_to(chunks_, 0, length, one);
+    bytes.consume(chunks_, length);
+    link.requests().append(chunks_, one);
+    requests_.expect(link, pending);
+  }
+}
+
+void Losses::lose_lent(Session& session, Link& lent) {
+  if (session.large != nullptr && session.large->link == &lent) {
+    session.large->link = nullptr;
+    session.large->sink = session::LargeInput::Sink::kNowhere;
+  }
+  if (&lent == session.pin) {
+    session.set_pin(nullptr);
+    if (std::exchange(session.holds_pin, false)) dialects_.of(session).on_pin_lost(session);
+  } else if (&lent == session.side) {
+    session.set_side(nullptr);
+  }
+  receivers_.notify(&Receiver::on_link_lost, session, lent);
+  if (session.wait != Wait::kNone && !session.dead) clients_.resume_if_possible(session);
+}
+
+bool Losses::waits_for_lead(const Backend& backend) {
+  return leads_.has_successor(backend) || leads_.waits_after_failure(backend);
+}
+
+void Losses::refuse_waiters(Backend& backend) {
+  auto deferred = std::move(backend.waiters.deferred);
+  backend.waiters.deferred.clear();
+  for (link::DeferredAsk& ask : deferred) {
+    if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
+    if (waits_for_lead(backend)) {
+      held_.hold_unexecuted(backend, ask.pending, std::move(ask.bytes));
+      continue;
+    }
+    ask.bytes.clear(chunks_);
+    end_request(backend, ask.pending, RequestEnd::kNotExecuted);
+  }
+  auto waiters = std::move(backend.waiters.for_side);
+  backend.waiters.for_side.clear();
+  for (const base::SlabId id : waiters) {
+    Session* session = clients_.find(id);
+    if (session != nullptr && session->wait == Wait::kSideLink) clients_.resume(*session);
+  }
+}
+
+}  // namespace quorate::relay

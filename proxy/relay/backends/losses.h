@@ -1,0 +1,106 @@
+// Losses: closes links, and decides the outcome of each request that is left without a reply.
+//
+//   not yet given to the socket   certainly not executed: queued for the next connection, or failed
+//   a read that was sent          retried once, or failed
+//   a write that was sent         unknown: the client gets -INDETERMINATE, and nothing is retried
+//   a command that blocks         in place of an error, its client is closed
+//
+// In a shard, the requests that may be retried are held for its primary, whoever that will be.
+//
+// tests/conversation/relay/loss.txt shows each case. In a quorum pool, a lost request is one
+// replica's missing vote, and proxy/quorum/coordinator.h decides the client's outcome.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "consensus/base/byte_chain.h"
+#include "consensus/base/random.h"
+#include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/fences.h"
+#include "proxy/relay/backends/held_requests.h"
+#include "proxy/relay/backends/links.h"
+#include "proxy/relay/backends/requests.h"
+#include "proxy/relay/clients/clients.h"
+#include "proxy/relay/clients/joins.h"
+#include "proxy/relay/clients/output.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/pools.h"
+#include "proxy/relay/receiver.h"
+#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Losses {
+ public:
+  Losses(base::ChunkPool& chunks, base::Random& random, Dialects& dialects, Receivers& receivers,
+         Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
+         Fences& fences, Requests& requests, Joins& joins, Links& links, HeldRequests& held,
+         Leads& leads)
+      : chunks_(chunks),
+        random_(random),
+        dialects_(dialects),
+        receivers_(receivers),
+        turn_(turn),
+        pools_(pools),
+        backends_(backends),
+        clients_(clients),
+        output_(output),
+        fences_(fences),
+        requests_(requests),
+        joins_(joins),
+        links_(links),
+        held_(held),
+        leads_(leads) {}
+
+  /// Closes the link and ends or retries its requests. Does nothing if the link is closed.
+  void drop(link::Link& link, LinkLoss loss);
+  /// Drops a link that the proxy no longer wants. This is not counted as a failure of the backend.
+  void give_up(link::Link& lent) { drop(lent, LinkLoss::kUnwanted); }
+  /// Ends a request without a reply: sends its client an error, or calls its receiver.
+  void end_request(link::Backend& backend, const link::Pending& pending, RequestEnd end);
+  /// Handles a reply that has begun and will not end. Its beginning is taken back from the slot; if
+  /// the client has already been sent a part, the client is closed.
+  void cancel_partial_reply(link::Link& link);
+  /// Fails the reads that wait for a side link, or holds them for the shard's primary. Resumes the
+  /// sessions that wait for a side link.
+  void refuse_waiters(link::Backend& backend);
+
+ private:
+  /// A connection that is lost at a lower age causes a backoff, unless it was useful.
+  static constexpr base::Duration kYoungLink = std::chrono::seconds(1);
+
+  /// Counts and reports the loss, and starts a backoff. `served` means that the link was ready.
+  void record(link::Link& link, LinkLoss loss, bool served);
+  /// Ends the link's requests, or moves them to `again` and `bytes` for a retry.
+  void end_requests(link::Link& link, bool may_retry, std::vector<link::Pending>& again,
+                    base::ByteChain& bytes);
+  /// Opens the link again, and queues the requests from end_requests().
+  void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
+  void lose_lent(Session& session, link::Link& lent);
+  /// Returns true if the requests of a shard's server wait for the shard's primary.
+  bool waits_for_lead(const link::Backend& backend);
+
+  base::ChunkPool& chunks_;
+  base::Random& random_;
+  Dialects& dialects_;
+  Receivers& receivers_;
+  Turn& turn_;
+  Pools& pools_;
+  Backends& backends_;
+  Clients& clients_;
+  Output& output_;
+  Fences& fences_;
+  Requests& requests_;
+  Joins& joins_;
+  Links& links_;
+  HeldRequests& held_;
+  Leads& leads_;
+  uint32_t loss_number_ = 0;
+  std::string scratch_;
+};
+
+}  // namespace quorate::relay

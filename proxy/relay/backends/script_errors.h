@@ -1,0 +1,59 @@
+// ScriptErrors: decides who has written an error, the server or a client's script, and counts it.
+//
+// A script can write and then return any error, with the server's exact words. So its error causes
+// no retry, no reconnect and no alarm, unless the server has given the same code to a *probe*: a
+// command of the proxy that changes nothing.
+//
+//   before the script   In pools that retry refused requests, a probe directly precedes each script
+//                       (redis/common/script_probes.h). If the server has refused the probe, it has
+//                       refused the script, too.
+//   after the error     Otherwise a probe follows the error. For a second after the server's own
+//                       refusal, the same error of a script counts as the server's.
+//
+// Invariant: after judge(), Pending::runs_script is set only if the error may be the script's own.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/links.h"
+#include "proxy/relay/backends/requests.h"
+#include "proxy/relay/clients/clients.h"
+#include "proxy/relay/dialect.h"
+#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class ScriptErrors {
+ public:
+  ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients,
+               Requests& requests, Links& links, Leads& leads)
+      : dialects_(dialects),
+        turn_(turn),
+        backends_(backends),
+        clients_(clients),
+        requests_(requests),
+        links_(links),
+        leads_(leads) {}
+
+  /// Takes the error with `code`, which answers the link's oldest request or is a part of that
+  /// reply.
+  void judge(link::Link& link, link::ErrorCode code);
+
+ private:
+  bool is_from_server(const link::Link& link, link::ErrorCode code) const;
+  bool retries_refusals(const link::Link& link) const;
+  void probe_after(link::Link& link, link::ErrorCode code);
+
+  Dialects& dialects_;
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  Requests& requests_;
+  Links& links_;
+  Leads& leads_;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,141 @@
+#include "proxy/relay/backends/timeouts.h"
+
+#include <algorithm>
+#include <cstdint>
+
+namespace quorate::relay {
+
+using link::Backend;
+using link::Link;
+using link::LinkState;
+using link::Pending;
+using link::PendingKind;
+
+void Timeouts::check(Backend& backend) {
+  open_links_.clear();
+  backend.for_each_link([this](Link& link) {
+    if (link.state() != LinkState::kClosed && !link.is_for_busy_server())
+      open_links_.push_back(&link);
+  });
+  for (Link* link : open_links_) expire_link(backend, *link);
+  lent_.reclaim_stalled(backend, open_links_);
+  for (const Link* link : open_links_) watch_silence(backend, *link);
+  backend.forget_closed();
+  expire_deferred(backend);
+  expire_side_waiters(backend);
+  if (backend.removed()) return;
+  receivers_.notify(&Receiver::check_timeouts, backend);
+  if (!backend.down()) return;
+  if (backend.retry_at() > turn_.now()) return turn_.wake_at(backend.retry_at());
+  backends_.reconnect(backend);
+}
+
+void Timeouts::expire_link(Backend& backend, Link& link) {
+  const auto& rules = backend.limits();
+  auto& pendings = link.pendings();
+  if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
+    // A busy server's kernel still accepts connections, so the handshake gets busy_timeout.
+    base::Instant deadline =
+        link.state() == LinkState::kConnecting
+            ? link.times.opened + rules.connect_timeout
+            : std::max(link.times.opened, link.times.last_received) + rules.busy_timeout;
+    if (!pendings.empty() && pendings.front().arrival != base::kNever) {
+      deadline = std::min(deadline, backends_.deadline_of(pendings.front(), link));
+    }
+    if (deadline <= turn_.now()) return losses_.drop(link, LinkLoss::kTimedOut);
+    return turn_.wake_at(deadline);
+  }
+  if (clients_.stalls(link)) {
+    if (rules.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
+    const base::Instant deadline = backends_.deadline_of(pendings.front(), link);
+    if (deadline <= turn_.now())
+      return losses_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
+    return turn_.wake_at(deadline);
+  }
+
+  bool expired = false;
+  bool live = false;
+  bool all_sent = true;
+  for (uint32_t i = 0; i < pendings.size(); ++i) {
+    Pending& pending = pendings[i];
+    if (pending.is_timed_out) continue;
+    if (pending.is_blocking && pending.arrival == base::kNever) break;
+    const base::Instant deadline = backends_.deadline_of(pending, link);
+    if (deadline > turn_.now()) {
+      turn_.wake_at(deadline);
+      live = true;
+      break;
+    }
+    if (!pending.is_retry && rules.request_timeout == base::Duration::zero() &&
+        leads_.has_successor(backend)) {
+      // The group is about to replace a primary that is silent for so long: the reads move on.
+      backend.on_timeout();
+      return losses_.drop(link, LinkLoss::kStuck);
+    }
+    expired = true;
+    const bool sent = pending.end <= link.requests().sent();
+    all_sent = all_sent && sent;
+    expire_request(backend, link, pending, sent);
+  }
+  if (!expired) return;
+  backend.on_timeout();
+  backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kStuck);
+  // The link is closed if it is lent, if all its requests have timed out, or if a request that was
+  // reported as not executed could still be sent. Otherwise the link retires, so that later
+  // requests get their replies.
+  if (link.is_lent() || !live || !all_sent) return losses_.drop(link, LinkLoss::kStuck);
+  if (link.takes_requests()) backend.retire(link);
+}
+
+void Timeouts::expire_request(Backend& backend, Link& link, Pending& pending, bool sent) {
+  pending.is_timed_out = true;
+  if (&pending == &link.pendings().front()) losses_.cancel_partial_reply(link);
+  losses_.end_request(backend, pending,
+                      !sent              ? RequestEnd::kNotExecuted
+                      : pending.is_write ? RequestEnd::kUnknown
+                                         : RequestEnd::kTimedOut);
+  pending.kind = PendingKind::kDiscard;
+}
+
+void Timeouts::expire_deferred(Backend& backend) {
+  const base::Duration timeout = backend.limits().side_wait();
+  auto& deferred = backend.waiters.deferred;
+  while (!deferred.empty()) {
+    const Pending pending = deferred.front().pending;
+    if (pending.arrival + timeout > turn_.now()) return turn_.wake_at(pending.arrival + timeout);
+    deferred.front().bytes.clear(chunks_);
+    deferred.pop_front();
+    if (Session* session = clients_.find_live(pending.owner)) {
+      --session->deferred;
+      clients_.report_limit(*session, link::ClientLimit::kSideConnections,
+                            "a read failed: no side connection became free in time");
+    }
+    losses_.end_request(backend, pending, RequestEnd::kTimedOut);
+  }
+}
+
+void Timeouts::expire_side_waiters(Backend& backend) {
+  auto& waiters = backend.waiters.for_side;
+  for (; !waiters.empty(); waiters.pop_front()) {
+    Session* session = clients_.find_live(waiters.front());
+    if (session == nullptr || session->wait != Wait::kSideLink) continue;
+    if (turn_.now() < session->side_deadline) break;
+    session->side_deadline = turn_.now();  // the next dispatch refuses the command
+    clients_.resume(*session);
+  }
+  // A client that was woken for a free connection may not have taken it.
+  links_.serve_side_waiters(backend);
+  if (!waiters.empty() || !backend.waiters.deferred.empty()) clients_.check_stalls_soon();
+}
+
+void Timeouts::watch_silence(Backend& backend, const Link& link) {
+  const base::Instant since = link.silent_since();
+  if (since == base::kNever || clients_.stalls(link)) return;
+  if (turn_.now() < since + link::kLateReply) return turn_.wake_at(since + link::kLateReply);
+  if (backend.may_report_lateness(turn_.now())) {
+    backends_.report(backend.number(), LinkEvent::Kind::kLate, LinkLoss::kStuck);
+  }
+  turn_.wake_at(turn_.now() + link::kLateReply);
+}
+
+}  // namespace quorate::relay

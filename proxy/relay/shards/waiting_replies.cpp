@@ -1,0 +1,230 @@
+#include "proxy/relay/shards/waiting_replies.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/release.h"
+
+namespace quorate::relay {
+
+using link::Link;
+using link::Pending;
+using link::PendingKind;
+using link::ReplyPiece;
+
+namespace {
+
+/// The room of so many entries is kept for the next burst.
+constexpr uint32_t kKeptWaitingEntries = 4096;
+
+}  // namespace
+
+void WaitingReplies::set_primary(link::Backend& primary, size_t most_bytes) {
+  primary_ = &primary;
+  most_bytes_ = most_bytes;
+  update_back_pressure();
+}
+
+// --- holding ---
+
+void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece, Round round) {
+  if (link.is_lent()) {
+    add(link, piece, piece.view(), round).gated = &link;
+    // A pop that has timed out has taken nothing, so the loss of its reply leaves no doubt.
+    Pending& pending = link.pendings().front();
+    const bool is_nil = piece.view() == "*-1\r\n" || piece.view() == "_\r\n";
+    if (pending.is_blocking && piece.first && is_nil && !link.fences.ran_unknown)
+      pending.is_write = false;
+    link.is_gated = true;
+    link.wants_reading = false;
+    core_.turn.attend(link);
+  } else {
+    hold_from_main(link, session, piece, round);
+    if (link.state() != link::LinkState::kClosed) core_.delivery.finish_request(link);
+  }
+  if (cost_ > most_bytes_) [[unlikely]]
+    update_back_pressure();
+}
+
+void WaitingReplies::hold_from_main(Link& link, Session& session, const ReplyPiece& piece,
+                                    Round round) {
+  Pending& pending = link.pendings().front();
+  const bool is_fragment = pending.kind != PendingKind::kClient;
+  if (!is_fragment && core_.delivery.diverts(link, pending, session, piece)) return;
+  if (overflows(piece.size)) [[unlikely]] {
+    core_.clients.report_limit(session, link::ClientLimit::kMaxMemory,
+                               "a command failed: there was no room for its reply to wait");
+    core_.losses.cancel_partial_reply(link);
+    return core_.losses.end_request(
+        *primary_, pending, pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted);
+  }
+  if (is_fragment) {
+    core_.joins.on_reply(link, pending,
+                         {.bytes = piece.bytes, .size = piece.size, .first = piece.first});
+  }
+  // An error is kept even if the client wants no reply, so that the failure is counted.
+  const bool is_error = piece.whole() && link::may_be_error(link.flavor(), piece.view());
+  const bool is_kept = !is_fragment && (pending.shape != kSilent || is_error);
+  Entry& entry = add(link, piece, is_kept ? piece.view() : std::string_view(), round);
+  const uint64_t begin = link.front_begin();
+  if (!pending.is_write && !pending.is_upload && begin < pending.end) {
+    link.requests().copy_range(core_.chunks, begin, pending.end, bytes_);
+    entry.request_size = static_cast<size_t>(pending.end - begin);
+    entry.cost += entry.request_size;
+    cost_ += entry.request_size;
+  }
+  session.joined_bytes += entry.reply_size;
+  if (is_kept) core_.output.check_joined(session, 0);
+}
+
+WaitingReplies::Entry& WaitingReplies::add(Link& link, const ReplyPiece& piece,
+                                           std::string_view reply, Round round) {
+  bytes_.append(core_.chunks, reply);
+  ++primary_->counters.waiting_replies;
+  const size_t cost = sizeof(Entry) + piece.size;
+  cost_ += cost;
+  const Pending& pending = link.pendings().front();
+  const base::Instant deadline = pending.is_blocking
+                                     ? core_.turn.now() + primary_->limits().wait_limit()
+                                     : core_.backends.deadline_of(pending, link);
+  return entries_.push_back({.pending = pending,
+                             .round = round,
+                             .since = core_.turn.now(),
+                             .deadline = deadline,
+                             .gated = nullptr,
+                             .opening = link.opening(),
+                             .reply_size = reply.size(),
+                             .request_size = 0,
+                             .cost = cost,
+                             .is_whole = piece.first,
+                             .is_plain = piece.is_plain});
+}
+
+bool WaitingReplies::overflows(size_t size) const {
+  // The commands that were in flight at the bound still bring their replies. The window of each
+  // client limits the small ones.
+  if (cost_ <= most_bytes_ || size <= limits::kKiB) return false;
+  return cost_ > 2 * limits::kWaitingReplyBytes || core_.memory.is_tight();
+}
+
+void WaitingReplies::update_back_pressure() {
+  const bool was_backed_up = primary_->is_backed_up();
+  const bool is_backed_up = cost_ > (was_backed_up ? most_bytes_ / 2 : most_bytes_);
+  primary_->set_backed_up(is_backed_up);
+  if (was_backed_up && !is_backed_up) core_.links.wake_queue_waiters(*primary_);
+}
+
+// --- releasing ---
+
+WaitingReplies::Entry WaitingReplies::take() {
+  const Entry entry = entries_.front();
+  entries_.pop_front();
+  --primary_->counters.waiting_replies;
+  cost_ -= entry.cost;
+  return entry;
+}
+
+std::string_view WaitingReplies::front_bytes(size_t size) {
+  if (size == 0) return {};
+  const base::Chunk& first = *bytes_.head();
+  if (size <= first.size()) return {first.data() + first.begin, size};
+  scratch_.resize(size);
+  bytes_.copy_out(0, size, scratch_.data());
+  return scratch_;
+}
+
+void WaitingReplies::release(Round round) {
+  if (empty() || entries_.front().round > round) return;
+  core_.turn.allow_borrowing(false);  // the bytes are freed before the io layer could write them
+  do {
+    const Entry entry = take();
+    const Pending& pending = entry.pending;
+    const std::string_view reply = front_bytes(entry.reply_size);
+    if (entry.gated != nullptr) {
+      open_gate(entry, reply);
+    } else if (pending.kind != PendingKind::kClient) {
+      core_.joins.answer_fragment(pending.owner, pending.slot, {});
+    } else if (Session* session = core_.clients.find_live(pending.owner)) {
+      session->joined_bytes -= reply.size();
+      if (entry.is_whole) core_.meter.judge(*session, pending.slot, reply, pending.runs_script);
+      core_.output.fill_slot(*session, pending.slot, reply.data(),
+                             pending.shape == kSilent ? 0 : reply.size(), true);
+    }
+    bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
+  } while (!empty() && entries_.front().round <= round);
+  if (scratch_.capacity() > 2 * limits::kReadBytes) base::release(scratch_);
+  entries_.trim(kKeptWaitingEntries);
+  update_back_pressure();
+}
+
+void WaitingReplies::open_gate(const Entry& entry, std::string_view reply) {
+  Link& link = *entry.gated;
+  if (link.opening() != entry.opening || !link.is_gated) return;  // its loss has ended the request
+  link.is_gated = false;
+  link.wants_reading = true;
+  link.redis.is_carry_echoed = true;
+  link.times.last_received = link.times.progress = core_.turn.now();
+  core_.turn.attend(link);
+  core_.delivery.deliver(link, {.bytes = reply.data(),
+                                .size = reply.size(),
+                                .first = entry.is_whole,
+                                .last = true,
+                                .is_plain = entry.is_plain});
+  if (!link.pendings().empty()) core_.turn.wake_in(primary_->first_check());
+  if (link.carry.empty()) return;
+  core_.backends.resume_later(link);
+  core_.turn.set_ready_work(true);
+}
+
+// --- ending without a reply ---
+
+void WaitingReplies::lose() {
+  while (!empty()) end_front(false);
+  entries_.trim(kKeptWaitingEntries);
+  update_back_pressure();
+}
+
+void WaitingReplies::expire() {
+  while (!empty() && deadline() <= core_.turn.now()) end_front(true);
+  update_back_pressure();
+}
+
+void WaitingReplies::end_front(bool is_timed_out) {
+  const Entry entry = take();
+  const Pending& pending = entry.pending;
+  base::ByteChain request;
+  if (entry.request_size != 0) {
+    bytes_.append_range_to(core_.chunks, entry.reply_size, entry.request_size, request);
+  }
+  bytes_.consume(core_.chunks, entry.reply_size + entry.request_size);
+  if (entry.gated != nullptr) {
+    if (entry.gated->opening() != entry.opening || !entry.gated->is_gated) return;
+    entry.gated->pendings().front().is_timed_out = is_timed_out;  // so that nobody asks again
+    return core_.losses.give_up(*entry.gated);
+  }
+
+  Session* session = core_.joins.session_of(pending);
+  if (session != nullptr && pending.kind == PendingKind::kClient) {
+    session->joined_bytes -= entry.reply_size;
+    if (!entry.is_whole && !session->slots.take_back(core_.chunks, pending.slot)) {
+      core_.clients.break_off(*session);
+    }
+  }
+  // A read is not asked again behind a later write of its client: it could see that write.
+  if (!is_timed_out && !request.empty() && session != nullptr && !session->dead &&
+      !session->has_write_after(*core_.joins.slot_of(pending))) {
+    HeldRequest held{.pending = pending,
+                     .bytes = std::move(request),
+                     .backend = primary_->number(),
+                     .retry_at = core_.turn.now(),
+                     .answer = {}};
+    core_.dialects.of(*session).append_end(held.answer, *primary_, pending,
+                                           RequestEnd::kNotExecuted);
+    return core_.held.hold(*session, std::move(held));
+  }
+  request.clear(core_.chunks);
+  const RequestEnd of_read = is_timed_out ? RequestEnd::kTimedOut : RequestEnd::kNotExecuted;
+  core_.losses.end_request(*primary_, pending, pending.is_write ? RequestEnd::kUnknown : of_read);
+}
+
+}  // namespace quorate::relay

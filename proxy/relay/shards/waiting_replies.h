@@ -1,0 +1,96 @@
+// WaitingReplies: the replies of one shard that have arrived and wait for their round
+// (echo_ledger.h). They leave in the order of their arrival.
+//
+//   main link   The request leaves the link, because other clients' replies come behind it. The
+//               queue keeps the reply, and the request of a read, which may have to be asked again.
+//               A fragment of a split command goes to its join, and only its completion waits.
+//   lent link   The link is *gated*: it keeps the request and is not read. When the gate opens, the
+//               round also covers the replies that the link had received by then.
+//
+// Only the last piece of a large reply waits. The bytes of a client's replies count towards its
+// max_client_output. Above the queue's own bound, the primary takes no new commands.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "consensus/base/byte_chain.h"
+#include "consensus/base/ring_buffer.h"
+#include "proxy/relay/core.h"
+#include "proxy/relay/shards/echo_ledger.h"
+
+namespace quorate::relay {
+
+class WaitingReplies {
+ public:
+  using Round = EchoLedger::Round;
+
+  explicit WaitingReplies(Core& core) : core_(core) {}
+  ~WaitingReplies() { bytes_.clear(core_.chunks); }
+  WaitingReplies(const WaitingReplies&) = delete;
+  WaitingReplies& operator=(const WaitingReplies&) = delete;
+
+  /// Sets the server whose replies wait, and the queue's bound. REQUIRES: the queue is empty if the
+  /// server changes.
+  void set_primary(link::Backend& primary, size_t most_bytes);
+
+  /// Takes the last piece of the reply to the link's oldest request, whose client is `session`.
+  void hold(link::Link& link, Session& session, const link::ReplyPiece& piece, Round round);
+  /// Delivers the replies of all rounds up to `round`.
+  void release(Round round);
+  /// Ends all replies as if their link had been lost.
+  void lose();
+  /// Ends the replies that have waited too long, as a timeout.
+  void expire();
+
+  bool empty() const { return entries_.empty(); }
+  /// Returns the memory of all waiting replies.
+  size_t cost() const { return cost_; }
+  /// Returns the time at which the oldest reply began to wait. REQUIRES: not empty().
+  base::Instant since() const { return entries_.front().since; }
+  /// Returns the time for the next expire(). REQUIRES: not empty().
+  base::Instant deadline() const { return entries_.front().deadline; }
+
+ private:
+  struct Entry {
+    link::Pending pending;
+    Round round;
+    base::Instant since;
+    base::Instant deadline;
+    link::Link* gated;    ///< nullptr for a reply from a main link
+    uint64_t opening;     ///< identifies the connection of `gated`
+    size_t reply_size;    ///< the reply's bytes in bytes_
+    size_t request_size;  ///< the request's bytes, behind the reply's; 0 if it is not asked again
+    size_t cost;          ///< the entry's part of cost_
+    bool is_whole;        ///< no earlier piece has gone to the client's slot
+    bool is_plain;
+  };
+
+  void hold_from_main(link::Link& link, Session& session, const link::ReplyPiece& piece,
+                      Round round);
+  /// Appends an entry for the link's oldest request, and the bytes of `reply`.
+  Entry& add(link::Link& link, const link::ReplyPiece& piece, std::string_view reply, Round round);
+  /// Removes the oldest entry. The caller must consume its bytes.
+  Entry take();
+  /// Returns the first `size` bytes of the queue in one piece.
+  std::string_view front_bytes(size_t size);
+  void open_gate(const Entry& entry, std::string_view reply);
+  /// Ends the oldest entry without its reply.
+  void end_front(bool is_timed_out);
+  /// Returns true if the queue has no room for a reply of `size` bytes.
+  bool overflows(size_t size) const;
+  /// Stops or resumes the primary's new commands, by the size of the queue.
+  void update_back_pressure();
+
+  Core& core_;
+  link::Backend* primary_ = nullptr;
+  size_t most_bytes_ = 0;
+  size_t cost_ = 0;  // the memory of all entries, also of the fragments in joins
+  base::RingBuffer<Entry> entries_;
+  base::ByteChain bytes_;
+  std::string scratch_;
+};
+
+}  // namespace quorate::relay

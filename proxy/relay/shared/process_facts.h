@@ -1,0 +1,90 @@
+// ProcessFacts: the state that all workers share: the process-wide figures for INFO and HELLO, and
+// the scripts that clients have loaded. The control thread writes the figures; workers add to the
+// counters with relaxed atomics.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "consensus/base/limits.h"
+#include "consensus/base/time.h"
+#include "proxy/relay/shared/busy_script_list.h"
+#include "proxy/relay/shared/login_failures.h"
+#include "proxy/relay/shared/memory_budget.h"
+#include "proxy/relay/shared/script_shelf.h"
+#include "proxy/relay/shared/shard_facts.h"
+#include "proxy/relay/shared/subscriber_counts.h"
+
+namespace quorate::relay {
+
+/// This proxy's state in its group (proxy/member/membership.h), for QUORATE STATUS.
+struct GroupFacts {
+  std::string role;
+  std::string member;
+  std::string cluster;
+  std::string leader;
+  uint64_t term = 0;
+  uint64_t applied = 0;
+  uint64_t behind = 0;
+  bool in_touch = true;
+  std::map<std::string, std::string> incidents{};  ///< the worst of each pool that has one
+
+  bool operator==(const GroupFacts&) const = default;
+};
+
+struct ProcessFacts {
+  std::string version;  ///< quorate's version
+  std::string run_id;   ///< 40 hexadecimal digits, new for every process
+  std::string os;
+  int64_t process_id = 0;
+  uint32_t workers = 1;
+  base::WallTime started{};
+  /// The cluster's time minus the monotonic clock (peer/cluster_clock.h); 0 outside a cluster.
+  std::atomic<int64_t> cluster_offset_us{0};
+
+  /// The control thread replaces the whole value. Never nullptr.
+  std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
+  std::atomic<bool> in_touch{true};  ///< a copy of group->in_touch that is cheap to read
+  /// The control thread replaces the whole value. Never nullptr.
+  std::atomic<std::shared_ptr<const ShardFacts>> shards{std::make_shared<const ShardFacts>()};
+
+  std::atomic<uint64_t> connections_received{0};
+  std::atomic<uint64_t> commands_processed{0};
+  std::atomic<uint64_t> bytes_in{0};
+  std::atomic<uint64_t> bytes_out{0};
+  /// The counters at the last CONFIG RESETSTAT. INFO subtracts these values; metrics do not.
+  struct Before {
+    std::atomic<uint64_t> connections_received{0};
+    std::atomic<uint64_t> commands_processed{0};
+    std::atomic<uint64_t> bytes_in{0};
+    std::atomic<uint64_t> bytes_out{0};
+  };
+  Before before;
+  std::atomic<uint64_t> next_client_id{1};
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_clients{};   ///< connected now, by PoolId
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_blocked{};   ///< in a blocking command
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_tracking{};  ///< CLIENT TRACKING is on
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_monitors{};  ///< running MONITOR
+  /// The shards, summed over the workers, whose last replies have waited in vain for replica acks.
+  std::array<std::atomic<uint32_t>, limits::kPools> pool_unacked{};
+  mutable SubscriberCounts subscriber_counts;  ///< for all workers; has its own lock
+
+  MemoryBudget memory;
+  ScriptShelf scripts{memory};
+  BusyScriptList busy_scripts;
+  LoginFailures login_failures;
+
+  /// Runs CONFIG RESETSTAT.
+  void reset_statistics() {
+    before.connections_received = connections_received.load();
+    before.commands_processed = commands_processed.load();
+    before.bytes_in = bytes_in.load();
+    before.bytes_out = bytes_out.load();
+  }
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,194 @@
+// ServingPlan: all that a worker needs to serve, as one immutable snapshot: pools, their settings,
+// their backends and the placement of keys. The control thread builds it from the configuration and
+// the ClusterMap and replaces it whole; workers take the pointer and never edit it.
+//
+// Pools and backends are named by dense ids that keep their meaning from plan to plan, so
+// connections survive a new plan. A removed entry is nullptr. Once a plan has lacked a pool, a
+// later plan may give the ids of that pool and of its backends to others.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backends/link/pool_limits.h"
+#include "backends/tls/choice.h"
+#include "backends/wire/acl.h"
+#include "consensus/base/time.h"
+#include "consensus/cluster/consistency.h"
+#include "consensus/cluster/mark_check.h"
+#include "consensus/cluster/prefix_rule.h"
+#include "consensus/cluster/replica_table.h"
+#include "consensus/cluster/rules.h"
+#include "consensus/cluster/shard.h"
+#include "consensus/cluster/topology.h"
+#include "consensus/ring/placement.h"
+#include "proxy/relay/shared/drill_plan.h"
+
+namespace quorate::relay {
+
+struct BackendPlan {
+  cluster::BackendId id{};
+  cluster::PoolId pool{};
+  cluster::BackendSerial serial{};  ///< the group's number for the backend; 0 for a placeholder
+  std::string name;                 ///< the name on the ring
+  std::string label;                ///< the name in errors and metrics: "10.0.0.1:6379"
+  std::string host;                 ///< a name or an IP address; empty for a unix socket
+  uint16_t port{};
+  std::string path;  ///< the unix socket; empty for TCP
+  tls::Choice tls{};
+  std::string user;
+  std::string password;
+  uint16_t database{};
+  bool says_readonly = false;  ///< the handshake sends READONLY, to read from Cluster replicas
+  cluster::BackendState state{};
+  /// Identifies the server process that the group admitted, or that a shard names. May be empty.
+  std::string run_id;
+  cluster::MarkCheck mark_check{};  ///< only in a cluster
+
+  bool is_nobody() const { return serial == cluster::BackendSerial{}; }
+};
+
+/// One member of the ring of a pool with followers. See consensus/cluster/shard.h.
+struct ShardPlan {
+  std::string name;
+  cluster::BackendId primary{};
+  uint32_t view = 0;                          ///< 0 until the shard is open
+  uint32_t since = 0;                         ///< names the primary's reign
+  std::vector<cluster::BackendId> followers;  ///< all of them, also those that still join
+  std::vector<cluster::BackendId> awaited;    ///< the followers that are awaited or count
+  bool has_successor = false;                 ///< a follower takes the lead if the primary fails
+  bool hands_over = false;                    ///< the lead is moving by plan; commands wait
+
+  bool operator==(const ShardPlan&) const = default;
+};
+
+/// A rule by prefix, with its pool looked up.
+struct PrefixPlan : cluster::PrefixRule {
+  cluster::PoolId holder{};  ///< the pool that has the keys; the rule's own pool for a promise
+  /// Set if this proxy cannot serve the named pool: a placeholder that refuses every request.
+  std::optional<cluster::BackendId> refuser{};
+
+  bool operator==(const PrefixPlan&) const = default;
+};
+
+/// What a pool is to this proxy. Only the workers' plan has pools that are not kServed.
+enum class Presence : uint8_t {
+  kServed,
+  kForPeers,  ///< the file lacks the pool, but this proxy owns slots of it; its clients must go
+  kLeaving,   ///< the pool goes when its clients have finished (pool_exits.h)
+};
+
+struct PoolPlan {
+  cluster::PoolId id{};
+  std::string name;
+  cluster::Protocol protocol{};
+  uint64_t epoch{};  ///< grows with every change of the ring
+  cluster::Consistency consistency{};
+  uint32_t replicas_per_key = 1;
+  /// The replicas and the owner of each slot. Null unless the pool is versioned and in the map.
+  std::shared_ptr<const cluster::ReplicaTable> replica_table;
+  ring::Placement placement;
+  /// The backend that serves each member of `placement`. The backend may be a spare.
+  std::vector<cluster::BackendId> members;
+  /// The backends that own keys now. An ejected backend whose keys have moved is not included.
+  std::set<cluster::BackendId> holders;
+
+  link::PoolLimits limits;
+  std::string password;                         ///< for clients; empty if they need no AUTH
+  std::shared_ptr<const wire::AclUsers> users;  ///< null if there is only the default user
+  bool operator_commands = false;               ///< memcached: allows administrative commands
+
+  /// The servers decide where keys live (Sentinel or Redis Cluster). The relay follows their
+  /// redirections and retries after temporary errors.
+  bool follows_servers = false;
+  /// The servers are a Redis Cluster, so all keys of a command must be in one slot.
+  bool by_slot = false;
+  /// new nodes without slots, listed last in `members`
+  std::vector<cluster::BackendId> without_slots;
+  bool reads_from_replicas = false;
+  bool reads_early = false;  ///< the replies to reads do not wait for followers
+  bool fails_over = false;   ///< another server takes the keys of a server that does not answer
+  bool emulates_cluster = false;
+  bool closes_on_failure = false;  ///< a backend failure closes the affected clients
+  /// The replicas of each of `members` that may serve reads: those that discovery has found, or the
+  /// followers that count.
+  std::vector<std::vector<cluster::BackendId>> replicas;
+  /// The shard of each of `members`. Empty unless the pool has shards.
+  std::vector<ShardPlan> shards;
+  std::vector<PrefixPlan> prefixes;
+  bool routes_keys = false;        ///< one of `prefixes` names another pool
+  bool has_other_promise = false;  ///< one of `prefixes` has another consistency than the pool
+  bool is_drilled = false;         ///< a drill is running, so the canaries' keys are reserved
+  /// With reserves_keys(): a placeholder that refuses the requests for forbidden keys.
+  cluster::BackendId key_refuser{};
+
+  Presence presence = Presence::kServed;
+  uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
+  base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
+
+  /// Returns true if the keys of each request of a new session must be looked at.
+  bool looks_at_keys() const { return routes_keys || reserves_keys(); }
+  /// Returns true for a memcached pool whose servers hold keys of a drill, or marks of the proxies.
+  bool reserves_keys() const {
+    return protocol == cluster::Protocol::kMemcached && (is_drilled || !shards.empty());
+  }
+  bool versioned() const { return cluster::versioned(consistency); }
+  /// Returns true if a follower may take the lead of a shard.
+  bool has_followers() const { return !shards.empty() && cluster::has_followers(consistency); }
+  /// Returns true if some key of the pool has consistency "all", so that replies wait for
+  /// followers.
+  bool may_hold_replies() const {
+    return !shards.empty() && (consistency == cluster::Consistency::kAll || holds_by_key());
+  }
+  /// Returns true if the keys of the pool differ in whether their replies wait.
+  bool holds_by_key() const { return has_other_promise; }
+  /// Returns true if the replies about `key` wait for followers.
+  bool holds_reply_for(std::string_view key) const {
+    const PrefixPlan* rule = cluster::rule_for(prefixes, key);
+    const bool is_ruled = rule != nullptr && rule->pool.empty();
+    return !shards.empty() &&
+           (is_ruled ? rule->consistency : consistency) == cluster::Consistency::kAll;
+  }
+  /// Adds a rule; the caller looks up a pool that it names. REQUIRES: id and consistency are set.
+  PrefixPlan& add_prefix(const cluster::PrefixRule& rule) {
+    routes_keys = routes_keys || !rule.pool.empty();
+    has_other_promise = has_other_promise || (rule.pool.empty() && rule.consistency != consistency);
+    return prefixes.emplace_back(PrefixPlan{rule, id, std::nullopt});
+  }
+  /// Returns true if the channel belongs to the proxies. Clients neither see nor publish its
+  /// messages.
+  bool is_echo_channel(std::string_view channel) const {
+    return !shards.empty() && channel.starts_with(cluster::kEchoPrefix);
+  }
+  /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
+  /// of a Redis Cluster notice that.
+  bool hides_sharding() const { return members.size() > 1 && !by_slot && !versioned(); }
+  /// Returns the key's slot or backend. One command may name only keys of the same group.
+  uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
+    return by_slot ? ring::redis_cluster_slot(key) : backend;
+  }
+};
+
+struct ServingPlan {
+  uint64_t epoch{};
+  cluster::RulesVersion rules = cluster::kFirstRules;  ///< the rules that the cluster uses
+  /// this process's session in the group, or 0
+  cluster::SessionId session{};
+  DrillPlan drill;
+  std::vector<std::shared_ptr<const PoolPlan>> pools;        ///< by PoolId
+  std::vector<std::shared_ptr<const BackendPlan>> backends;  ///< by BackendId
+
+  /// Returns nullptr if the plan has no such pool.
+  const PoolPlan* pool_named(std::string_view name) const {
+    for (const auto& pool : pools) {
+      if (pool != nullptr && pool->name == name) return pool.get();
+    }
+    return nullptr;
+  }
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,210 @@
+// Worker: one thread with one libuv loop, one relay and its dialects. The worker moves bytes
+// between sockets and the relay; the relay makes all decisions.
+//
+// In one turn of the loop, each readable socket is read into the worker's one buffer and passed to
+// the relay. At the end of the turn, flush() does the work that the relay has left in its Turn, and
+// writes each socket once. A turn ends early if the relay must measure the process' memory.
+//
+// Calls from other threads go through the worker's mailbox.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <thread>
+#include <vector>
+
+#include "backends/io/dialer.h"
+#include "backends/io/handshakes.h"
+#include "backends/io/stream.h"
+#include "proxy/common/mailbox.h"
+#include "proxy/memcached/binary_dialect.h"
+#include "proxy/memcached/text_dialect.h"
+#include "proxy/quorum/ownership/duty.h"
+#include "proxy/redis/dialect.h"
+#include "proxy/relay/clients/emigration.h"
+#include "proxy/relay/relay.h"
+#include "proxy/relay/shared/forward.h"
+#include "proxy/relay/shared/notice.h"
+#include "proxy/relay/shared/worker_report.h"
+#include "proxy/worker/facts_publisher.h"
+#include "proxy/worker/travellers.h"
+#include "proxy/worker/worker_faults.h"
+#include "proxy/worker/worker_listeners.h"
+
+namespace quorate::worker {
+
+class Worker {
+ public:
+  /// The worker's messages to the control thread. The functions run on the worker's thread.
+  struct Upcalls {
+    std::function<void(uint32_t worker, std::vector<relay::LinkEvent>)> on_link_events;
+    std::function<void(std::vector<relay::LimitReport>)> on_limit_reports;
+    std::function<void(uint32_t worker)> on_drained;
+    /// Sends the question to all workers, including this worker. The answers go to gathered().
+    std::function<void(uint32_t worker, relay::Gathering)> on_gathering;
+    /// Delivers messages to other workers and proxies.
+    std::function<void(std::vector<relay::Forward>)> on_forwards;
+    /// Delivers messages to other workers of this process.
+    std::function<void(std::vector<relay::Notice>)> on_notices;
+    std::function<void(std::vector<relay::PoolWish>)> on_wishes;
+    /// Calls measure_memory() of every other worker.
+    std::function<void(uint32_t worker)> on_tight_memory;
+    std::function<void(relay::FinishedExit)> on_exit_finished;
+  };
+
+  Worker(uint32_t number, uint64_t seed, relay::ProcessFacts& facts, Upcalls upcalls);
+  ~Worker();
+
+  void start(std::shared_ptr<const relay::ServingPlan> plan,
+             const std::vector<ListenOrder>& orders);
+
+  // --- calls from other threads ---
+  /// Changes the plan and the addresses in one step, so that no client meets a pool that leaves.
+  void adopt(std::shared_ptr<const relay::ServingPlan> plan, std::vector<ListenOrder> orders);
+  /// Imitates the faults of a drill from now on.
+  void imitate(std::shared_ptr<const link::FaultTable> faults);
+  void set_duty(quorum::Duty duty);
+  /// Calls `answer` on the worker's thread, with Coordinator::is_at_rest() of all replicated pools.
+  void report_rest(quorum::Work work, std::function<void(bool)> answer);
+  /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
+  /// runs on the worker's thread. A client leaves only within the sum of allow_departures().
+  void give_clients(std::function<void(Travellers)> take);
+  void allow_departures(uint32_t count);
+  /// Serves a client of another process, or closes it if this process has no place for it.
+  void take_client(Traveller traveller);
+  void drain();
+  void stop();
+  void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
+  void gathered(relay::Gathering gathering, std::vector<session::ClientAnswer> answers);
+  /// `with_clients` adds the memory of the clients, which takes a visit to each of them.
+  void report(bool with_clients, std::function<void(relay::WorkerReport)> answer);
+  /// Gives away the samples since the previous call.
+  void report_samples(std::function<void(std::vector<relay::Sample>)> answer);
+  /// Tells what the real clients have seen since the first call with this drill's number.
+  void report_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer);
+  void take_forwards(std::vector<relay::Forward> forwards);
+  void take_notices(std::vector<relay::Notice> notices);
+  /// Ends the unanswered commands that were forwarded to this proxy: the connection is lost.
+  void lose_peer(cluster::SessionId session);
+  /// Stops forwarding to this proxy, because it is not connected.
+  void avoid_peer(cluster::SessionId session);
+  /// See ReplicatedPools::note_leaver().
+  void note_leaver(cluster::SessionId session);
+  void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
+  /// Makes the worker compare the process with max_memory, and shed its clients if necessary.
+  void measure_memory();
+  void join();
+
+ private:
+  struct Exit {
+    Exit(relay::Core& core, std::function<void(Travellers)> taker)
+        : emigration(core), take(std::move(taker)) {}
+
+    relay::Emigration emigration;
+    std::function<void(Travellers)> take;
+    size_t allowed = 0;
+    std::optional<uint32_t> reported;  // the last Travellers::staying
+  };
+  class ClientSide : public io::Stream::Listener {
+   public:
+    explicit ClientSide(Worker& worker) : worker_(worker) {}
+    void on_connected(io::Stream&, int) override {}
+    void on_read(io::Stream& stream, const char* bytes, size_t count) override;
+    void on_end(io::Stream& stream, int status) override;
+    void on_written(io::Stream& stream, size_t count) override;
+
+   private:
+    Worker& worker_;
+  };
+  class BackendSide : public io::Stream::Listener {
+   public:
+    explicit BackendSide(Worker& worker) : worker_(worker) {}
+    void on_connected(io::Stream&, int) override {}
+    void on_read(io::Stream& stream, const char* bytes, size_t count) override;
+    void on_end(io::Stream& stream, int status) override;
+    void on_written(io::Stream& stream, size_t count) override;
+
+   private:
+    Worker& worker_;
+  };
+
+  /// Returns the time of this turn. The clock is read once per turn, at the first event.
+  base::Instant now() {
+    if (!now_is_known_) read_clocks();
+    return now_;
+  }
+  void read_clocks();
+
+  void run();
+  void flush();
+  void flush_links();
+  void flush_sessions();
+  void flush_link(link::Link& link);
+  void flush_session(relay::Session& session);
+  void write_borrowed(relay::BorrowedBytes borrowed);
+  /// Measures the process, lets the relay shed clients, and renews its allowance (relay/memory.h).
+  void keep_memory_bound();
+  void arm_timer();
+
+  void accept(ListenHandle& listener);
+  void shake_hands(io::Stream& stream, const ListenHandle& listener);
+  void bound_partial_records() const;
+  /// Opens a session, or refuses the client and returns nullptr.
+  relay::Session* admit(io::Stream& stream, cluster::PoolId pool, const std::string* address);
+  relay::Session& open_session(io::Stream& stream, cluster::PoolId pool, uint64_t client_id,
+                               const std::string* address);
+  void welcome(Traveller& traveller);
+  void send_off_clients();
+  void refuse(io::Stream& stream, cluster::PoolId pool, std::string_view redis_error,
+              std::string_view memcached_error);
+  void close_session(relay::Session& session);
+  /// Closes a session that has no more to send, but not while its Stream::is_delivering().
+  void close_when_delivered(relay::Session& session);
+  void poll_deliveries();
+  void open_link(link::Link& link);
+  void on_dialed(cluster::BackendId backend, uint64_t opening, io::Stream* stream,
+                 const std::string& why);
+  void lose_link(link::Link& link, relay::LinkLoss loss, const std::string& why = {});
+  void close_everything();
+
+  const uint32_t number_;
+  relay::ProcessFacts& facts_;
+  Upcalls upcalls_;
+  uv_loop_t loop_{};
+  uv_prepare_t prepare_{};
+  uv_timer_t timer_{};
+  common::Mailbox mailbox_;
+  io::ReadBuffer buffer_;
+  ClientSide client_side_;
+  BackendSide backend_side_;
+  io::Dialer dialer_;
+  relay::Relay relay_;
+  relay::Core& core_ = relay_.core();
+  redis::RedisDialect redis_{core_};
+  memcached::Followers memcached_followers_{core_};
+  memcached::TextDialect memcached_text_{core_, memcached_followers_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
+  FactsPublisher publisher_{core_.pools, core_.clients, facts_};
+  WorkerFaults faults_{&loop_, core_};
+  WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
+  io::Handshakes handshakes_{&loop_, tls::Party::kClient, {}};
+  std::unique_ptr<Exit> exit_;  // only after give_clients()
+  std::vector<link::Link*> flushing_links_;
+  std::map<uint64_t, base::SlabId> delivering_;  // by client id
+  std::thread thread_;
+
+  base::Instant now_{};
+  bool now_is_known_ = false;
+  base::Instant timer_due_ = base::kNever;
+  base::Instant next_trim_{};
+  base::Instant next_delivery_poll_{};
+  bool draining_ = false;
+  bool told_drained_ = false;
+  bool stopping_ = false;
+};
+
+}  // namespace quorate::worker

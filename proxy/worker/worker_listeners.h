@@ -1,0 +1,74 @@
+// WorkerListeners: one worker's handles for the listening sockets of the pools.
+//
+// Runs on the worker's loop. The sockets belong to ListeningSockets; the handles own copies of
+// their descriptors.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "backends/io/handshakes.h"
+#include "backends/tls/choice.h"
+#include "consensus/cluster/topology.h"
+#include "proxy/relay/clients/clients.h"
+
+namespace quorate::worker {
+
+/// Tells a worker to accept the clients of a pool on one address.
+struct ListenOrder {
+  std::string key;      ///< ListenSpec::key
+  std::string address;  ///< for CLIENT LIST
+  cluster::PoolId pool{};
+  bool is_tcp = true;
+  int backlog = 0;
+  tls::Choice tls{};
+  io::HandshakeLimits handshakes{};
+  std::vector<int> descriptors{};  ///< only in the first order for a key; the worker owns them
+};
+
+struct ListenHandle {
+  union {
+    uv_stream_t stream;
+    uv_tcp_t tcp;
+    uv_pipe_t pipe;
+  };
+  const std::function<void(ListenHandle&)>* on_connection;
+  std::string key;
+  cluster::PoolId pool;
+  bool is_tcp;
+  const std::string* address;  ///< lives as long as a session points to it
+  tls::Choice tls;
+  io::HandshakeLimits handshakes;
+};
+
+class WorkerListeners {
+ public:
+  WorkerListeners(uv_loop_t* loop, relay::Clients& clients,
+                  std::function<void(ListenHandle&)> on_connection);
+
+  /// Listens on exactly the addresses of `orders`. The handle of an address that stays is kept.
+  void set(const std::vector<ListenOrder>& orders);
+  /// Closes all handles. Later orders are dropped.
+  void close();
+  /// Returns a copy of `address` that lives as long as a session points to it.
+  const std::string* keep_address(const std::string& address) {
+    return &*addresses_.insert(address).first;
+  }
+
+ private:
+  void open(const ListenOrder& order, int descriptor);
+  void forget_unused_addresses();
+
+  uv_loop_t* loop_;
+  relay::Clients& clients_;
+  const std::function<void(ListenHandle&)> on_connection_;
+  std::vector<ListenHandle*> handles_;  // freed by their close callbacks
+  std::set<std::string> addresses_;
+  bool is_closed_ = false;
+};
+
+}  // namespace quorate::worker

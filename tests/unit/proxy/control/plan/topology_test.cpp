@@ -1,0 +1,21 @@
+// The changes of the cluster map that must reach the workers.
+#include "proxy/control/plan/io/topology.h"
+
+#include <doctest/doctest.h>
+
+namespace quorate::control {
+namespace {
+
+TEST_CASE("the plan is rebuilt if only the rules version has risen, but not for a new index") {
+  Topology topology;
+  cluster::ClusterMap map;
+  ++map.index;
+  CHECK_FALSE(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
+  ++map.rules;
+  CHECK(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
+  topology.build_plan({}, {}, {});
+  CHECK(topology.plan().rules == map.rules);
+}
+
+}  // namespace
+}  // namespace quorate::control

@@ -1,0 +1,79 @@
+// Reads: by any proxy, and by the slot's owner.
+#include <doctest/doctest.h>
+
+#include "tests/unit/proxy/quorum/scene.h"
+
+namespace quorate::test {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST_CASE("replicate: a value that takes long is waited for, and not asked for without end") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.slow_values(150ms);  // on every backend
+  for (const uint32_t proxy : {0u, 1u}) {
+    const uint64_t read = scene.submit(proxy, {"get", "{k}"});
+    scene.pass(350ms);
+    CHECK(scene.end_of(read) == "ok $1 v");
+  }
+  const uint64_t taken = scene.submit(0, {"getdel", "{k}"});  // the owner reads the value
+  scene.pass(350ms);
+  CHECK(scene.end_of(taken) == "ok $1 v");
+}
+
+TEST_CASE("replicate: the value that is told is of the version that a majority has") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.hold(0, 2);
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");  // backend 2 keeps the old value
+  scene.slow_values(20ms);
+  for (int i = 0; i < 6; ++i) {  // two of these reads ask backend 2 for the value
+    const uint64_t read = scene.submit(1, {"get", "{k}"});
+    scene.pass(200ms);
+    CHECK(scene.end_of(read) == "ok $1 w");
+  }
+}
+
+TEST_CASE("replicate: the owner waits for a server's reply to a read of an expired key") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v", "px", "10"}) == "ok +OK");
+  scene.pass(20ms);
+  scene.slow_values(20ms);
+  const uint64_t read = scene.submit(0, {"llen", "{k}"});
+  scene.pass(500ms);
+  CHECK(scene.end_of(read) == "ok :0");
+}
+
+TEST_CASE("replicate: a value is not waited for where nobody answers") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  for (uint32_t silent = 0; silent < 3; ++silent) {
+    scene.hold(1, silent);
+    for (int i = 0; i < 3; ++i) {  // each backend is the first choice once
+      const uint64_t read = scene.submit(1, {"get", "{k}"});
+      scene.pass(75ms);
+      CHECK(scene.end_of(read) == "ok $1 v");
+    }
+    scene.flow(1, silent);
+  }
+}
+
+TEST_CASE("replicate: a member that does not answer fails no read of a key that is written") {
+  Scene scene;
+  REQUIRE(scene.call(0, {"set", "{k}", "a"}) == "ok +OK");
+  for (uint32_t silent = 0; silent < 3; ++silent) {
+    scene.hold(1, silent);
+    for (int i = 0; i < 3; ++i) {  // each backend is the first choice once
+      const uint64_t read = scene.submit(1, {"get", "{k}"});
+      scene.pass(20ms);
+      REQUIRE(scene.call(0, {"set", "{k}", "b"}) == "ok +OK");
+      scene.pass(100ms);
+      CHECK(scene.end_of(read).starts_with("ok $1 "));
+    }
+    scene.flow(1, silent);
+  }
+}
+
+}  // namespace
+}  // namespace quorate::test

@@ -1,0 +1,208 @@
+// Scene: proxies with the production coordinator, and model backends. The test decides the fate of
+// each message between them. Nothing is random.
+//
+// Links from proxies to backends flow at first: each request is answered at once. A held link
+// queues its requests or their answers. Time advances only in pass(). The test plays the group:
+// each decision is one function, and a proxy learns of it only through tell().
+//
+// All keys begin with "{k}", so they are in one slot.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/quorum/coordinator.h"
+#include "tests/simulation/replicate/acceptor_model.h"
+#include "tests/simulation/replicate/owned.h"
+
+namespace quorate::test {
+
+using base::Duration;
+using quorum::End;
+
+/// The fate of the queued requests when a link is cut.
+enum class Fate : uint8_t {
+  kNever,     ///< the requests are not executed
+  kExecuted,  ///< the requests are executed, but the answers are lost
+  kLate,      ///< execute_late() executes the requests
+};
+
+class Scene {
+ public:
+  /// The first `replicas` backends hold the slot. All proxies know that proxy 0 owns it.
+  /// `part_size` and `cache_bytes` go into each proxy's quorum::Options. Every collection has
+  /// the size kMemoryOfValue.
+  explicit Scene(uint32_t proxies = 2, uint32_t backends = 3, uint32_t replicas = 3,
+                 uint64_t part_size = quorum::limits::kPartSize,
+                 size_t cache_bytes = quorum::Options{}.cache_bytes);
+
+  // ---- Clients.
+
+  /// Returns the command's id. The command may end at once.
+  uint64_t submit(uint32_t proxy, const std::vector<std::string>& words);
+  /// Submits a client's script on this key.
+  uint64_t submit_script(uint32_t proxy, const std::string& key);
+  /// Submits MULTI … EXEC. `watched` is the outcome of WATCH {k}, or empty.
+  uint64_t submit_transaction(uint32_t proxy, const std::vector<std::vector<std::string>>& commands,
+                              const std::string& watched = {});
+  /// Returns "ok …", "failed …" or "unknown …" with the reply, or "" while the command is running.
+  std::string end_of(uint64_t id) const;
+  /// Returns end_of(submit(…)), without advancing the time.
+  std::string call(uint32_t proxy, const std::vector<std::string>& words);
+
+  // ---- Links.
+
+  void hold(uint32_t proxy, uint32_t backend);
+  /// Executes requests, but queues their answers.
+  void hold_answers(uint32_t proxy, uint32_t backend);
+  /// Executes and answers the first request on a held link.
+  void let_one(uint32_t proxy, uint32_t backend);
+  bool has_requests(uint32_t proxy, uint32_t backend) {
+    return !link(proxy, backend).requests.empty();
+  }
+  /// Delivers the queued messages in order, and lets the link flow again.
+  void flow(uint32_t proxy, uint32_t backend);
+  /// Drops the connection until flow() is called.
+  void cut(uint32_t proxy, uint32_t backend, Fate fate = Fate::kNever);
+  void execute_late(uint32_t backend);
+  /// Reports the backend's release to the proxy, as a handshake would.
+  void note_release(uint32_t proxy, uint32_t backend, uint32_t release);
+  /// Delays all further answers that contain a value.
+  void slow_values(Duration delay) { value_delay_ = delay; }
+
+  /// Drops the connection from `proxy` to `other`, which then receives no forwards for a second.
+  void lose_peer(uint32_t proxy, uint32_t other);
+
+  /// Sets whether this proxy's connections to other proxies have room for forwards.
+  void give_room(uint32_t proxy, bool room) { proxies_[proxy].has_room = room; }
+  /// Replaces the replies to this proxy's forwards by an error, as at a full max_memory.
+  void drop_replies(uint32_t proxy) { proxies_[proxy].drops_replies = true; }
+
+  // ---- Time.
+
+  void pass(Duration time);
+  /// Advances the time until a sweep has begun and the flowing links have answered its first scans.
+  void pass_until_sweeping(uint32_t proxy);
+
+  // ---- The group. Proxies learn of a decision only through tell().
+
+  void give_to(uint32_t proxy);
+  /// Replaces the proxy's session by a new one, which gets the slot.
+  void give_to_new_session(uint32_t proxy);
+  /// Records that the proxy has broken links, and may own no slots.
+  void exclude(uint32_t proxy);
+  void raise_configuration();
+  /// Starts moving the slot to these backends.
+  void begin_move(const std::vector<uint32_t>& backends);
+  void end_move();
+  /// Restarts the backend without its data.
+  void lose_memory(uint32_t backend);
+  /// Delivers a late install from a dead session, which outbids the owner on this backend.
+  void outdo(uint32_t backend);
+  void tell(uint32_t proxy);
+  void tell_all();
+  void set_in_touch(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_in_touch(is); }
+  void set_duty(uint32_t proxy, quorum::Duty duty);
+
+  // ---- Inspection.
+
+  bool is_at_rest(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->is_at_rest(quorum::Work::kSlots);
+  }
+  AcceptorModel& backend(uint32_t index) { return backends_[index].model; }
+  const quorum::Counters& counters(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->counters();
+  }
+  uint32_t owned_slots(uint32_t proxy) const { return proxies_[proxy].coordinator->owned_slots(); }
+  quorum::Alarms alarms(uint32_t proxy) const { return proxies_[proxy].coordinator->alarms(); }
+  quorum::CopyReport copies(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->sweep_progress().copies;
+  }
+  /// Returns the number of writes whose messages were published.
+  size_t publications() const { return publications_; }
+  uint16_t slot() const { return slot_; }
+  /// Returns the number of wishes of this kind so far.
+  size_t wishes(quorum::Output::Wish::Kind kind) const;
+  bool is_sweeping(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->sweep_progress().is_under_way;
+  }
+
+ private:
+  enum class Mode : uint8_t { kFlows, kHeld, kAnswersHeld, kCut };
+  struct Message {
+    quorum::RequestId id{};
+    std::shared_ptr<OwnedRequest> request;
+    std::shared_ptr<OwnedAnswer> answer;  ///< set once the request has been executed
+  };
+  struct Link {
+    Mode mode = Mode::kFlows;
+    std::deque<Message> requests;
+    std::deque<Message> answers;
+  };
+  struct SlowAnswer {
+    base::Instant at;
+    uint32_t proxy;
+    Message message;
+  };
+  struct Backend {
+    AcceptorModel model;
+    cluster::Nonce incarnation;
+    std::deque<std::shared_ptr<OwnedRequest>> late;
+  };
+  struct Proxy {
+    std::unique_ptr<quorum::Coordinator> coordinator;
+    cluster::SessionId session{};
+    std::map<uint64_t, std::string> ends;
+    bool has_room = true;  ///< see give_room()
+    bool drops_replies = false;
+  };
+  struct Forward {
+    uint32_t from = 0;
+    uint32_t to = 0;
+    quorum::ForwardId id{};
+    redis::ReplicatedCommand command;
+    base::Term seen;
+  };
+  struct Guest {
+    uint32_t from = 0;
+    quorum::ForwardId id{};
+  };
+
+  Link& link(uint32_t proxy, uint32_t backend) {
+    return links_[proxy * backends_.size() + backend];
+  }
+  quorum::Now now() const;
+  uint64_t submit(uint32_t proxy, const redis::ReplicatedCommand& command);
+  void publish();
+  cluster::SlotRun& run();
+  uint16_t members_of(const std::vector<uint32_t>& backends);
+  void carry_out(uint32_t proxy);
+  /// Delivers messages until no more can be delivered.
+  void deliver_all();
+  bool deliver_one(uint32_t proxy, uint32_t backend);
+  bool forward_one();
+
+  std::vector<Backend> backends_;
+  std::vector<Proxy> proxies_;
+  std::vector<Link> links_;
+  std::deque<SlowAnswer> slow_;
+  Duration value_delay_{};
+  std::deque<Forward> forwards_;
+  std::map<uint64_t, Guest> guests_;
+  std::vector<quorum::Output::Wish> wishes_;
+  uint64_t next_operation_ = 1;
+  size_t publications_ = 0;
+  uint64_t next_guest_ = 1;
+  base::Instant now_{};
+  uint16_t slot_ = 0;
+  cluster::ClusterMap map_;
+  std::shared_ptr<const cluster::ReplicaTable> table_;
+};
+
+}  // namespace quorate::test

@@ -1,0 +1,186 @@
+// The conditions under which a sweep raises floors, drops tombstones and ends moves.
+#include <doctest/doctest.h>
+
+#include "tests/unit/proxy/quorum/scene.h"
+
+namespace quorate::test {
+namespace {
+
+using namespace std::chrono_literals;
+using Wish = quorum::Output::Wish::Kind;
+
+TEST_CASE("replicate: what comes late does not bring back what was deleted and forgotten") {
+  Scene scene(1);
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  const uint64_t id = scene.submit(0, {"set", "{k}", "v"});
+  for (uint32_t i = 0; i < 3; ++i) scene.cut(0, i, Fate::kLate);
+  for (uint32_t i = 0; i < 3; ++i) scene.flow(0, i);
+  scene.pass(100ms);  // the identical request is sent again
+  REQUIRE(scene.end_of(id) == "ok +OK");
+  REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
+  scene.pass(10s);
+  for (uint32_t i = 0; i < 3; ++i) REQUIRE(scene.backend(i).metas().empty());
+  for (uint32_t i = 0; i < 3; ++i) scene.execute_late(i);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
+}
+
+TEST_CASE("replicate: a member that was not seen to have a key is not told the floor") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
+  scene.cut(0, 2);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.flow(0, 2);
+  scene.pass_until_sweeping(0);
+  scene.hold(0, 2);  // backend 2 has listed its keys; the read of this key is held
+  scene.pass(400ms);
+  scene.flow(0, 2);
+  scene.cut(0, 1);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
+}
+
+TEST_CASE("replicate: a delete is not forgotten where no floor stands for it") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.cut(0, 2);
+  REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
+  // Raising a floor needs memory; dropping a tombstone does not.
+  for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kOutOfMemory);
+  scene.pass(1s);
+  for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
+  scene.cut(0, 1);
+  scene.flow(0, 2);
+  // A floor contradicts a value, so the owner first waits for the server that has just gone.
+  scene.submit(0, {"get", "{k}"});
+  scene.pass(1s);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
+}
+
+TEST_CASE("replicate: a delete that a pass has brought to a member is forgotten by the next one") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
+  scene.cut(0, 2);
+  REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
+  scene.pass(100s);  // the replica stays missing, so the pauses between passes grow
+  scene.flow(0, 2);
+  REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
+  scene.pass(5s);
+  for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
+}
+
+TEST_CASE("replicate: passes keep their pace while there are more tombstones than one can drop") {
+  Scene scene(1, 3, 3, quorum::limits::kPartSize, 100);  // room for about two tombstones
+  for (int i = 0; i < 30; ++i) {
+    const std::string key = "{k}" + std::to_string(i);
+    REQUIRE(scene.call(0, {"set", key, "v"}) == "ok +OK");
+    REQUIRE(scene.call(0, {"del", key}) == "ok :1");
+  }
+  scene.pass(3s);
+  REQUIRE_FALSE(scene.backend(0).metas().empty());
+  scene.pass(40s);
+  for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
+}
+
+TEST_CASE("replicate: a member that has an older state, unnoticed, gets the newest in a while") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  const AcceptorModel before = scene.backend(2);
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");
+  scene.pass(30s);
+  REQUIRE_FALSE(scene.is_sweeping(0));
+  scene.backend(2) = before;
+  scene.pass(6min);
+  CHECK(scene.backend(2).value_of("{k}") == scene.backend(0).value_of("{k}"));
+}
+
+TEST_CASE(
+    "replicate: an owner that a session which has ended outdid takes its slot again, and mends") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.pass(1s);
+  scene.outdo(1);
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");
+  REQUIRE(scene.backend(1).value_of("{k}") != scene.backend(0).value_of("{k}"));
+  scene.pass(30s);
+  CHECK(scene.backend(1).value_of("{k}") == scene.backend(0).value_of("{k}"));
+}
+
+TEST_CASE("replicate: a floor is above nothing that is under way") {
+  Scene scene(1);
+  REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
+  scene.pass(10ms);
+  for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(acceptor::Nack::kBusy);
+  const uint64_t id = scene.submit(0, {"set", "{k}", "v"});  // the write is retried after 20 ms
+  scene.hold_answers(0, 2);
+  scene.pass_until_sweeping(0);
+  for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
+  scene.pass(15ms);
+  REQUIRE(scene.end_of(id) == "ok +OK");
+  scene.backend(2).set_nack(acceptor::Nack::kNone);
+  scene.flow(0, 2);
+  scene.pass(15ms);
+  scene.cut(0, 1);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
+}
+
+TEST_CASE("replicate: a slot has moved once its new members have its keys") {
+  Scene scene(1, 5);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.begin_move({0, 3, 4});
+  scene.tell(0);
+  scene.pass(300ms);
+  REQUIRE(scene.wishes(Wish::kEndMove) > 0);
+  scene.end_move();
+  scene.tell(0);
+  scene.cut(0, 0);
+  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
+}
+
+TEST_CASE("replicate: a slot has not moved while its new members lack something") {
+  Scene scene(1, 5);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.begin_move({0, 3, 4});
+  scene.tell(0);
+  scene.hold(0, 3);
+  scene.cut(0, 4);
+  scene.pass(2s);
+  CHECK(scene.wishes(Wish::kEndMove) == 0);
+}
+
+TEST_CASE("replicate: a key is dropped at a former member, also if it took that long to refuse") {
+  Scene scene(1, 4);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.begin_move({0, 1, 3});
+  scene.tell(0);
+  scene.pass(300ms);
+  REQUIRE(scene.wishes(Wish::kEndMove) > 0);
+  scene.hold(0, 2);
+  scene.end_move();
+  scene.tell(0);
+  scene.pass_until_sweeping(0);
+  scene.let_one(0, 2);  // backend 2 lists its keys; the purge of this key is held
+  scene.pass(1s);
+  REQUIRE(scene.backend(2).metas().contains("{k}"));
+  scene.cut(0, 2);
+  scene.flow(0, 2);
+  scene.pass(20s);
+  CHECK(scene.backend(2).metas().empty());
+}
+
+TEST_CASE("replicate: who has not heard of a move does not read at the old members") {
+  Scene scene(2, 5);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.begin_move({0, 3, 4});
+  scene.tell(0);
+  scene.pass(300ms);
+  scene.end_move();
+  scene.tell(0);
+  REQUIRE(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");
+  scene.cut(1, 0);
+  CHECK(scene.call(1, {"get", "{k}"}) == "ok $1 w");
+}
+
+}  // namespace
+}  // namespace quorate::test
