@@ -1,6 +1,6 @@
 .DEFAULT_GOAL := help
-.PHONY: help run build install deb tarball image test check soak format sim group-sim replicate-sim mutations suites \
-  copies-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+.PHONY: help run build install deb tarball image test check soak format sim group-sim quorum-sim mutations suites \
+  memcached-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
   bench-partitions bench-upgrade bench-tls deps deps-test clean
 
 define HELP
@@ -13,8 +13,8 @@ make test           run every kind of test once (ONLY=relay: one part; ONLY=list
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
 make soak           long simulations and fault injection, for hours (ONLY: a part, within an hour)
 make format         format the sources
-make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, replicate-sim (MIX=name)
-make copies-sim SEED=n   replay one simulation of a memcached shard (VERBOSE=1)
+make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, quorum-sim (MIX=name)
+make memcached-sim SEED=n  replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
 make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
 make mutations      plant bugs in Raft, storage, replication and shards, and show which tests find them
@@ -24,8 +24,8 @@ make record-release keep the files and frames of this version in tests/releases/
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
-make bench-quorum   measure a replicated pool: cost, failover times, lost writes (40 min)
-make bench-shards   measure pools with followers: lost writes, cost, failover times (12 min)
+make bench-quorum   measure a quorum pool: cost, failover times, lost writes (40 min)
+make bench-shards   measure pools with replicas: lost writes, cost, failover times (12 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
@@ -70,11 +70,11 @@ format:
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
-group-sim replicate-sim copies-sim shards-sim partitions-sim: %-sim:
+group-sim quorum-sim memcached-sim shards-sim partitions-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
 mutations: deps-test
-	$(RELEASE) mutations replicate_mutations && build/mutations && build/replicate_mutations
-	$(RELEASE) copies_mutations && build/copies_mutations
+	$(RELEASE) mutations quorum_mutations && build/mutations && build/quorum_mutations
+	$(RELEASE) memcached_mutations && build/memcached_mutations
 	$(RELEASE) shards_mutations && build/shards_mutations
 suites: deps-test build
 	@.ci/install suites
@@ -87,7 +87,7 @@ record-release: deps-test build
 bench: deps-test
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-test
-	$(RELEASE) quorate replicated_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
+	$(RELEASE) quorate quorum_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
 bench-drills bench-partitions bench-upgrade: bench-%: deps-test
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-test

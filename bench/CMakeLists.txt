@@ -1,7 +1,7 @@
 # Benchmark programs. Only the bench targets of the Makefile build and run them.
 #   placement_bench   measures the time to place a key
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
-#   replicated_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
+#   quorum_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_consensus)
@@ -11,7 +11,7 @@ endif()
 
 add_executable(memcached_load memcached_load.cpp)
 
-add_executable(replicated_load replicated_load.cpp)
+add_executable(quorum_load quorum_load.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)

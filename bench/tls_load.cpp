@@ -41,7 +41,7 @@ using Clock = std::chrono::steady_clock;
 using Options = std::map<std::string, size_t, std::less<>>;
 using Ticket = std::unique_ptr<SSL_SESSION, decltype(&SSL_SESSION_free)>;
 
-constexpr int kPatienceMs = 30'000;
+constexpr int kTimeoutMs = 30'000;
 constexpr size_t kBatch = 50;
 
 void require(bool holds, const char* problem) {
@@ -145,7 +145,7 @@ class Client {
   }
   void wait_for_input() const {
     pollfd wanted{.fd = descriptor_, .events = POLLIN, .revents = 0};
-    require(::poll(&wanted, 1, kPatienceMs) == 1, "the proxy does not answer");
+    require(::poll(&wanted, 1, kTimeoutMs) == 1, "the proxy does not answer");
   }
   void finish_handshake() {
     if (ssl_ == nullptr) return;
@@ -297,7 +297,7 @@ class Loop {
     for (size_t i = 0; i < clients_.size(); ++i) ask(i);
     std::array<epoll_event, 64> events{};
     for (size_t busy = clients_.size(); busy != 0;) {
-      const int count = ::epoll_wait(epoll_, events.data(), events.size(), kPatienceMs);
+      const int count = ::epoll_wait(epoll_, events.data(), events.size(), kTimeoutMs);
       require(count > 0, "the proxy does not answer");
       for (size_t i = 0; i < static_cast<size_t>(count); ++i) {
         const size_t index = events[i].data.u64;

@@ -9,7 +9,7 @@ enum ExitCode : int {
   kExitUsage = 2,
   kExitConfiguration = 3,
   kExitUnreachable = 4,
-  kExitNoQuorum = 5,
+  kExitNoLeader = 5,
   kExitDeviated = 6,  ///< a drill's hypothesis did not hold
 };
 

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "backends/io/fault_injector.h"
 #include "backends/io/handshaker.h"
-#include "backends/io/imitator.h"
 
 namespace quorate::io {
 
@@ -70,7 +70,7 @@ class Dialer::Attempt final : public Stream::Listener {
       : dialer_(dialer),
         endpoint_(std::move(endpoint)),
         party_(party),
-        imitator_(party == tls::Party::kBackend ? Imitator::of(dialer.loop_) : nullptr),
+        injector_(party == tls::Party::kBackend ? FaultInjector::of(dialer.loop_) : nullptr),
         done_(std::move(done)) {}
 
   void start(base::Duration timeout) {
@@ -79,7 +79,7 @@ class Dialer::Attempt final : public Stream::Listener {
     const auto ms = std::chrono::ceil<std::chrono::milliseconds>(timeout).count();
     uv_update_time(dialer_.loop_);
     time_out_in(static_cast<uint64_t>(std::max<int64_t>(ms, 1)));
-    if (const int refusal = imitated_refusal(); refusal != 0) {
+    if (const int refusal = injected_refusal(); refusal != 0) {
       cannot_connect(refusal);
       return finish_soon();
     }
@@ -109,7 +109,7 @@ class Dialer::Attempt final : public Stream::Listener {
       stream_ = nullptr;
       if (has_addresses_) with_name([&](Name& name) { name.connected = stream.peer_ip(); });
       stream.set_listener(dialer_.listener_);
-      if (imitator_ != nullptr) imitator_->add(stream, fault_address());
+      if (injector_ != nullptr) injector_->add(stream, fault_address());
       if (!endpoint_.tls) return finish(&stream);
       shaker_ = std::make_unique<Handshaker>(
           stream, [this] { shake_hands(*shaker_); }, endpoint_.tls, party_, endpoint_.host);
@@ -137,11 +137,11 @@ class Dialer::Attempt final : public Stream::Listener {
     return link::fault_address(endpoint_.host, endpoint_.port, endpoint_.path);
   }
   /// Returns the error with which a drill makes this attempt fail, or 0.
-  int imitated_refusal() const {
-    if (imitator_ == nullptr) return 0;
-    const link::ImitatedFault fault = imitator_->fault_at(fault_address());
+  int injected_refusal() const {
+    if (injector_ == nullptr) return 0;
+    const link::InjectedFault fault = injector_->fault_at(fault_address());
     if (!fault.resets()) return 0;
-    return fault.kind == link::ImitatedFault::Kind::kDead ? UV_ECONNREFUSED : UV_ENETUNREACH;
+    return fault.kind == link::InjectedFault::Kind::kDead ? UV_ECONNREFUSED : UV_ENETUNREACH;
   }
 
   void time_out_in(uint64_t ms) {
@@ -294,7 +294,7 @@ class Dialer::Attempt final : public Stream::Listener {
   Dialer& dialer_;
   const Endpoint endpoint_;
   const tls::Party party_;
-  Imitator* const imitator_;  // nullptr if no fault applies
+  FaultInjector* const injector_;  // nullptr if no fault applies
   DoneWithPeer done_;
   std::string why_;  // the error for the last address tried
   uv_timer_t timer_{};

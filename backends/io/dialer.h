@@ -51,7 +51,7 @@ class Dialer {
   /// Connects to another proxy (tls::Party::kMember). `done` is called once, later, never from
   /// within this call.
   void dial_member(const Endpoint& endpoint, base::Duration timeout, DoneWithPeer done);
-  /// The same for a server. The connection shows the faults of a drill (imitator.h).
+  /// The same for a server. The connection shows the faults of a drill (fault_injector.h).
   void dial_backend(const Endpoint& endpoint, base::Duration timeout, Done done);
   /// Abandons all attempts without calling their Done. The loop must run until the handles are
   /// closed.

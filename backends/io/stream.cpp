@@ -10,8 +10,8 @@
 #include <cstring>
 #include <utility>
 
-#include "backends/io/imitation.h"
-#include "backends/io/imitator.h"
+#include "backends/io/fault_injector.h"
+#include "backends/io/fault_layer.h"
 #include "backends/io/tls_layer.h"
 #include "consensus/base/assert.h"
 
@@ -117,7 +117,7 @@ void Stream::want_reading(bool wanted) {
 }
 
 [[gnu::noinline]] void Stream::apply_reading() {
-  if (imitation_ != nullptr) return imitation_->on_reading_changed();
+  if (fault_layer_ != nullptr) return fault_layer_->on_reading_changed();
   if (reading_) {
     uv_read_start(&handle_.stream, reads_little_ ? &on_small_alloc : &on_alloc, &on_read);
   } else {
@@ -157,20 +157,20 @@ ssize_t Stream::send(int socket, const uv_buf_t* buffers, unsigned count) {
 
 ssize_t Stream::try_write(const uv_buf_t* buffers, unsigned count) {
   if (descriptor_ < 0) [[unlikely]]
-    return try_write_with_care(buffers, count);
+    return try_write_slow_path(buffers, count);
   ASSERT(write_ == nullptr);
   return send_now(descriptor_, buffers, count);
 }
 
-[[gnu::noinline]] ssize_t Stream::try_write_with_care(const uv_buf_t* buffers, unsigned count) {
+[[gnu::noinline]] ssize_t Stream::try_write_slow_path(const uv_buf_t* buffers, unsigned count) {
   if (tls_ != nullptr) return tls_->try_write(buffers, count);
-  if (imitation_ == nullptr) descriptor_ = descriptor();
+  if (fault_layer_ == nullptr) descriptor_ = descriptor();
   return try_write_below(buffers, count);
 }
 
 ssize_t Stream::try_write_below(const uv_buf_t* buffers, unsigned count) {
   ASSERT(write_ == nullptr);
-  if (imitation_ != nullptr) return imitation_->try_write(buffers, count);
+  if (fault_layer_ != nullptr) return fault_layer_->try_write(buffers, count);
   const int socket = descriptor();
   return socket < 0 ? ssize_t{UV_EBADF} : send(socket, buffers, count);
 }
@@ -198,7 +198,7 @@ int Stream::start_write_below(const uv_buf_t* buffers, unsigned count, bool copy
     count = 1;
   }
   write_ = write;
-  if (imitation_ != nullptr && imitation_->postpones_write(buffers, count)) return 0;
+  if (fault_layer_ != nullptr && fault_layer_->postpones_write(buffers, count)) return 0;
   return submit_write(buffers, count);
 }
 
@@ -238,13 +238,13 @@ std::string Stream::hand_over() {
   return tls_ != nullptr ? tls_->hand_over() : std::string();
 }
 
-void Stream::imitate(const link::ImitatedFault& fault) {
-  if (imitation_ == nullptr) {
+void Stream::inject(const link::InjectedFault& fault) {
+  if (fault_layer_ == nullptr) {
     if (!fault || listener_ == nullptr) return;
-    imitation_ = new Imitation(*this);
+    fault_layer_ = new FaultLayer(*this);
     descriptor_ = -1;
   }
-  imitation_->set_fault(fault);
+  fault_layer_->set_fault(fault);
 }
 
 bool Stream::is_delivering() const {
@@ -265,9 +265,9 @@ bool Stream::is_delivering() const {
 
 void Stream::close() {
   if (listener_ == nullptr) return;
-  if (tls_ != nullptr && imitation_ == nullptr) tls_->say_goodbye();
-  if (imitation_ != nullptr) imitation_->leave();
-  if (is_watched_) Imitator::of(handle_.stream.loop)->forget(*this);
+  if (tls_ != nullptr && fault_layer_ == nullptr) tls_->send_close_notify();
+  if (fault_layer_ != nullptr) fault_layer_->leave();
+  if (is_watched_) FaultInjector::of(handle_.stream.loop)->forget(*this);
   listener_ = nullptr;
   reading_ = false;
   owner = nullptr;

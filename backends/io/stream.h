@@ -16,7 +16,7 @@
 #include <string>
 #include <string_view>
 
-#include "backends/link/imitated_fault.h"
+#include "backends/link/injected_fault.h"
 #include "backends/tls/choice.h"
 #include "consensus/base/limits.h"
 
@@ -26,7 +26,7 @@ class Records;
 
 namespace quorate::io {
 
-class Imitation;
+class FaultLayer;
 class TlsLayer;
 
 /// A worker's buffer for all reads: [space for carried-over bytes | bytes read].
@@ -113,9 +113,9 @@ class Stream {
   /// is empty for a plain stream. REQUIRES: not is_writing(); only close() follows.
   std::string hand_over();
 
-  /// Makes the connected stream show a drill's fault (imitation.h), or ends the fault with kNone.
+  /// Makes the connected stream show a drill's fault (fault_layer.h), or ends the fault with kNone.
   /// Without a fault, reads and writes cost nothing more.
-  void imitate(const link::ImitatedFault& fault);
+  void inject(const link::InjectedFault& fault);
 
   /// Returns true if close() should wait, because a TLS peer has not received much of what was
   /// written. Its close_notify would meet a closed socket, and the reset would drop the rest.
@@ -127,8 +127,8 @@ class Stream {
 
  private:
   friend class Handshaker;
-  friend class Imitation;
-  friend class Imitator;
+  friend class FaultLayer;
+  friend class FaultInjector;
   friend class TlsLayer;
 
   struct Write {
@@ -147,7 +147,7 @@ class Stream {
   /// Returns -1 if the stream has no socket.
   int descriptor() const;
   static ssize_t send(int socket, const uv_buf_t* buffers, unsigned count);
-  ssize_t try_write_with_care(const uv_buf_t* buffers, unsigned count);
+  ssize_t try_write_slow_path(const uv_buf_t* buffers, unsigned count);
   /// These two write below TLS.
   ssize_t try_write_below(const uv_buf_t* buffers, unsigned count);
   int start_write_below(const uv_buf_t* buffers, unsigned count, bool copy);
@@ -170,9 +170,9 @@ class Stream {
   ReadBuffer* buffer_;
   std::unique_ptr<TlsLayer> tls_;
   Write* write_ = nullptr;
-  Imitation* imitation_ = nullptr;  // frees itself
-  int descriptor_ = -1;             // cached by try_write(), but not with TLS or an imitation
-  bool is_watched_ = false;         // by the loop's Imitator
+  FaultLayer* fault_layer_ = nullptr;  // frees itself
+  int descriptor_ = -1;                // cached by try_write(), but not with TLS or an injection
+  bool is_watched_ = false;            // by the loop's FaultInjector
   bool reading_ = false;
   bool reads_in_bulk_ = false;
   bool reads_little_ = false;  // during a handshake, whose input has to be kept

@@ -11,12 +11,12 @@
 namespace quorate::io {
 
 static_assert(ReadBuffer::kRead >= tls::Records::kSealedBytes);
-static_assert(ReadBuffer::kSpare >= tls::kMostRecordBytes);
+static_assert(ReadBuffer::kSpare >= tls::kMaxRecordBytes);
 
 namespace {
 
 thread_local std::list<TlsLayer*> with_partial_record;  // the oldest record first
-thread_local size_t most_partial_records = SIZE_MAX;
+thread_local size_t max_partial_records = SIZE_MAX;
 
 std::span<const iovec> pieces_of(const uv_buf_t* buffers, unsigned count) {
   return {reinterpret_cast<const iovec*>(buffers), count};  // as libuv does
@@ -98,10 +98,10 @@ void TlsLayer::on_written(Stream& stream, size_t) {
   user_->on_written(stream, size);
 }
 
-void TlsLayer::say_goodbye() {
+void TlsLayer::send_close_notify() {
   if (write_error_ != 0 || stream_.is_writing()) return;
-  char alert[tls::Records::kGoodbyeBytes];
-  const uv_buf_t buffer{.base = alert, .len = records_->seal_goodbye(alert)};
+  char alert[tls::Records::kCloseNotifyBytes];
+  const uv_buf_t buffer{.base = alert, .len = records_->seal_close_notify(alert)};
   stream_.try_write_below(&buffer, 1);
   write_error_ = UV_EPIPE;
   // The other end's close_notify may be unread. Closing would then reset the connection, and drop
@@ -132,7 +132,7 @@ void TlsLayer::on_read(Stream& stream, const char* bytes, size_t count) {
 }
 
 void TlsLayer::limit_partial_records(size_t bytes) {
-  most_partial_records = 1 + bytes / tls::kMostRecordBytes;
+  max_partial_records = 1 + bytes / tls::kMaxRecordBytes;
 }
 
 void TlsLayer::list_partial(bool is_new) {
@@ -142,7 +142,7 @@ void TlsLayer::list_partial(bool is_new) {
     if (is_new) all.splice(all.end(), all, place_);
     return;
   }
-  while (all.size() >= most_partial_records) {
+  while (all.size() >= max_partial_records) {
     TlsLayer& oldest = *all.front();
     oldest.unlist_partial();
     oldest.records_->drop_partial();

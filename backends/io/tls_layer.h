@@ -1,5 +1,5 @@
 // TlsLayer: stands between a Stream's user and its socket after a TLS handshake. It opens what was
-// read, and seals what is written. A drill's Imitation lies below it.
+// read, and seals what is written. A drill's FaultLayer lies below it.
 //
 // Sealed bytes cannot be taken back, so their plain bytes count as written. If the socket is full,
 // the rest of one batch goes to libuv, and the stream is_writing() until that has left.
@@ -36,7 +36,7 @@ class TlsLayer final : public Stream::Listener {
   ssize_t try_write(const uv_buf_t* buffers, unsigned count);
   int start_write(const uv_buf_t* buffers, unsigned count, bool copy);
   /// Sends the closing alert, if that needs no waiting.
-  void say_goodbye();
+  void send_close_notify();
   /// Returns the state for another process. Nothing more is sealed here.
   std::string hand_over();
 

@@ -29,7 +29,7 @@ Link* Backend::take(LinkKind kind, Flavor flavor, base::Instant now) {
     lendable.free.erase(std::next(usable).base());
     return link;
   }
-  if (!lendable.free.empty() || lendable.links.size() >= most(kind)) return nullptr;
+  if (!lendable.free.empty() || lendable.links.size() >= max(kind)) return nullptr;
   lendable.links.push_back(std::make_unique<Link>(number_, flavor, kind));
   return lendable.links.back().get();
 }
@@ -41,7 +41,7 @@ void Backend::give_back(Link& link) {
 
 bool Backend::has_free(LinkKind kind, Flavor flavor) const {
   const Lendable& lendable = links_of(flavor).of(kind);
-  return !lendable.free.empty() || lendable.links.size() < most(kind);
+  return !lendable.free.empty() || lendable.links.size() < max(kind);
 }
 
 void Backend::retire(Link& link) {

@@ -4,7 +4,7 @@
 // For each flavor in use, all sessions share `connections` main links. Other links are lent to one
 // session at a time: up to `side_connections` side links for values above 64 KiB, and up to
 // `pinned_connections` pinned links for transactions and blocking commands. One more link, the
-// feed, receives the messages for all subscribers of the worker. A replica of a versioned pool has
+// feed, receives the messages for all subscribers of the worker. A replica of a quorum pool has
 // a tracking link, on which it reports the changes of keys that the worker's clients have cached.
 //
 // A backend is *down* if connecting to it failed. Its commands then fail at once, and the worker
@@ -23,7 +23,7 @@
 
 #include "backends/link/counters.h"
 #include "backends/link/greeting.h"
-#include "backends/link/imitated_fault.h"
+#include "backends/link/injected_fault.h"
 #include "backends/link/link.h"
 #include "backends/link/pool_limits.h"
 #include "backends/link/renewal.h"
@@ -79,20 +79,20 @@ class Backend {
   base::Duration first_check() const { return first_check_; }
 
   /// Returns false if the backend is down, ejected or removed. Commands then fail at once.
-  bool available() const { return (obstacles_ & (kDown | kEjected | kRemoved)) == 0; }
-  bool down() const { return (obstacles_ & kDown) != 0; }
+  bool available() const { return (flags_ & (kDown | kEjected | kRemoved)) == 0; }
+  bool down() const { return (flags_ & kDown) != 0; }
   /// Marks the backend down until a new connection is ready. The first attempt is due at `retry`.
   void set_down(base::Instant retry) {
     set(kDown, true);
     retry_at_ = retry;
   }
-  bool ejected() const { return (obstacles_ & kEjected) != 0; }
+  bool ejected() const { return (flags_ & kEjected) != 0; }
   /// Readmitting a backend resets its count of failures.
   void set_ejected(bool ejected) {
     if (this->ejected() && !ejected) counters.failures_in_a_row = 0;
     set(kEjected, ejected);
   }
-  bool removed() const { return (obstacles_ & kRemoved) != 0; }
+  bool removed() const { return (flags_ & kRemoved) != 0; }
   void set_removed() { set(kRemoved, true); }
   /// Puts a removed backend back into service and resets its backoff.
   void set_added_again() {
@@ -100,13 +100,13 @@ class Backend {
     backoff_ = limits_.reconnect_backoff;
   }
 
-  /// Returns true while the backend, a shard's primary, hands the lead to a follower.
-  bool hands_over() const { return (obstacles_ & kHandsOver) != 0; }
-  void set_hands_over(bool is_moving) { set(kHandsOver, is_moving); }
+  /// Returns true while the backend, a shard's primary, hands the lead to a replica.
+  bool is_switching_over() const { return (flags_ & kSwitchingOver) != 0; }
+  void set_switching_over(bool is_moving) { set(kSwitchingOver, is_moving); }
 
-  /// Returns the fault that a drill imitates on single requests (relay/backends/request_faults.h).
-  const ImitatedFault& request_fault() const { return request_fault_; }
-  void set_request_fault(const ImitatedFault& fault) {
+  /// Returns the fault that a drill injects on single requests (relay/backends/request_faults.h).
+  const InjectedFault& request_fault() const { return request_fault_; }
+  void set_request_fault(const InjectedFault& fault) {
     request_fault_ = fault;
     set(kDrilled, static_cast<bool>(fault));
   }
@@ -141,12 +141,12 @@ class Backend {
     return *tracking_;
   }
 
-  /// Returns the link for the echoes of a follower. The link may be closed.
-  Link& echo_feed() {
-    if (echo_feed_ == nullptr) {
-      echo_feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kEchoes);
+  /// Returns the link for the acks of a replica. The link may be closed.
+  Link& ack_feed() {
+    if (ack_feed_ == nullptr) {
+      ack_feed_ = std::make_unique<Link>(number_, Flavor::kResp2, LinkKind::kAcks);
     }
-    return *echo_feed_;
+    return *ack_feed_;
   }
   /// Returns the link for the commands that a busy server answers. The link may be closed.
   Link& urgent_link() {
@@ -156,22 +156,22 @@ class Backend {
   }
   /// Returns a new link that has the socket of `closing`. forget_closed() frees that link.
   Link& linger(Link& closing);
-  /// Returns true if so many replies wait for the followers that new commands must wait.
-  bool is_backed_up() const { return (obstacles_ & kBackedUp) != 0; }
+  /// Returns true if so many replies wait for the replicas that new commands must wait.
+  bool is_backed_up() const { return (flags_ & kBackedUp) != 0; }
   void set_backed_up(bool is_full) { set(kBackedUp, is_full); }
 
   /// Frees the place of `link` for a new link. The old link closes once it is empty.
   void retire(Link& link);
   /// Returns true if replaced links still hold requests. A session must not overtake its own
   /// requests on those links.
-  bool has_retiring() const { return (obstacles_ & kRetiring) != 0; }
+  bool has_retiring() const { return (flags_ & kRetiring) != 0; }
   size_t retiring_count() const { return retiring_.size(); }
 
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
   /// backend is unavailable, has retiring links, or has a request_fault().
   Link* plain_link(Flavor flavor, uint32_t place) {
     const auto& main = links_of(flavor).main;
-    if (obstacles_ != 0 || place_of(place) >= main.size()) [[unlikely]]
+    if (flags_ != 0 || place_of(place) >= main.size()) [[unlikely]]
       return nullptr;
     return main[place_of(place)].get();
   }
@@ -209,7 +209,7 @@ class Backend {
     for (auto& link : retiring_) visit(*link);
     if (feed_ != nullptr) visit(*feed_);
     if (tracking_ != nullptr) visit(*tracking_);
-    if (echo_feed_ != nullptr) visit(*echo_feed_);
+    if (ack_feed_ != nullptr) visit(*ack_feed_);
     if (urgent_ != nullptr) visit(*urgent_);
     for (auto& link : lingering_) visit(*link);
   }
@@ -247,21 +247,21 @@ class Backend {
     Lendable& of(LinkKind kind) { return lendable[kind == LinkKind::kSide ? 0 : 1]; }
     const Lendable& of(LinkKind kind) const { return lendable[kind == LinkKind::kSide ? 0 : 1]; }
   };
-  // Bits of obstacles_, so that one comparison checks them all.
+  // Bits of flags_, so that one comparison checks them all.
   static constexpr uint8_t kDown = 1;
   static constexpr uint8_t kEjected = 2;
   static constexpr uint8_t kRemoved = 4;
   static constexpr uint8_t kRetiring = 8;
   static constexpr uint8_t kDrilled = 16;
-  static constexpr uint8_t kHandsOver = 64;
+  static constexpr uint8_t kSwitchingOver = 64;
   static constexpr uint8_t kBackedUp = 128;
-  void set(uint8_t obstacles, bool on) {
-    obstacles_ = static_cast<uint8_t>(on ? obstacles_ | obstacles : obstacles_ & ~obstacles);
+  void set(uint8_t flags, bool on) {
+    flags_ = static_cast<uint8_t>(on ? flags_ | flags : flags_ & ~flags);
   }
   uint32_t place_of(uint32_t place) const {
     return limits_.connections == 1 ? 0 : place % limits_.connections;
   }
-  uint32_t most(LinkKind kind) const {
+  uint32_t max(LinkKind kind) const {
     return kind == LinkKind::kSide ? limits_.side_connections : limits_.pinned_connections;
   }
   FlavorLinks& links_of(Flavor flavor) { return flavors_[static_cast<size_t>(flavor) & 1]; }
@@ -279,15 +279,15 @@ class Backend {
   std::vector<std::unique_ptr<Link>> retiring_;
   std::unique_ptr<Link> feed_;
   std::unique_ptr<Link> tracking_;
-  std::unique_ptr<Link> echo_feed_;
+  std::unique_ptr<Link> ack_feed_;
   std::unique_ptr<Link> urgent_;
   std::vector<std::unique_ptr<Link>> lingering_;
 
-  uint8_t obstacles_ = 0;
+  uint8_t flags_ = 0;
   base::Duration backoff_;
   base::Instant retry_at_{};
   base::Instant next_lateness_report_{};
-  ImitatedFault request_fault_;
+  InjectedFault request_fault_;
 };
 
 }  // namespace quorate::link

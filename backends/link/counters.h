@@ -113,8 +113,8 @@ struct BackendCounters {
   uint64_t failures_in_a_row = 0;  ///< gauge: failed connections and timeouts since the last reply
   uint64_t in_flight = 0;          ///< gauge: requests without a reply
   uint64_t connected = 0;          ///< gauge: ready connections
-  uint64_t waiting_replies = 0;    ///< gauge: a primary's replies that wait for its followers
-  uint64_t rounds = 0;             ///< times that a primary's followers were asked for an echo
+  uint64_t waiting_replies = 0;    ///< gauge: a primary's replies that wait for its replicas
+  uint64_t rounds = 0;             ///< times that a primary's replicas were asked for an ack
   uint64_t repeated_rounds = 0;    ///< rounds that were sent because an earlier round had failed
   LatencyHistogram latency;
   std::array<uint64_t, kErrorCodeNames.size()> error_replies{};  ///< by ErrorCode

@@ -1,6 +1,6 @@
-// FaultTable: all faults that one proxy imitates now, and the place where each is imitated.
+// FaultTable: all faults that one proxy injects now, and the place where each is injected.
 //
-//   a server's fault for all clients      in every connection to the server (io::Imitator)
+//   a server's fault for all clients      in every connection to the server (io::FaultInjector)
 //   ... but if it is flaky                a worker fails single requests
 //   (relay/backends/request_faults.h) a server's fault for some clients     only in their requests
 //   (relay/backends/request_faults.h) the proxy's own fault                 in its client
@@ -14,7 +14,7 @@
 #include <map>
 #include <string>
 
-#include "backends/link/imitated_fault.h"
+#include "backends/link/injected_fault.h"
 
 namespace quorate::link {
 
@@ -24,39 +24,39 @@ inline std::string fault_address(const std::string& host, uint16_t port, const s
 }
 
 struct FaultTable {
-  std::map<std::string, ImitatedFault> servers;  ///< by fault_address()
-  ImitatedFault proxy;
+  std::map<std::string, InjectedFault> servers;  ///< by fault_address()
+  InjectedFault proxy;
 
   bool operator==(const FaultTable&) const = default;
 
   /// Returns true if the proxy acts as if it did not run.
   bool silences_proxy() const {
-    return proxy.clients == 1 && (proxy.resets() || proxy.kind == ImitatedFault::Kind::kFrozen);
+    return proxy.clients == 1 && (proxy.resets() || proxy.kind == InjectedFault::Kind::kFrozen);
   }
   /// `carries_clients` means that the connection is a worker's.
-  ImitatedFault on_connection(const std::string& address, bool carries_clients) const {
+  InjectedFault on_connection(const std::string& address, bool carries_clients) const {
     if (silences_proxy()) {
-      return proxy.resets() ? ImitatedFault{.kind = ImitatedFault::Kind::kUnreachable} : proxy;
+      return proxy.resets() ? InjectedFault{.kind = InjectedFault::Kind::kUnreachable} : proxy;
     }
-    const ImitatedFault fault = of_server(address);
+    const InjectedFault fault = of_server(address);
     const bool is_elsewhere = carries_clients ? is_for_requests(fault) : fault.clients < 1;
-    return is_elsewhere ? ImitatedFault{} : fault;
+    return is_elsewhere ? InjectedFault{} : fault;
   }
-  ImitatedFault on_requests(const std::string& address) const {
-    const ImitatedFault fault = of_server(address);
-    return is_for_requests(fault) ? fault : ImitatedFault{};
+  InjectedFault on_requests(const std::string& address) const {
+    const InjectedFault fault = of_server(address);
+    return is_for_requests(fault) ? fault : InjectedFault{};
   }
-  ImitatedFault on_client(uint64_t client_id) const {
-    return proxy.hits_client(client_id) ? proxy : ImitatedFault{};
+  InjectedFault on_client(uint64_t client_id) const {
+    return proxy.hits_client(client_id) ? proxy : InjectedFault{};
   }
 
  private:
-  static bool is_for_requests(const ImitatedFault& fault) {
-    return fault.clients < 1 || fault.kind == ImitatedFault::Kind::kFlaky;
+  static bool is_for_requests(const InjectedFault& fault) {
+    return fault.clients < 1 || fault.kind == InjectedFault::Kind::kFlaky;
   }
-  ImitatedFault of_server(const std::string& address) const {
+  InjectedFault of_server(const std::string& address) const {
     const auto found = servers.find(address);
-    return found != servers.end() ? found->second : ImitatedFault{};
+    return found != servers.end() ? found->second : InjectedFault{};
   }
 };
 

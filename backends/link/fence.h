@@ -3,7 +3,7 @@
 // and recognizes fences; proxy/relay/backends/reply_guard.h decides when to send them.
 //
 // A fence is not a Pending: it has no timeout, is never retried and is not counted. These fences
-// are unrelated to the fences of slots in replicated pools.
+// are unrelated to the fences of slots in quorum pools.
 #pragma once
 
 #include <array>
@@ -28,10 +28,10 @@ enum class FenceForm : uint8_t {
 };
 
 enum class FencePurpose : uint8_t {
-  kCheck,     ///< the replies before the fence are passed on at once
-  kCommand,   ///< the reply before the fence is held until the fence's reply matches
-  kBatch,     ///< like kCommand, for a batch of requests of a replicated pool
-  kHandover,  ///< ends one client's use of a lent link
+  kCheck,    ///< the replies before the fence are passed on at once
+  kCommand,  ///< the reply before the fence is held until the fence's reply matches
+  kBatch,    ///< like kCommand, for a batch of requests of a quorum pool
+  kReuse,    ///< ends one client's use of a lent link
 };
 
 struct Fence {
@@ -44,10 +44,10 @@ struct Fence {
   uint64_t end = 0;       ///< offset behind the last byte
   uint32_t position = 0;  ///< the number of Pendings on the link before the fence; wraps
   uint32_t held = 0;      ///< the number of replies just before the fence that are held
-  base::SlabId client{};  ///< kHandover: the session that had the link
+  base::SlabId client{};  ///< kReuse: the session that had the link
   FenceForm form{};
   FencePurpose purpose{};
-  bool follows_unknown = false;  ///< kHandover: that session sent a command of an unknown form
+  bool follows_unknown = false;  ///< kReuse: that session sent a command of an unknown form
   uint8_t replies_left = 1;
   std::array<char, kWordPrefix.size() + 16> letters{};
 

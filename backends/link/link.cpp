@@ -22,11 +22,11 @@ void Link::take_socket(Link& closing) {
 
 void Link::limit_queue(size_t bytes) {
   constexpr size_t kBytesOfCommand = 128;  // its Pending, and its part of a split command
-  constexpr size_t kFewestCommands = 1024;
-  most_bytes_ = std::max(bytes, limits::kReadBytes);
-  surely_fitting_bytes_ = std::min(most_bytes_, limits::kRequestHighWater);
-  most_commands_ = static_cast<uint32_t>(
-      std::clamp<size_t>(bytes / kBytesOfCommand, kFewestCommands, limits::kPendingPerLink));
+  constexpr size_t kMinCommands = 1024;
+  max_bytes_ = std::max(bytes, limits::kReadBytes);
+  surely_fitting_bytes_ = std::min(max_bytes_, limits::kRequestHighWater);
+  max_commands_ = static_cast<uint32_t>(
+      std::clamp<size_t>(bytes / kBytesOfCommand, kMinCommands, limits::kPendingPerLink));
 }
 
 void Link::close(base::ChunkPool& pool) {

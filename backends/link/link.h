@@ -34,7 +34,7 @@ enum class LinkKind : uint8_t {
   kMain,       ///< shared by all sessions
   kFeed,       ///< receives the worker's pub/sub messages; has no pendings
   kTracking,   ///< receives the invalidations of the keys that the worker tracks on a replica
-  kEchoes,     ///< receives the worker's echoes from a follower; at a primary, carries only rounds
+  kAcks,       ///< receives the worker's acks from a replica; at a primary, carries only rounds
   kUrgent,     ///< has only the handshake and the commands that a busy Redis answers
   kLingering,  ///< the socket of a closed link, kept to see if the server answers its scripts
   kSide,       ///< lent to one session for a value above 64 KiB
@@ -58,9 +58,9 @@ struct RedisLinkState {
   /// The error that a probe has got, and the value of popped() when its script is answered.
   ErrorCode probe_error = ErrorCode::kOther;
   uint32_t probed_script = 0;
-  // For replies that wait for followers (proxy/relay/shards/echoes.h).
-  bool awaits_echoes = false;  ///< the pool has keys with consistency "all"
-  bool is_carry_echoed =
+  // For replies that wait for replicas (proxy/relay/shards/replica_acks.h).
+  bool awaits_acks = false;  ///< the pool has keys with consistency "all"
+  bool is_carry_acked =
       false;              ///< a lent link: the replies that are left of the last read may leave
   uint32_t examined = 0;  ///< pushed() when the requests were last looked at
 };
@@ -134,7 +134,7 @@ class Link : public Channel {
 
   /// Like has_room(), for a client's new command, which must also respect limit_queue().
   [[gnu::always_inline]] bool takes_commands() const {
-    if (state_ == LinkState::kClosed || pendings_.size() >= most_commands_) return false;
+    if (state_ == LinkState::kClosed || pendings_.size() >= max_commands_) return false;
     if (requests_.size() <= surely_fitting_bytes_) [[likely]]
       return true;
     // A main link may keep the rest of a request that was answered early, until the next reply.
@@ -144,8 +144,8 @@ class Link : public Channel {
   void limit_queue(size_t bytes);
   /// Returns true if the unanswered requests fill no more than this multiple of their bound.
   bool is_within(double multiple) const {
-    return static_cast<double>(requests_.size()) <= multiple * static_cast<double>(most_bytes_) &&
-           pendings_.size() < multiple * most_commands_;
+    return static_cast<double>(requests_.size()) <= multiple * static_cast<double>(max_bytes_) &&
+           pendings_.size() < multiple * max_commands_;
   }
 
   RequestQueue& requests() { return requests_; }
@@ -250,7 +250,7 @@ class Link : public Channel {
   bool has_answered() const { return answered_ != 0; }
 
   base::SlabId owner{};  ///< the session that a lent link is lent to, if any
-  /// A lent link is not read, because the reply to its oldest request waits for followers.
+  /// A lent link is not read, because the reply to its oldest request waits for replicas.
   bool is_gated = false;
   /// Set by the io layer with `io`: makes the socket's events go to the given link.
   void (*bind_socket)(Link&) = nullptr;
@@ -273,8 +273,8 @@ class Link : public Channel {
   uint32_t greeting_replies_left_ = 0;
   uint32_t left_at_mark_ = 0;
   uint32_t popped_ = 0;
-  uint32_t most_commands_ = limits::kPendingPerLink;
-  size_t most_bytes_ = SIZE_MAX;
+  uint32_t max_commands_ = limits::kPendingPerLink;
+  size_t max_bytes_ = SIZE_MAX;
   size_t surely_fitting_bytes_ = limits::kRequestHighWater;
   uint64_t opening_ = 0;
 

@@ -35,7 +35,7 @@ struct Pending {
   /// starts only then, and the request's latency is not recorded.
   bool is_blocking : 1 = false;
   bool needs_fences : 1 = false;   ///< the form is unknown, so a retry needs fences too
-  bool needs_no_echo : 1 = false;  ///< the keys are "async", in a pool that also has "all"
+  bool needs_no_acks : 1 = false;  ///< the keys are "async", in a pool that also has "all"
   /// A client's script may have written the errors in the reply (relay/backends/script_errors.h).
   bool runs_script : 1 = false;
   uint8_t wrong_types = 0;  ///< redis: the wire::ReplyTypes that the reply cannot have

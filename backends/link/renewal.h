@@ -1,5 +1,5 @@
 // Renewal: limits how often a worker reconnects to a backend that replies READONLY. The backend may
-// really be a replica, and a script can imitate the error, so renewals are at least a second apart.
+// really be a replica, and a script can forge the error, so renewals are at least a second apart.
 // Each Backend has one Renewal.
 #pragma once
 

@@ -62,7 +62,7 @@ bool is_plain_key(std::string_view key) {
   return key.find_first_of(std::string_view(" \r\n\0", 4)) == std::string_view::npos;
 }
 
-Speech speech_of(std::string_view version) {
+CommandSet command_set_of(std::string_view version) {
   std::array<uint32_t, 3> numbers{};
   for (uint32_t& number : numbers) {
     const std::string_view part = take_until(version, ".");
@@ -70,15 +70,16 @@ Speech speech_of(std::string_view version) {
     number = base::parse_integer<uint32_t>(digits).value_or(0);
   }
   // Earlier releases of 1.6 have another form of "ms", and would execute a value as commands.
-  return numbers >= std::array<uint32_t, 3>{1, 6, 10} ? Speech::kMeta : Speech::kText;
+  return numbers >= std::array<uint32_t, 3>{1, 6, 10} ? CommandSet::kMeta : CommandSet::kText;
 }
 
 bool has_meta_form(std::string_view key) {
   return key.size() <= limits::kMemcachedKeyBytes / 4 * 3 || is_plain_key(key);
 }
 
-void append_delete(std::string& out, Speech speech, std::string_view key) {
-  if (speech == Speech::kBinary) return append_packet(out, wire::BinaryOpcode::kDelete, {}, key);
+void append_delete(std::string& out, CommandSet command_set, std::string_view key) {
+  if (command_set == CommandSet::kBinary)
+    return append_packet(out, wire::BinaryOpcode::kDelete, {}, key);
   if (is_plain_key(key)) {
     out.append("delete ").append(key);
   } else {
@@ -87,8 +88,8 @@ void append_delete(std::string& out, Speech speech, std::string_view key) {
   out.append("\r\n");
 }
 
-void append_flush(std::string& out, Speech speech, int64_t delay) {
-  if (speech == Speech::kBinary) {
+void append_flush(std::string& out, CommandSet command_set, int64_t delay) {
+  if (command_set == CommandSet::kBinary) {
     return append_packet(out, wire::BinaryOpcode::kFlush, big_endian(static_cast<uint32_t>(delay)));
   }
   out.append("flush_all");
@@ -96,9 +97,9 @@ void append_flush(std::string& out, Speech speech, int64_t delay) {
   out.append("\r\n");
 }
 
-void append_set(std::string& out, Speech speech, std::string_view key, std::string_view value,
-                uint32_t seconds) {
-  if (speech == Speech::kBinary) {
+void append_set(std::string& out, CommandSet command_set, std::string_view key,
+                std::string_view value, uint32_t seconds) {
+  if (command_set == CommandSet::kBinary) {
     return append_packet(out, wire::BinaryOpcode::kSet, big_endian(0) + big_endian(seconds), key,
                          value);
   }
@@ -107,13 +108,14 @@ void append_set(std::string& out, Speech speech, std::string_view key, std::stri
   out.append("\r\n").append(value).append("\r\n");
 }
 
-void append_get(std::string& out, Speech speech, std::string_view key) {
-  if (speech == Speech::kBinary) return append_packet(out, wire::BinaryOpcode::kGet, {}, key);
+void append_get(std::string& out, CommandSet command_set, std::string_view key) {
+  if (command_set == CommandSet::kBinary)
+    return append_packet(out, wire::BinaryOpcode::kGet, {}, key);
   out.append("get ").append(key).append("\r\n");
 }
 
-void append_stats(std::string& out, Speech speech) {
-  if (speech == Speech::kBinary) return append_packet(out, wire::BinaryOpcode::kStat);
+void append_stats(std::string& out, CommandSet command_set) {
+  if (command_set == CommandSet::kBinary) return append_packet(out, wire::BinaryOpcode::kStat);
   out.append("stats\r\n");
 }
 

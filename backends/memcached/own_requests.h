@@ -14,17 +14,18 @@
 namespace quorate::memcached {
 
 /// The commands that a server understands.
-enum class Speech : uint8_t {
+enum class CommandSet : uint8_t {
   kMeta,    ///< classic and meta commands
   kText,    ///< classic commands only: the server is older than 1.6.10
   kBinary,  ///< the binary protocol only: the server demands SASL
 };
 
-constexpr link::Flavor flavor_of(Speech speech) {
-  return speech == Speech::kBinary ? link::Flavor::kMemcachedBinary : link::Flavor::kMemcachedText;
+constexpr link::Flavor flavor_of(CommandSet command_set) {
+  return command_set == CommandSet::kBinary ? link::Flavor::kMemcachedBinary
+                                            : link::Flavor::kMemcachedText;
 }
 /// Returns the speech of a server that answers in text. `version` is its reply to "version".
-Speech speech_of(std::string_view version);
+CommandSet command_set_of(std::string_view version);
 
 /// The item with the server's cluster::DataMark.
 inline constexpr std::string_view kOriginMark = "~q:origin";
@@ -37,13 +38,13 @@ bool has_meta_form(std::string_view key);
 // --- in every speech ---
 
 /// REQUIRES: the speech can name the key.
-void append_delete(std::string& out, Speech speech, std::string_view key);
-void append_flush(std::string& out, Speech speech, int64_t delay);
+void append_delete(std::string& out, CommandSet command_set, std::string_view key);
+void append_flush(std::string& out, CommandSet command_set, int64_t delay);
 /// REQUIRES: `key` is printable and has no blank. The same holds for append_get().
-void append_set(std::string& out, Speech speech, std::string_view key, std::string_view value,
-                uint32_t seconds);
-void append_get(std::string& out, Speech speech, std::string_view key);
-void append_stats(std::string& out, Speech speech);
+void append_set(std::string& out, CommandSet command_set, std::string_view key,
+                std::string_view value, uint32_t seconds);
+void append_get(std::string& out, CommandSet command_set, std::string_view key);
+void append_stats(std::string& out, CommandSet command_set);
 
 /// Returns true if a delete, flush or set has had its effect. A delete may have found nothing.
 bool is_done(std::string_view reply);

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "backends/redis/shard_look.h"
+#include "backends/redis/shard_poll.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
@@ -77,14 +77,14 @@ link::ServerModule module_in(std::string_view map) {
 }
 
 link::ServerDescription description_in(std::string_view reply) {
-  constexpr size_t kMostModules = 64;
+  constexpr size_t kMaxModules = 64;
   link::ServerDescription description;
   for_each_field(reply, [&description](std::string_view key, std::string_view value) {
     if (key == "server") description.name = text_in(value);
     if (key == "availability_zone") description.zone = text_in(value);
     if (key != "modules") return;
     for_each_element(value, [&](std::string_view map) {
-      if (description.modules.size() < kMostModules) description.modules.push_back(module_in(map));
+      if (description.modules.size() < kMaxModules) description.modules.push_back(module_in(map));
     });
   });
   return description;

@@ -62,11 +62,11 @@ Identity read_identity(std::string_view info) {
   return identity;
 }
 
-std::string objection_to(const Identity& identity) {
+std::string refusal_for(const Identity& identity) {
   if (identity.run_id.empty()) return "does not report its run_id: INFO must be allowed";
   if (identity.loading) return "is still loading its data";
   if (identity.role != "master") {
-    return "is a " + identity.role + ": a replicated pool needs masters that nothing else uses";
+    return "is a " + identity.role + ": a quorum pool needs masters that nothing else uses";
   }
   if (identity.evicted_keys != 0) {
     return "has evicted " + std::to_string(identity.evicted_keys) +
@@ -97,7 +97,7 @@ link::GreetingVerdict judge_replica_greeting(uint32_t left, std::string_view rep
   if (!verdict.refusal.empty()) return verdict;
   if (left == scripts + 1) {
     who = read_identity(reply);
-    verdict.refusal = objection_to(who);
+    verdict.refusal = refusal_for(who);
   } else if (left <= scripts) {
     const auto script = static_cast<acceptor::Script>(scripts - left);
     if (!acceptor::is_loaded(script, reply)) verdict.refusal = "does not load the proxy's scripts";

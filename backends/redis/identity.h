@@ -3,7 +3,7 @@
 //
 // A replica's promises hold for one process only. A restarted server may have old data and a valid
 // fence, and only its run_id shows the restart. So every connection checks the identity before it
-// carries a versioned request.
+// carries an acceptor request.
 //
 // The code does no I/O. The callers are the handshake of such connections, admission, and health
 // checks.
@@ -38,9 +38,9 @@ struct Identity {
 Identity read_identity(std::string_view info);
 
 /// Returns "" if the server can hold replicas, else the reason, for the operator.
-std::string objection_to(const Identity& identity);
+std::string refusal_for(const Identity& identity);
 
-/// Returns the handshake of a RESP3 connection for versioned requests: INFO, then the first
+/// Returns the handshake of a RESP3 connection for acceptor requests: INFO, then the first
 /// `scripts` scripts of the acceptor.
 link::Greeting replica_greeting(const link::Credentials& credentials, size_t scripts);
 /// Judges the next reply of that handshake. `left` counts down from the number of replies to 1. The

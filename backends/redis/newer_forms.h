@@ -1,6 +1,7 @@
-// Newer forms: the calls that the command table of Redis 7.0 refuses, and that a replicated pool
+// Newer forms: the calls that the command table of Redis 7.0 refuses, and that a quorum pool
 // serves all the same. They only read one key, so they need nothing new on the servers. Proxies
-// forward them to each other, so each form names the rules version from which all proxies know it.
+// forward them to each other, so each form names the cluster version from which all proxies know
+// it.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +10,7 @@
 #include <string_view>
 
 #include "backends/wire/redis_commands.h"
-#include "consensus/cluster/rules.h"
+#include "consensus/cluster/cluster_version.h"
 
 namespace quorate::redis {
 
@@ -17,7 +18,7 @@ struct NewerForm {
   wire::RedisCommand id;
   size_t words;      ///< with the command's name
   uint32_t release;  ///< the first Redis with this form, as release_in() returns it
-  cluster::RulesVersion rules;
+  cluster::ClusterVersion cluster_version;
 };
 
 inline constexpr NewerForm kNewerForms[] = {
@@ -34,7 +35,7 @@ inline const NewerForm* find_newer_form(wire::RedisCommand id, size_t words) {
 }
 
 /// Like wire::look_up_command(), but accepts the newer forms.
-inline wire::CommandLookup look_up_replicated(std::span<const std::string_view> words) {
+inline wire::CommandLookup look_up_quorum_command(std::span<const std::string_view> words) {
   const wire::CommandLookup lookup = wire::look_up_command(words);
   const bool is_newer = lookup.error == wire::CommandError::kWrongArity &&
                         find_newer_form(lookup.spec->id, words.size()) != nullptr;

@@ -31,9 +31,9 @@ struct Pipeline {
 };
 
 /// Returns a server's words in a form that is safe to keep and to show: short, and printable ASCII.
-inline std::string tamed(std::string_view words) {
-  constexpr size_t kMostBytes = 160;
-  std::string text(words.substr(0, kMostBytes));
+inline std::string sanitized(std::string_view words) {
+  constexpr size_t kMaxBytes = 160;
+  std::string text(words.substr(0, kMaxBytes));
   for (char& c : text) {
     if (c < ' ' || c > '~') c = '?';
   }
@@ -42,16 +42,16 @@ inline std::string tamed(std::string_view words) {
 
 /// Returns an error without the words of the request that a server repeats. These may be a
 /// password, or the secret name of a command.
-inline std::string without_echo(std::string_view error) {
+inline std::string without_arguments(std::string_view error) {
   constexpr std::string_view kUnknown = "ERR unknown command";
   if (error.starts_with(kUnknown)) return std::string(kUnknown);
-  return tamed(
+  return sanitized(
       error.substr(0, std::min(error.find(", with args beginning"), error.find(". Try "))));
 }
 
 /// Returns "CONFIG: ERR unknown command".
-inline std::string complaint_about(std::string_view command, std::string_view error) {
-  return std::string(command) + ": " + without_echo(error);
+inline std::string describe_error(std::string_view command, std::string_view error) {
+  return std::string(command) + ": " + without_arguments(error);
 }
 
 }  // namespace quorate::redis

@@ -106,7 +106,7 @@ constexpr Requirement kOfQuorum[] = {
 };
 
 std::span<const Requirement> requirements_of(cluster::Consistency mode) {
-  if (versioned(mode)) return kOfQuorum;
+  if (is_quorum(mode)) return kOfQuorum;
   return kOfShard;
 }
 
@@ -147,7 +147,7 @@ bool is_refused(std::string_view reply) {
 }
 
 std::string error_in(std::string_view reply) {
-  return without_echo(reply.substr(1, reply.find('\r') - 1));
+  return without_arguments(reply.substr(1, reply.find('\r') - 1));
 }
 
 }  // namespace
@@ -161,10 +161,10 @@ Pipeline trial_commands(cluster::Consistency mode, const CommandNames& names) {
   std::vector<std::string_view> command;
   for (Requirement one : requirements_of(mode)) {
     for (command.clear(); !one.words.empty();) command.push_back(base::cut_at(one.words, ' '));
-    if (command.front() == "DISCARD") command.front() = "dISCARD";  // see shard_look.h
+    if (command.front() == "DISCARD") command.front() = "dISCARD";  // see shard_poll.h
     commands.add(command);
   }
-  if (versioned(mode)) return commands;
+  if (is_quorum(mode)) return commands;
   command = write_commands();
   command.insert(command.begin(), {"COMMAND", "INFO"});
   commands.add(command);
@@ -181,7 +181,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
   const std::span<const Requirement> requirements = requirements_of(mode);
   for (size_t i = 0; i < requirements.size(); ++i) {
     const std::string& reply = replies[i];
-    if (versioned(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
+    if (is_quorum(mode) && reply.starts_with("-NOREPLICAS")) found.refusal = kNeedsReplicas;
     if (!(requirements[i].purpose == kForExpiry ? is_unknown(reply) : is_refused(reply))) continue;
     const std::string_view name = name_in(requirements[i].words);
     // The proxy's user needs these two for one feature each, but no replica works without them.
@@ -190,7 +190,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
     refused.names.append(refused.names.empty() ? "" : ", ").append(name);
     if (!refused.error.empty()) continue;
     refused.error = error_in(reply);
-    if (is_unknown(reply) && !versioned(mode) && may_be_renamed(name.substr(0, name.find(' ')))) {
+    if (is_unknown(reply) && !is_quorum(mode) && may_be_renamed(name.substr(0, name.find(' ')))) {
       refused.error += "; if it has another name, give that in rename_commands";
     }
   }
@@ -201,7 +201,7 @@ failover::Capabilities read_trial(cluster::Consistency mode, std::span<const std
     text.append(text.empty() ? "refuses " : "; refuses ").append(refused.names).append(", ");
     text.append(purpose).append(" (").append(refused.error).append(")");
   }
-  if (!versioned(mode)) found.unknown_writes = unknown_writes_in(replies.back());
+  if (!is_quorum(mode)) found.unknown_writes = unknown_writes_in(replies.back());
   return found;
 }
 

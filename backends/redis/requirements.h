@@ -15,7 +15,7 @@
 
 #include "backends/redis/pipeline.h"
 #include "consensus/cluster/consistency.h"
-#include "consensus/failover/sighting.h"
+#include "consensus/failover/server_state.h"
 
 namespace quorate::redis {
 

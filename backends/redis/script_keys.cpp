@@ -10,8 +10,8 @@
 namespace quorate::redis {
 namespace {
 
-constexpr size_t kMostScriptKeys = 8;
-constexpr size_t kMostKeyTerms = 4;
+constexpr size_t kMaxScriptKeys = 8;
+constexpr size_t kMaxKeyTerms = 4;
 constexpr size_t kLongestKeyLiteral = 64;
 constexpr size_t kLongestSpelledKey = 1024;
 /// The bytes of each call that are read. The limit keeps the search linear for any text.
@@ -97,7 +97,7 @@ bool begins_with_key(std::string_view name) {
 /// Returns nothing unless the next argument begins with terms. Reads the comma behind it, too.
 std::optional<ScriptKey> read_key(LuaArguments& arguments) {
   ScriptKey key;
-  while (key.terms.size() < kMostKeyTerms) {
+  while (key.terms.size() < kMaxKeyTerms) {
     auto term = arguments.term();
     if (!term) break;
     key.terms.push_back(*std::move(term));
@@ -115,7 +115,7 @@ bool is_declared(const ScriptKey& key) {
 }
 
 void add_key(std::vector<ScriptKey>& keys, ScriptKey key) {
-  if (keys.size() < kMostScriptKeys && std::ranges::find(keys, key) == keys.end()) {
+  if (keys.size() < kMaxScriptKeys && std::ranges::find(keys, key) == keys.end()) {
     keys.push_back(std::move(key));
   }
 }
@@ -163,8 +163,7 @@ bool ScriptKey::spell(std::span<const std::string_view> keys,
 std::vector<ScriptKey> keys_in_script(std::string_view script) {
   constexpr std::string_view kCall = "call";
   std::vector<ScriptKey> keys;
-  for (size_t at = script.find(kCall);
-       at != std::string_view::npos && keys.size() < kMostScriptKeys;
+  for (size_t at = script.find(kCall); at != std::string_view::npos && keys.size() < kMaxScriptKeys;
        at = script.find(kCall, at + kCall.size())) {
     const std::string_view before = script.substr(0, at);
     if (!before.ends_with('.') && !before.ends_with(".p")) continue;

@@ -10,11 +10,11 @@ namespace quorate::redis {
 
 namespace {
 
-constexpr uint64_t kLargestFigure = uint64_t{1} << 56;
+constexpr uint64_t kLargestNumber = uint64_t{1} << 56;
 constexpr size_t kLongestInfoId = 64;
 
 uint64_t figure_of(std::string_view text) {
-  return std::min(base::parse_integer<uint64_t>(text).value_or(0), kLargestFigure);
+  return std::min(base::parse_integer<uint64_t>(text).value_or(0), kLargestNumber);
 }
 
 /// Returns 12 for the name "calls=" in "calls=12,usec=7". The first match counts.
@@ -48,12 +48,12 @@ void take_info_line(ServerProgress& progress, std::string_view name, std::string
   if (name == "repl_backlog_size") progress.backlog_size = figure_of(value);
   if (name == "used_memory_dataset") progress.data_bytes = figure_of(value);
   if (name.starts_with("db") && value.starts_with("keys=")) {
-    progress.keys = std::min(progress.keys + figure_named(value, "keys="), kLargestFigure);
+    progress.keys = std::min(progress.keys + figure_named(value, "keys="), kLargestNumber);
   }
   if (name.starts_with(kCalls) && may_be_write(name.substr(kCalls.size()))) {
     const uint64_t calls = figure_named(value, "calls=");
     const uint64_t failed = std::min(calls, figure_named(value, "failed_calls="));
-    progress.writes = std::min(progress.writes + calls - failed, kLargestFigure);
+    progress.writes = std::min(progress.writes + calls - failed, kLargestNumber);
   }
 }
 

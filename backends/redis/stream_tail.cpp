@@ -5,7 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/shard.h"
-#include "consensus/failover/sighting.h"
+#include "consensus/failover/server_state.h"
 
 namespace quorate::redis {
 
@@ -35,7 +35,7 @@ bool StreamTail::feed(std::string_view bytes, std::string& output) {
     lead_in_ -= part.size();
     bytes.remove_prefix(part.size());
     if (lead_in_ > 0) return true;
-    // A follower's offset is always between two commands, and outside a transaction.
+    // A replica's offset is always between two commands, and outside a transaction.
     begin_command();
     in_transaction_ = false;
   }
@@ -153,7 +153,7 @@ void StreamTail::begin_command() {
 }
 
 void StreamTail::emit(std::string_view bytes, std::string& output) {
-  const size_t size = is_output_full_ ? 0 : std::min(bytes.size(), most_output_ - output_bytes_);
+  const size_t size = is_output_full_ ? 0 : std::min(bytes.size(), max_output_ - output_bytes_);
   is_output_full_ = is_output_full_ || size < bytes.size();
   output.append(bytes.substr(0, size));
   output_bytes_ += size;

@@ -1,6 +1,6 @@
 // StreamTail: turns the end of a Redis replication stream into commands that a client can send.
 //
-//   … lead-in, which the follower has …│… the tail, which the follower lacks …
+//   … lead-in, which the replica has …│… the tail, which the replica lacks …
 //
 // The tail does not say in which database it begins, so the lead-in is searched for its last
 // SELECT. The lead-in may begin inside a command. The output has the tail's writes, each behind the
@@ -28,8 +28,8 @@ class StreamTail {
   };
 
   /// `database` applies if the lead-in names none. The output has at most `most_output` bytes.
-  StreamTail(uint64_t lead_in_bytes, uint32_t database, uint64_t most_output)
-      : lead_in_(lead_in_bytes), database_(database), most_output_(most_output) {}
+  StreamTail(uint64_t lead_in_bytes, uint32_t database, uint64_t max_output)
+      : lead_in_(lead_in_bytes), database_(database), max_output_(max_output) {}
 
   /// Returns false if the tail is no replication stream, and from then on. Appends to `output`.
   [[nodiscard]] bool feed(std::string_view bytes, std::string& output);
@@ -54,7 +54,7 @@ class StreamTail {
 
   uint64_t lead_in_;  ///< the bytes that are left of it
   uint32_t database_;
-  const uint64_t most_output_;
+  const uint64_t max_output_;
 
   Expects expects_ = Expects::kCount;
   std::string line_;

@@ -189,7 +189,7 @@ bool Handshake::collect_keys() {
   keys_.suite = {is_13 ? Version::k13 : Version::k12, *cipher};
   const uint8_t fragments = SSL_SESSION_get_max_fragment_length(SSL_get_session(ssl));
   if (fragments >= TLSEXT_max_fragment_length_512 && fragments <= TLSEXT_max_fragment_length_4096) {
-    keys_.most_plain_bytes = static_cast<uint16_t>(256 << fragments);
+    keys_.max_plain_bytes = static_cast<uint16_t>(256 << fragments);
   }
   const bool has_keys =
       is_13 ? secrets_ == 2 : expand_master_secret(ssl, keys_.suite, key_of(false), key_of(true));

@@ -26,7 +26,7 @@ using OwnedX509 = Owned<X509, X509_free>;
 
 constexpr int kLongestChain = 8;
 /// A listener names its CAs to the clients, unless they would make each handshake large.
-constexpr size_t kMostNamedAuthorities = 16;
+constexpr size_t kMaxNamedAuthorities = 16;
 
 Owned<BIO, BIO_free> reader_of(const std::string& text) {
   return Owned<BIO, BIO_free>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
@@ -205,7 +205,7 @@ void Profile::use_authorities(const Material& material, std::vector<Mistake>& mi
   const auto trusted = read_certificates(material.ca, "ca", mistakes);
   for (const OwnedX509& one : trusted) {
     X509_STORE_add_cert(store, one.get());
-    if (trusted.size() <= kMostNamedAuthorities) SSL_CTX_add_client_CA(context_, one.get());
+    if (trusted.size() <= kMaxNamedAuthorities) SSL_CTX_add_client_CA(context_, one.get());
     authorities_.push_back(Certificate::of(*one));
   }
 }

@@ -14,11 +14,11 @@ namespace {
 /// A shorter piece is copied, and encrypted with its neighbours: a call costs more than the copy.
 constexpr size_t kLongPiece = 1024;
 /// A new key costs as much as 20 records, so a flood of updates ends the connection.
-constexpr uint8_t kMostUpdatesAtOnce = 64;
+constexpr uint8_t kMaxUpdatesAtOnce = 64;
 
 /// The bounds of OpenSSL for records in a row that carry no data.
-constexpr uint8_t kMostEmptyRecords = 32;
-constexpr uint8_t kMostWarnings = 4;
+constexpr uint8_t kMaxEmptyRecords = 32;
+constexpr uint8_t kMaxWarnings = 4;
 
 constexpr uint8_t kSavedFormat = 1;
 
@@ -41,7 +41,7 @@ std::array<uint8_t, 8 + kHeaderBytes> numbered_header(uint64_t sequence, RecordT
 void visit_saved(auto& keys, auto& progress, auto visit) {
   const auto each = [&visit](auto&... fields) { (visit(fields), ...); };
   each(keys.reading.secret, keys.reading.sequence, keys.writing.secret, keys.writing.sequence,
-       keys.suite.version, keys.suite.cipher, keys.most_plain_bytes, keys.is_server,
+       keys.suite.version, keys.suite.cipher, keys.max_plain_bytes, keys.is_server,
        progress.ticket_left, progress.message, progress.message_size, progress.owes_update,
        progress.has_ended, progress.goodbye);
 }
@@ -54,10 +54,10 @@ class Records::Source {
   Source(const iovec* pieces, size_t skip) : piece_(pieces), used_(skip) {}
 
   /// Returns 1 to `most` bytes. REQUIRES: some are left.
-  std::span<const uint8_t> take(size_t most) {
+  std::span<const uint8_t> take(size_t max) {
     for (; used_ >= piece_->iov_len; ++piece_) used_ -= piece_->iov_len;
     const std::span taken(static_cast<const uint8_t*>(piece_->iov_base) + used_,
-                          std::min(most, piece_->iov_len - used_));
+                          std::min(max, piece_->iov_len - used_));
     used_ += taken.size();
     return taken;
   }
@@ -71,11 +71,11 @@ Records::Records(const Keys& keys)
     : reading_(keys.suite, keys.reading, false),
       writing_(keys.suite, keys.writing, true),
       suite_(keys.suite),
-      most_plain_bytes_(keys.most_plain_bytes),
+      max_plain_bytes_(keys.max_plain_bytes),
       is_server_(keys.is_server) {}
 
 std::string Records::save() const {
-  const Keys keys{reading_.state(), writing_.state(), suite_, most_plain_bytes_, is_server_};
+  const Keys keys{reading_.state(), writing_.state(), suite_, max_plain_bytes_, is_server_};
   std::string saved(1, kSavedFormat);
   visit_saved(keys, progress_, [&saved](const auto& field) {
     saved.append(reinterpret_cast<const char*>(&field), sizeof field);
@@ -96,7 +96,7 @@ std::unique_ptr<Records> Records::restore(std::string_view saved) {
   if (at > saved.size()) return nullptr;
   const std::string_view partial = saved.substr(at);
   if (keys.suite.version > Version::k13 || keys.suite.cipher > Cipher::kChaCha20 ||
-      keys.most_plain_bytes < 512 || keys.most_plain_bytes > kMostPlainBytes ||
+      keys.max_plain_bytes < 512 || keys.max_plain_bytes > kMaxPlainBytes ||
       (progress.message_size >= progress.message.size() && !progress.has_ended) ||
       record_size(partial) <= partial.size()) {
     return nullptr;
@@ -127,14 +127,14 @@ Records::Sealed Records::seal(std::span<const iovec> pieces, size_t skip, char* 
   }
   Source source(pieces.data(), skip);
   for (size_t left = taken; left > 0;) {
-    const size_t size = std::min<size_t>(left, most_plain_bytes_);
+    const size_t size = std::min<size_t>(left, max_plain_bytes_);
     end = seal_record(RecordType::kData, source, size, end);
     left -= size;
   }
   return {taken, static_cast<size_t>(end - begin)};
 }
 
-size_t Records::seal_goodbye(char* out) {
+size_t Records::seal_close_notify(char* out) {
   const bool is_warning =
       progress_.goodbye == SSL_AD_CLOSE_NOTIFY || progress_.goodbye == SSL_AD_NO_RENEGOTIATION;
   const uint8_t alert[] = {static_cast<uint8_t>(is_warning ? SSL3_AL_WARNING : SSL3_AL_FATAL),
@@ -222,7 +222,7 @@ size_t Records::open_record(std::string_view record, uint8_t* out) {
     return fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kBadRecord, "a record is not encrypted");
   }
   size_t size = record.size() - start - kTagBytes;
-  if (size > kMostPlainBytes + hides_type) {
+  if (size > kMaxPlainBytes + hides_type) {
     return fail(SSL_AD_RECORD_OVERFLOW, Reason::kBadRecord, "a record is too long");
   }
   if (hides_type) {
@@ -261,7 +261,7 @@ void Records::take_other(RecordType type, std::span<const uint8_t> content) {
     take_messages(content);
   } else if (type != RecordType::kData) {
     fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "a record has an unexpected type");
-  } else if (++since_data_.empty_records > kMostEmptyRecords) {
+  } else if (++since_data_.empty_records > kMaxEmptyRecords) {
     fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "too many records in a row are empty");
   }
 }
@@ -277,7 +277,7 @@ void Records::take_alert(std::span<const uint8_t> content) {
   } else if (content[1] != SSL_AD_USER_CANCELLED && !is_warning) {
     progress_.has_ended = true;
     failure_ = std::make_unique<Failure>(failure_of_alert(content[1]));
-  } else if (++since_data_.warnings > kMostWarnings) {
+  } else if (++since_data_.warnings > kMaxWarnings) {
     fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "too many records in a row are warnings");
   }
 }
@@ -303,7 +303,7 @@ void Records::take_messages(std::span<const uint8_t> content) {
       fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "a handshake message is unexpected");
       return;
     } else if (size == message.size()) {
-      if (message[4] > 1 || !content.empty() || ++updates_ > kMostUpdatesAtOnce) {
+      if (message[4] > 1 || !content.empty() || ++updates_ > kMaxUpdatesAtOnce) {
         fail(SSL_AD_UNEXPECTED_MESSAGE, Reason::kProtocol, "a KeyUpdate is invalid, or too early");
         return;
       }

@@ -33,15 +33,15 @@ struct Keys {
   KeyState reading{};
   KeyState writing{};
   Suite suite{};
-  uint16_t most_plain_bytes = kMostPlainBytes;  ///< a client may ask for less, down to 512
+  uint16_t max_plain_bytes = kMaxPlainBytes;  ///< a client may ask for less, down to 512
   bool is_server = false;
 };
 
 class Records {
  public:
-  static constexpr size_t kBatchBytes = 4 * kMostPlainBytes;  ///< the most for one seal()
+  static constexpr size_t kBatchBytes = 4 * kMaxPlainBytes;   ///< the most for one seal()
   static constexpr size_t kSealedBytes = kBatchBytes + 4096;  ///< the most from one seal()
-  static constexpr size_t kGoodbyeBytes = 32;
+  static constexpr size_t kCloseNotifyBytes = 32;
   /// TLS 1.3 changes its key after this many records. The limit for AES-GCM is 2^24.5.
   static constexpr uint64_t kRecordsPerKey = uint64_t{1} << 24;
 
@@ -59,8 +59,8 @@ class Records {
   /// Seals the bytes of `pieces` behind the first `skip`. `out` has room for kSealedBytes.
   Sealed seal(std::span<const iovec> pieces, size_t skip, char* out);
   /// Writes the last record, an alert, and returns its size. The alert names a failure of open().
-  /// `out` has room for kGoodbyeBytes.
-  size_t seal_goodbye(char* out);
+  /// `out` has room for kCloseNotifyBytes.
+  size_t seal_close_notify(char* out);
 
   /// Opens all whole records, keeps the rest, and returns the number of plain bytes. `out` has room
   /// for `input` and kMostRecordBytes, and does not overlap `input`.
@@ -99,7 +99,7 @@ class Records {
   std::unique_ptr<Failure> failure_;
   Progress progress_;
   const Suite suite_;
-  const uint16_t most_plain_bytes_;
+  const uint16_t max_plain_bytes_;
   const bool is_server_;
   uint8_t updates_ = 0;  // in this open()
   struct {

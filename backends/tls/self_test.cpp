@@ -60,7 +60,7 @@ enum class TestResult : uint8_t { kAgree, kDiffer, kNoHandshake };
 
 /// Connects `own` with `other`, an end of OpenSSL whose role is set.
 TestResult converse(Handshake& own, SSL* other) {
-  constexpr int kMostFlights = 4;
+  constexpr int kMaxFlights = 4;
   BIO* const to_other = BIO_new(BIO_s_mem());
   BIO* const from_other = BIO_new(BIO_s_mem());
   SSL_set_bio(other, to_other, from_other);
@@ -68,7 +68,7 @@ TestResult converse(Handshake& own, SSL* other) {
     BIO_write(to_other, bytes.data(), static_cast<int>(bytes.size()));
   };
   Handshake::Outcome outcome = Handshake::Outcome::kGoesOn;
-  for (int flight = 0; flight < kMostFlights && outcome == Handshake::Outcome::kGoesOn; ++flight) {
+  for (int flight = 0; flight < kMaxFlights && outcome == Handshake::Outcome::kGoesOn; ++flight) {
     SSL_do_handshake(other);
     own.add_input(take_all(from_other));
     if (own.can_step()) outcome = own.step();

@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_tree.h"
 #include "consensus/base/text.h"
@@ -26,7 +26,7 @@ enum Element : size_t {
   kKeySpecsElement = 8,
   kSubcommands = 9,
 };
-constexpr size_t kFewestElements = 6;
+constexpr size_t kMinElements = 6;
 
 /// The largest valid key position. No command has more arguments.
 constexpr int64_t kMaxPosition = 1 << 20;
@@ -205,7 +205,7 @@ bool DynamicCommandSpec::Builder::read_command(const RespTree& answer, CommandSp
   const RespTree* arity = element(answer, kArity, RespTree::Kind::kInteger);
   const RespTree* flags = element(answer, kFlags, RespTree::Kind::kArray);
   if (name == nullptr || arity == nullptr || flags == nullptr) return false;
-  if (answer.elements.size() < kFewestElements || name->text.empty()) return false;
+  if (answer.elements.size() < kMinElements || name->text.empty()) return false;
   if (arity->integer < -kMaxPosition || arity->integer > kMaxPosition) return false;
   spec.name = name->text;
   spec.arity = static_cast<int32_t>(arity->integer);

@@ -7,7 +7,7 @@
 The script starts its own redis-server on a free loopback port, and stops it afterwards. The kernel
 stops the server if the script is killed. The table lists the top-level commands by name, then the
 subcommands by name, so that the subcommands of a container are adjacent. That order numbers the
-enumerators of RedisCommand. Every command also needs a line in command_rules.inc.
+enumerators of RedisCommand. Every command also needs a line in command_traits.inc.
 
 The two multipliers make the hash of redis_commands.cpp free of collisions. The compiler checks
 this again.

@@ -21,7 +21,7 @@ std::vector<std::string_view> listed_words(std::string_view list) {
 
 struct KnownOption {
   std::string_view word;
-  char operands;  // a digit, 'k', '*' or '~'; see the column "forms" of command_rules.inc
+  char operands;  // a digit, 'k', '*' or '~'; see the column "forms" of command_traits.inc
 
   bool matches(std::string_view arg) const {
     if (word[0] != '#') return base::equal_ignoring_case(word, arg);
@@ -33,7 +33,7 @@ struct KnownOption {
 const auto kKnownOptions = [] {
   std::vector<std::vector<KnownOption>> table(kRedisCommandCount);
   for (size_t command = 0; command < table.size(); ++command) {
-    const char* options = kCommandRules[command].forms.options;
+    const char* options = kCommandTraits[command].forms.options;
     if (options == nullptr) continue;
     for (const std::string_view text : listed_words(options)) {
       const std::string_view word = text.substr(0, text.find(':'));
@@ -44,12 +44,12 @@ const auto kKnownOptions = [] {
 }();
 
 bool has_only_known_options(RedisCommand command, std::span<const std::string_view> args) {
-  const FormRule& forms = rule_of(command).forms;
+  const FormTraits& forms = traits_of(command).forms;
   if (forms.options == nullptr) return false;
   const std::vector<KnownOption>& known = kKnownOptions[static_cast<size_t>(command)];
   size_t at = forms.first;
   size_t keys = 0;
-  if (forms.kind == FormRule::Kind::kKeysThenOptions) {
+  if (forms.kind == FormTraits::Kind::kKeysThenOptions) {
     keys = base::parse_integer<size_t>(args[at]).value_or(SIZE_MAX);
     if (keys >= args.size()) return false;
     at += 1 + keys;
@@ -69,14 +69,14 @@ bool has_only_known_options(RedisCommand command, std::span<const std::string_vi
   return at == args.size();
 }
 
-uint32_t most_plain_arguments(const CommandSpec& spec) {
-  const FormRule& forms = rule_of(spec.id).forms;
+uint32_t max_plain_arguments(const CommandSpec& spec) {
+  const FormTraits& forms = traits_of(spec.id).forms;
   switch (forms.kind) {
-    case FormRule::Kind::kNoOptions: return static_cast<uint32_t>(std::abs(spec.arity));
-    case FormRule::Kind::kOnlyData: return UINT32_MAX;
-    case FormRule::Kind::kOptions:
-    case FormRule::Kind::kKeysThenOptions: return forms.first;
-    case FormRule::Kind::kNeverKnown: break;
+    case FormTraits::Kind::kNoOptions: return static_cast<uint32_t>(std::abs(spec.arity));
+    case FormTraits::Kind::kOnlyData: return UINT32_MAX;
+    case FormTraits::Kind::kOptions:
+    case FormTraits::Kind::kKeysThenOptions: return forms.first;
+    case FormTraits::Kind::kNeverKnown: break;
   }
   return 0;
 }
@@ -86,15 +86,15 @@ uint32_t most_plain_arguments(const CommandSpec& spec) {
 const std::array<PlainForm, kRedisCommandCount + 1> kPlainForms = [] {
   std::array<PlainForm, kRedisCommandCount + 1> forms{};
   for (size_t command = 0; command < kRedisCommandCount; ++command) {
-    forms[command].most_arguments = most_plain_arguments(redis_command_table()[command]);
-    forms[command].wrong_types = static_cast<ReplyTypes>(~kCommandRules[command].reply.plain);
+    forms[command].max_arguments = max_plain_arguments(redis_command_table()[command]);
+    forms[command].wrong_types = static_cast<ReplyTypes>(~kCommandTraits[command].reply.plain);
   }
   return forms;
 }();
 
 CommandForm form_with_options(RedisCommand command, std::span<const std::string_view> args) {
   if (!has_only_known_options(command, args)) return {};
-  const ReplyTypes possible = rule_of(command).reply.with_options;
+  const ReplyTypes possible = traits_of(command).reply.with_options;
   return {.is_known = true, .wrong_types = static_cast<ReplyTypes>(~possible)};
 }
 

@@ -2,9 +2,9 @@
 // reply. Only these forms share a backend connection without fences
 // (proxy/relay/backends/reply_guard.h).
 //
-// The forms come from the sheet (command_rules.inc). A form is unknown if the name or any option is
-// not listed there. Scripts are always unknown: they put the client's bytes into status and error
-// lines, and some servers do not remove line ends there.
+// The forms come from the sheet (command_traits.inc). A form is unknown if the name or any option
+// is not listed there. Scripts are always unknown: they put the client's bytes into status and
+// error lines, and some servers do not remove line ends there.
 #pragma once
 
 #include <array>
@@ -12,7 +12,7 @@
 #include <span>
 #include <string_view>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 
 namespace quorate::wire {
 
@@ -29,8 +29,8 @@ inline constexpr std::array<ReplyTypes, 256> kReplyTypeOf = [] {
 
 /// A command without options.
 struct PlainForm {
-  uint32_t most_arguments = 0;  ///< the name included; more arguments are options
-  ReplyTypes wrong_types = 0;   ///< the types that the reply never has
+  uint32_t max_arguments = 0;  ///< the name included; more arguments are options
+  ReplyTypes wrong_types = 0;  ///< the types that the reply never has
 };
 
 /// The plain forms, indexed by RedisCommand, kUnknown included.
@@ -49,7 +49,7 @@ CommandForm form_with_options(RedisCommand command, std::span<const std::string_
 [[gnu::always_inline]] inline CommandForm form_of(RedisCommand command,
                                                   std::span<const std::string_view> args) {
   const PlainForm& plain = kPlainForms[static_cast<size_t>(command)];
-  if (args.size() <= plain.most_arguments) [[likely]]
+  if (args.size() <= plain.max_arguments) [[likely]]
     return {.is_known = true, .wrong_types = plain.wrong_types};
   return form_with_options(command, args);
 }

@@ -1,7 +1,7 @@
 // The subcommands of CLIENT that are newer than the built-in table. They change the state of a
 // connection, and clients share the backend connections, so the proxy answers them itself.
 //
-// Their CommandSpec has the id of CLIENT, and so follows CLIENT's line in command_rules.inc.
+// Their CommandSpec has the id of CLIENT, and so follows CLIENT's line in command_traits.inc.
 #pragma once
 
 #include <cstddef>

@@ -1,10 +1,10 @@
 // The Redis command table: every command and subcommand of Redis 7.0.15, and the lookup by name.
 // The data (redis_command_table.inc) is generated, and never edited by hand.
 //
-// The table holds only the server's facts. The proxy's policy is in command_rules.inc, which also
+// The table holds only the server's facts. The proxy's policy is in command_traits.inc, which also
 // explains how to add a command. The commands of modules and of newer servers are learnt from
 // COMMAND INFO (command_reply.h), and also become a CommandSpec. Such a description can also accept
-// a call that this table refuses (learnt_call.h).
+// a call that this table refuses (learned_call.h).
 //
 // Invariants: RedisCommand is a dense index into this table and every other table of commands. The
 // subcommands of a container are adjacent.
@@ -110,7 +110,7 @@ struct FlagWords<AclCategory> {
        "fast",     "slow",   "blocking",    "dangerous", "connection", "transaction", "scripting"});
 };
 
-enum class ReplyJoin : uint8_t;  // command_rules.h
+enum class ReplyJoin : uint8_t;  // command_traits.h
 
 /// One command or subcommand. Its pointers refer to static data, or into its DynamicCommandSpec.
 struct CommandSpec {

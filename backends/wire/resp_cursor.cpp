@@ -46,8 +46,8 @@ bool RespCursor::read(RespElement& element) {
     case '~':
     case '>': {
       const auto count = base::parse_integer<int64_t>(element.text);
-      constexpr int64_t kMostElements = int64_t{1} << 40;  // callers multiply the count
-      if (!count || *count > kMostElements) return false;
+      constexpr int64_t kMaxElementCount = int64_t{1} << 40;  // callers multiply the count
+      if (!count || *count > kMaxElementCount) return false;
       element.text = {};
       element.count = *count;
       if (*count < 0) {

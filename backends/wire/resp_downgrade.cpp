@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/limits.h"
@@ -113,7 +113,7 @@ class Downgrade {
 
 ReplyShape reply_shape_of(RedisCommand command, std::span<const std::string_view> args) {
   using enum CommandTrait;
-  const FlagSet<CommandTrait> traits = rule_of(command).traits;
+  const FlagSet<CommandTrait> traits = traits_of(command).flags;
   if (traits == FlagSet<CommandTrait>{}) return {};
   return {.nil_is_array = traits.has(kNilArray) ||
                           (traits.has(kNilArrayIfCount) && args.size() > 2) ||

@@ -8,7 +8,7 @@ namespace quorate::wire {
 namespace {
 
 // No server sends this many elements. The limit keeps the sum of nested counts from overflowing.
-constexpr int64_t kMostElements = int64_t{1} << 40;
+constexpr int64_t kMaxElementCount = int64_t{1} << 40;
 
 /// Returns false unless [p, end) holds digits or "-1". `end` points to the CR.
 inline bool read_length(const char* p, const char* end, int64_t& value) {
@@ -122,20 +122,20 @@ ReplyScanner::Progress ReplyScanner::feed(const char* begin, const char* end) {
       case '*':
       case '~':
       case '>':
-        if (!read_length(p + 1, line_end, length) || length > kMostElements) return broken();
+        if (!read_length(p + 1, line_end, length) || length > kMaxElementCount) return broken();
         elements_left_ += std::max<int64_t>(length, 0) - 1;
         break;
       case '%':
-        if (!read_length(p + 1, line_end, length) || length > kMostElements) return broken();
+        if (!read_length(p + 1, line_end, length) || length > kMaxElementCount) return broken();
         elements_left_ += std::max<int64_t>(length, 0) * 2 - 1;
         break;
       case '|':  // attributes: pairs, and then the element they describe
-        if (!read_length(p + 1, line_end, length) || length > kMostElements) return broken();
+        if (!read_length(p + 1, line_end, length) || length > kMaxElementCount) return broken();
         elements_left_ += std::max<int64_t>(length, 0) * 2;
         break;
       default: return broken();
     }
-    if (elements_left_ > kMostElements) return broken();
+    if (elements_left_ > kMaxElementCount) return broken();
     p = next;
     progress.consumed = static_cast<size_t>(p - begin);
     if (elements_left_ == 0) {

@@ -23,13 +23,13 @@ namespace quorate::wire {
   constexpr ptrdiff_t kLongestLine = 24;
   const char* p = begin + 1;
   if (*begin == '$') [[likely]] {
-    constexpr ptrdiff_t kMostDigits = 7;
+    constexpr ptrdiff_t kMaxDigits = 7;
     constexpr ptrdiff_t kShortestRest = 5;  // "0\r\n\r\n"; so many digits need no check of `end`
     if (end - p < kShortestRest) return 0;
     ptrdiff_t length = 0;
     const char* digits = p;
 #pragma GCC unroll 7
-    for (ptrdiff_t i = 0; i < kMostDigits; ++i, ++p) {
+    for (ptrdiff_t i = 0; i < kMaxDigits; ++i, ++p) {
       if (i >= kShortestRest && p == end) return 0;
       const auto digit = static_cast<unsigned>(*p - '0');
       if (digit > 9) break;

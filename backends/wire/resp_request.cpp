@@ -179,7 +179,7 @@ void ArgumentList::reserve(size_t count) {
   capacity_ = capacity;
 }
 
-RequestStatus frame_request_with_care(const char* begin, const char* end,
+RequestStatus frame_request_slow_path(const char* begin, const char* end,
                                       const RequestLimits& limits, Request& request) {
   request.arguments.clear();
   request.is_inline = false;

@@ -109,7 +109,7 @@ class RequestScanner {
 };
 
 /// The slow path of frame_request(), which handles any input.
-RequestStatus frame_request_with_care(const char* begin, const char* end,
+RequestStatus frame_request_slow_path(const char* begin, const char* end,
                                       const RequestLimits& limits, Request& request);
 
 namespace frame_detail {
@@ -168,7 +168,7 @@ inline constexpr ptrdiff_t kShortLine = 7;
   request.is_inline = false;
   if (frame_detail::frame_plainly(begin, end, limits, request)) [[likely]]
     return RequestStatus::kComplete;
-  return frame_request_with_care(begin, end, limits, request);
+  return frame_request_slow_path(begin, end, limits, request);
 }
 
 }  // namespace quorate::wire

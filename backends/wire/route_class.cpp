@@ -39,9 +39,9 @@ Route route_of_stream_read(RedisCommand command, std::span<const std::string_vie
 const std::array<uint8_t, kRedisCommandCount + 1> kLoneKeys = [] {
   std::array<uint8_t, kRedisCommandCount + 1> keys{};
   for (size_t i = 0; i < kRedisCommandCount; ++i) {
-    const CommandRule& rule = kCommandRules[i];
-    if (rule.route.to != RouteClass::kByKey) continue;
-    if (rule.traits.has(CommandTrait::kNamesDatabase)) continue;  // the number must be checked
+    const CommandTraits& entry = kCommandTraits[i];
+    if (entry.route.to != RouteClass::kByKey) continue;
+    if (entry.flags.has(CommandTrait::kNamesDatabase)) continue;  // the number must be checked
     keys[i] = static_cast<uint8_t>(redis_command_table()[i].single_key);
   }
   return keys;
@@ -53,11 +53,11 @@ uint8_t lone_key_of(RedisCommand command) { return kLoneKeys[static_cast<size_t>
 
 Route route_of(RedisCommand command) {
   ASSERT(command < RedisCommand::kUnknown);
-  return rule_of(command).route;
+  return traits_of(command).route;
 }
 
 Route route_of(const CommandSpec& spec) {
-  return spec.id == RedisCommand::kUnknown ? route_of_learnt(spec) : rule_of(spec.id).route;
+  return spec.id == RedisCommand::kUnknown ? route_of_learnt(spec) : traits_of(spec.id).route;
 }
 
 bool administers(const CommandSpec& spec) {

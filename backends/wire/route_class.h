@@ -1,4 +1,4 @@
-// Finds the route of a Redis command: from the sheet (command_rules.inc) for a built-in command,
+// Finds the route of a Redis command: from the sheet (command_traits.inc) for a built-in command,
 // and from the server's flags for a learnt command. The caller maps keys to backends.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <span>
 #include <string_view>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 
 namespace quorate::wire {
 

@@ -37,7 +37,7 @@ def measure(kills):
                     rest = [one for one in members if one is not leader]
                     began = time.monotonic()
                     leader.kill()
-                    wait_until(lambda: any(one.standing()["leads"] for one in rest), "a leader")
+                    wait_until(lambda: any(one.member_status()["is_leader"] for one in rest), "a leader")
                     leads.append(time.monotonic() - began)
                     changes.append(changes_again(rest, began))
                     leader.start()

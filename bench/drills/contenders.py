@@ -88,8 +88,8 @@ class Proxies(NetworkTest):
         time.sleep(0.2)  # status pages cost CPU that the proxies and the relay need
         self.readmit(self.members[0], self.servers)
         pages = [one.proxy.status() for one in self.members]
-        return all(page["cluster"]["in_touch"] and page["cluster"]["rules"] == page["cluster"]["known_rules"]
-                   and page["pools"][0]["whole"] for page in pages)
+        return all(page["cluster"]["has_leader"] and page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
+                   and page["pools"][0]["healthy"] for page in pages)
 
     def wait_until_healed(self):
         wait_until(self.is_whole, "the pool to be whole", 90)

@@ -16,7 +16,7 @@ write when the service has healed. A pause is the longest time in which a key ha
 | Redis Sentinel | a primary, a replica and three sentinels | the primary |
 | Redis Sentinel, `min-replicas-to-write` | a primary, two replicas and three sentinels; a primary takes writes only while a replica lags at most 1 s | the primary |
 | Redis Cluster | three primaries with one replica each | one primary, and so a third of the keys |
-| quorate, `async` and `all` | a primary and a follower behind three proxies | the primary |
+| quorate, `async` and `all` | a primary and a replica behind three proxies | the primary |
 | quorate, `quorum` | three servers behind three proxies | one server, which has a copy of every key |
 
 Each service gives up a silent server after 1 s (`down-after-milliseconds`, `cluster-node-timeout`, `busy_timeout`). The

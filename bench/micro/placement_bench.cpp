@@ -63,8 +63,8 @@ Keys make_keys() {
   return keys;
 }
 
-std::vector<ring::PlacementMember> make_members(size_t count) {
-  std::vector<ring::PlacementMember> members;
+std::vector<ring::RingNode> make_members(size_t count) {
+  std::vector<ring::RingNode> members;
   for (size_t i = 0; i < count; ++i) {
     members.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
                        .weight = 1,
@@ -102,7 +102,7 @@ void print_ring(size_t members) {
       places.size(), [&](size_t i) { return before = ring.owner(places[i] + (before >> 16)); });
   const double binary = best_nanoseconds(places.size(), [&](size_t i) {
     const auto at = std::ranges::lower_bound(points, places[i], {}, &ring::RingPoint::token);
-    return (at == points.end() ? points.begin() : at)->member;
+    return (at == points.end() ? points.begin() : at)->node;
   });
   std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", members, points.size(), indexed, waiting,
               binary);

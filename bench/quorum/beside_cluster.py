@@ -26,7 +26,7 @@ SETS = 60
 PERIOD = 5.0   # from one fault to the next
 BEFORE = 0.3   # a fault may lose the writes of this time before it
 LASTS = 3.5    # each fault
-PATIENCE = 2.0  # a client's timeout
+CLIENT_TIMEOUT = 2.0  # a client's timeout
 NODES = 6
 SLOTS = 16384
 REFUSALS = (b"CLUSTERDOWN", b"TRYAGAIN", b"MOVED", b"ASK", b"LOADING", b"READONLY", b"MASTERDOWN",
@@ -69,7 +69,7 @@ class Client:
         """Returns the reply, or None if the outcome is unknown."""
         try:
             if address not in self.connections:
-                self.connections[address] = Resp(address, PATIENCE)
+                self.connections[address] = Resp(address, CLIENT_TIMEOUT)
             return self.connections[address].ask(*words)
         except (OSError, EOFError):
             if address in self.connections:
@@ -184,7 +184,7 @@ class RedisCluster(MovesTest):
     @staticmethod
     def info(node, which):
         try:
-            with Resp(node.address, PATIENCE) as client:
+            with Resp(node.address, CLIENT_TIMEOUT) as client:
                 return client.ask("CLUSTER", "INFO") if which == "CLUSTER" else \
                     client.ask("INFO", which)
         except (OSError, EOFError):
@@ -194,7 +194,7 @@ class RedisCluster(MovesTest):
         """Returns {slot: address of its primary}, from the first node that replies."""
         for node in self.nodes:
             try:
-                with Resp(node.address, PATIENCE) as client:
+                with Resp(node.address, CLIENT_TIMEOUT) as client:
                     ranges = client.ask("CLUSTER", "SLOTS")
             except (OSError, EOFError):
                 continue

@@ -68,7 +68,7 @@ def wait_for_sweep(on, numbers):
     wait_until(lambda: is_sweeping(on), "a sweep", 400)
     swept_from = time.monotonic()
     wait_until(lambda: not is_sweeping(on), "its end", 900)
-    wait_until(lambda: are_the_same(on, numbers), "the stale keys to be mended", 900)
+    wait_until(lambda: are_the_same(on, numbers), "the stale keys to be repaired", 900)
     return time.monotonic() - began, time.monotonic() - swept_from
 
 

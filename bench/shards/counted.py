@@ -21,7 +21,7 @@ LOADS = [Workload("", "redis", "GET", 1), Workload("", "redis", "SET", 1),
          Workload("", "redis", "MGET", 1), Workload("", "redis", "GET", 1, 16),
          Workload("", "redis", "GET", 50), Workload("", "redis", "SET", 50, 16),
          Workload("", "memcached", "GET", 1), Workload("", "memcached", "SET", 1)]
-PATIENT = {"election_timeout": "2s", "heartbeat_interval": "200ms", "probe_timeout": "2s",
+LONG_TIMEOUTS = {"election_timeout": "2s", "heartbeat_interval": "200ms", "probe_timeout": "2s",
            "probe_interval": "2s"}
 
 
@@ -51,8 +51,8 @@ def measure(build, rounds, share):
     """Returns [{operation, connections, pipeline, modes: {mode: {instructions, calls}}}]. `share`
     scales the requests."""
     rows = []
-    with mock.patch.object(harness, "PATIENCE", 10), stage(Modes) as on:
-        on.TIMES = PATIENT
+    with mock.patch.object(harness, "TIME_FACTOR", 10), stage(Modes) as on:
+        on.TIMES = LONG_TIMEOUTS
         on.program = on.write("under-callgrind", "#!/bin/sh\nexec valgrind --tool=callgrind "
                               "--fair-sched=yes --separate-threads=yes --collect-systime=yes "
                               f"--vgdb-prefix='{on.path('vgdb')}' "

@@ -1,5 +1,5 @@
 """Counts lost writes under the load and the faults of bench/quorum/beside_cluster.py, in pools with
-followers, with Redis Sentinel and in Redis Cluster. Each has three primaries with one follower
+replicas, with Redis Sentinel and in Redis Cluster. Each has three primaries with one replica
 each, and gives up a silent server after 1 s.
 
 For an `async` pool, the script compares what quorate reports for each fault with the truth. It
@@ -17,7 +17,7 @@ from resp import Resp
 from shard_network import NetworkTest
 from with_sentinel import WithSentinel
 
-LAG = 0.2  # shorter than the time after which the cluster drops a follower
+LAG = 0.2  # shorter than the time after which the cluster drops a replica
 
 
 class Shards(Quorum, NetworkTest):
@@ -34,20 +34,20 @@ class Shards(Quorum, NetworkTest):
     def faults(self):
         return [("a primary is killed", self.kill_primary),
                 ("a primary is cut off, with a proxy", self.cut_primary),
-                ("a primary is killed, 200 ms ahead of its follower", self.kill_primary_ahead),
-                ("a primary is frozen, 200 ms ahead of its follower", self.freeze_primary_ahead),
-                ("a follower or a proxy is killed", self.kill_other),
-                ("a follower or a proxy is cut off", self.cut_other)]
+                ("a primary is killed, 200 ms ahead of its replica", self.kill_primary_ahead),
+                ("a primary is frozen, 200 ms ahead of its replica", self.freeze_primary_ahead),
+                ("a replica or a proxy is killed", self.kill_other),
+                ("a replica or a proxy is cut off", self.cut_other)]
 
     def pair(self, draw):
-        """Returns the primary and the follower of any shard."""
+        """Returns the primary and the replica of any shard."""
         servers = draw.choice(self.groups)
         primary = self.primary_of(self.members[0], servers)
         return primary, next(one for one in servers if one is not primary)
 
     def primary_ahead(self, draw):
-        primary, follower = self.pair(draw)
-        self.links.cut_both(primary.name, follower.name)
+        primary, replica = self.pair(draw)
+        self.links.cut_both(primary.name, replica.name)
         time.sleep(LAG)
         return primary
 
@@ -96,7 +96,7 @@ class Shards(Quorum, NetworkTest):
 
     def wait_until_healed(self):
         """Also notes what quorate has reported since the last call."""
-        self.wait_until_whole()
+        self.wait_until_healthy()
         wait_until(lambda: all(self.serves(one) for one in self.members), "the pool to serve", 60)
         wait_until(lambda: all(one["stage"] not in ("new", "unread") for one in self.losses()),
                    "the losses to be known", 60)

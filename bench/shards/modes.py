@@ -82,7 +82,7 @@ class Modes(Stage, ShardsTest):
         return loads.run_load(workload, requests, self.memcached_load, self.port(mode))
 
     def with_all_copies(self, mode, measure):
-        """Returns measure(), from a try in which no follower was dropped: such a try is cheaper."""
+        """Returns measure(), from a try in which no replica was dropped: such a try is cheaper."""
         def state():
             return (self.counting(self.members[0], pool_of(mode)),
                     [shard["view"] for shard in self.shards(self.members[0], pool_of(mode))])

@@ -62,7 +62,7 @@ def cost(build, rounds, seconds):
 
 def latency_of_one_client(on, build, mode, operation, requests):
     if mode in REDIS and operation == "SET":  # redis-benchmark rounds to 8 us
-        _, p50, p99 = waited.load(os.path.join(build, "replicated_load"), on.address(mode), requests, 1)
+        _, p50, p99 = waited.load(os.path.join(build, "quorum_load"), on.address(mode), requests, 1)
         return {"p50": p50 / 1000, "p99": p99 / 1000}
     protocol = "redis" if mode in REDIS else "memcached"
     load = on.load(mode, Workload("", protocol, operation, connections=1), requests)

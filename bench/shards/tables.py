@@ -12,7 +12,7 @@ OUTCOMES = ("additions", "acknowledged", "refused", "unknown", "lost", "there th
 
 
 def write(folder, kept):
-    lines = ["# Pools with followers: lost writes, cost and failover times", "",
+    lines = ["# Pools with replicas: lost writes, cost and failover times", "",
              f"All processes ran on loopback of a shared machine with {os.cpu_count()} cores. Times "
              "vary between runs, so compare only rows of the same table, which were measured in "
              "turn. Each proxy has one worker. Keys have 16 bytes, and values 100. A pool has three "
@@ -49,7 +49,7 @@ def _lost_all(_, it):
             "which-redis-cluster-loses-writes): ten clients add 1,000 unique values per second to "
             "sets. Every 5 s, or once the last fault has healed, a fault begins and lasts 3.5 s. Two "
             "of three faults hit a primary. A primary that is cut off keeps one of the three proxies "
-            "and its clients; that proxy is cut off from the other two. A primary gets ahead of its follower by a cut of their link. Servers "
+            "and its clients; that proxy is cut off from the other two. A primary gets ahead of its replica by a cut of their link. Servers "
             "restart empty. `busy_timeout` is 1 s, like the timeouts of Sentinel and Redis Cluster "
             "below. An addition is lost if it was acknowledged but is missing at the end.", "",
             *by_fault(it.lost_all, ("failovers", *OUTCOMES)),
@@ -67,7 +67,7 @@ def _lost_async(_, it):
     told = sum(bool(row["estimates"]) and None not in row["estimates"] for row in killed)
     return ["The load and the faults are the same.", "",
             *by_fault(it.lost_async, ("failovers", *OUTCOMES)),
-            "A former primary that still runs hands out the writes that its follower lacks. The "
+            "A former primary that still runs hands out the writes that its replica lacks. The "
             "kept files were replayed by `redis-cli --pipe`. A file also has the missing additions "
             "that the primary executed, but whose reply did not reach the client: no server can "
             "tell them from the others. `counted` is quorate's own figure; it includes the few "
@@ -119,7 +119,7 @@ def _cost(_, it):
              f"{one['servers_us']:.2f}", f"{one['sum_us']:.2f}", f"{one['rate']:.0f}",
              f"{one['p50']:.2f}") for row in it.cost for mode, one in row["modes"].items()]
     lines = ["The figures are medians of rounds, with one proxy. The servers' time includes the "
-             "followers.", "",
+             "replicas.", "",
              *table(("command", "clients", "pipeline", "mode", "proxy µs", "servers µs", "sum",
                      "per second", "p50 ms"), rows)]
     for row in (row for row in it.cost if row["pipeline"] == 16):

@@ -4,7 +4,7 @@ still reach a server that is cut off."""
 import tempfile
 import time
 
-from beside_cluster import LASTS, PATIENCE, Client, judged
+from beside_cluster import LASTS, TIME_FACTOR, Client, judged
 from harness import HOST, wait_until
 from links import Links
 from resp import Resp
@@ -37,7 +37,7 @@ class Group(Sentinel):
         return fronted
 
     def primary(self, sentinel=0):
-        with Resp(self.sentinels[sentinel].address, PATIENCE) as client:
+        with Resp(self.sentinels[sentinel].address, TIME_FACTOR) as client:
             port = int(client.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)[1])
         return next(one for one in self.servers if one.port == port)
 

@@ -27,13 +27,13 @@ groups:
           summary: '{{ $value | humanizePercentage }} of the commands of pool {{ $labels.pool }} fail'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCommandsFail.md
 
-      - alert: QuorateNoQuorum
-        expr: count by (job) (quorate_cluster_incidents{kind="no_quorum"} > 0)
+      - alert: QuorateNoLeader
+        expr: count by (job) (quorate_cluster_incidents{kind="no_leader"} > 0)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: 'No leader answers, so nothing fails over (proxies that see it: {{ $value }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoQuorum.md
+          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoLeader.md
 
       - alert: QuorateProxyDown
         expr: up{job=~".*quorate.*"} == 0
@@ -97,12 +97,12 @@ groups:
           summary: 'Pool {{ $labels.pool }} has lacked copies for 10 minutes'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCopiesMissing.md
 
-      - alert: QuorateFollowerLags
-        expr: max by (job, pool, backend) (quorate_follower_lag_seconds) > 5
+      - alert: QuorateReplicaLags
+        expr: max by (job, pool, backend) (quorate_replica_lag_seconds) > 5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 'Follower {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
+          summary: 'Replica {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateFollowerLags.md
 
       - alert: QuorateDiscoveryFails
@@ -191,5 +191,5 @@ groups:
         expr: max by (job) (quorate_drill_active) == 1
         labels: {severity: info}
         annotations:
-          summary: 'A drill runs, so other alerts may come from imitated failures'
+          summary: 'A drill runs, so other alerts may come from injected failures'
           runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDrillRuns.md

@@ -1,6 +1,6 @@
 // Fixed limits. A limit that an operator may need to change is a setting instead (conf/quorate.toml
 // lists the settings with their defaults). The limits of the cluster map are in
-// consensus/cluster/cluster_map.h, and the limits of versioned writes in proxy/quorum/limits.h.
+// consensus/cluster/cluster_map.h, and the limits of quorum writes in proxy/quorum/limits.h.
 #pragma once
 
 #include <cstddef>
@@ -62,7 +62,7 @@ inline constexpr uint32_t kPendingPerLink = 65536;
 /// The largest reply to a read that is buffered for a client, which may be slow. If the reply is
 /// larger, the read is repeated on a side connection.
 inline constexpr size_t kHeldReplyBytes = 1 * kMiB;
-/// The replies of one shard that wait for its followers, per worker. Above this size the shard
+/// The replies of one shard that wait for its replicas, per worker. Above this size the shard
 /// takes no new commands.
 inline constexpr size_t kWaitingReplyBytes = 64 * kMiB;
 /// Main links per backend that take no new requests because they are discarding a large reply.
@@ -95,22 +95,22 @@ inline constexpr size_t kTopicNameBytes = 64 * kKiB;
 inline constexpr size_t kTopicsAtOnce = 1024;
 /// Total size of the prefixes that one client names in CLIENT TRACKING ON BCAST.
 inline constexpr size_t kPrefixBytes = 64 * kKiB;
-/// Memory for the keys that the clients of replicated pools have cached: for one client, and for
+/// Memory for the keys that the clients of quorum pools have cached: for one client, and for
 /// the process, of which each worker has an equal share; at most an eighth of max_memory. Above a
 /// limit, old keys are invalidated.
 inline constexpr size_t kTrackedBytesOfClient = 32 * kMiB;
 inline constexpr size_t kTrackedBytes = 256 * kMiB;
-/// In a replicated pool, a longer key is not tracked, but invalidated directly after each read.
+/// In a quorum pool, a longer key is not tracked, but invalidated directly after each read.
 inline constexpr size_t kTrackedKeyBytes = 16 * kKiB;
 /// Disconnected clients whose last commands still have to run, per worker.
-inline constexpr size_t kLeavers = 1024;
+inline constexpr size_t kDetachedSessions = 1024;
 /// Pinned connections that one worker opens to one backend at the same time; further clients wait.
 /// A thousand connections at once would overflow the backend's listen queue.
 inline constexpr uint32_t kPinnedOpening = 32;
-/// Unfinished commands of replicated pools, per worker; a small max_memory allows fewer. The same
+/// Unfinished commands of quorum pools, per worker; a small max_memory allows fewer. The same
 /// limit applies separately to commands forwarded by other workers and proxies.
-inline constexpr size_t kReplicatedOperations = 16384;
-/// Arguments of a blocking command in a replicated pool. In other pools, a pop with more keys does
+inline constexpr size_t kQuorumOperations = 16384;
+/// Arguments of a blocking command in a quorum pool. In other pools, a pop with more keys does
 /// not share the checks of its keys with other clients.
 inline constexpr size_t kBlockingArguments = 4096;
 /// Keys of all blocking commands of a worker that share their checks. Further commands repeat their
@@ -120,7 +120,7 @@ inline constexpr size_t kWaitedKeys = 524'288;
 inline constexpr size_t kCheckedKeyBytes = 512;
 /// Keys of one command (MGET, DEL …) that are started before the next command gets its turn.
 inline constexpr uint32_t kPartsAtOnce = 512;
-/// Replaces kPartsAtOnce while other commands use more than half of kReplicatedOperations.
+/// Replaces kPartsAtOnce while other commands use more than half of kQuorumOperations.
 inline constexpr uint32_t kPartsWhenCrowded = 16;
 /// Multi-key commands with keys that are not started yet, per worker. At this limit, a new command
 /// with more than kPartsAtOnce keys waits.
@@ -131,7 +131,7 @@ inline constexpr size_t kForwardsWaiting = 64 * kMiB;
 /// Bytes of replies queued for one other proxy. Replies are never dropped. At this limit no new
 /// command of that proxy starts, so only the replies of running commands can exceed the limit.
 inline constexpr size_t kRepliesWaiting = 256 * kMiB;
-/// Running KEYS, SCAN, DBSIZE and RANDOMKEY commands of replicated pools, per worker.
+/// Running KEYS, SCAN, DBSIZE and RANDOMKEY commands of quorum pools, per worker.
 inline constexpr size_t kListings = 64;
 /// Number and total size of the requests that a worker holds for a retry because no server accepts
 /// them now (the slot is migrating, or the primary is not known yet).

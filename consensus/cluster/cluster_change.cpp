@@ -16,23 +16,23 @@ const char* to_string(RefusalKind kind) {
     case RefusalKind::kFloor: return "floor";
     case RefusalKind::kZone: return "zone";
     case RefusalKind::kLimit: return "limit";
-    case RefusalKind::kRules: return "rules";
+    case RefusalKind::kClusterVersion: return "rules";
   }
   return "?";
 }
 
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
-  const RulesVersion needed = rules_of_change(change);
-  if (needed > map.rules && !mutated(Mutation::kForgetRules)) {
-    return Refusal{RefusalKind::kRules, "the change needs rules " + std::to_string(needed) +
-                                            ", and the cluster uses rules " +
-                                            std::to_string(map.rules) +
-                                            ": `quorate member list` shows what must be upgraded"};
+  const ClusterVersion needed = version_needed_by(change);
+  if (needed > map.cluster_version && !mutated(Mutation::kForgetVersion)) {
+    return Refusal{RefusalKind::kClusterVersion,
+                   "the change needs cluster version " + std::to_string(needed) +
+                       ", and the cluster uses version " + std::to_string(map.cluster_version) +
+                       ": `quorate member list` shows what must be upgraded"};
   }
   return std::visit([&](const auto& one) { return steps::check(map, one); }, change);
 }
 
-std::optional<Refusal> objection_to(const ClusterMap& map, const Change& change) {
+std::optional<Refusal> refusal_for(const ClusterMap& map, const Change& change) {
   if (auto refusal = validate(map, change)) return refusal;
   return std::visit(
       [&](const auto& one) -> std::optional<Refusal> {

@@ -5,10 +5,10 @@
 //                               then applies or refuses the change, with one result on all members
 //
 // The functions are pure: the effect of a change depends only on the map and the change. Random and
-// observed values (nonces, the witnesses of a failure) are part of the change.
+// observed values (nonces, the agreeing voters of a failure) are part of the change.
 //
-// Each change needs a rules version, and a map with older rules refuses it. rules.h explains how to
-// add a change.
+// Each change needs a cluster version, and a map with older rules refuses it. cluster_version.h
+// explains how to add a change.
 #pragma once
 
 #include <string>
@@ -90,14 +90,14 @@ enum class Cause : uint8_t {
 struct EjectBackend {
   BackendSerial backend{};
   Cause cause{};
-  bool was_steady = false;          ///< up long enough for earlier ejections to be forgotten
-  std::vector<MemberId> witnesses;  ///< the voters that saw the backend fail, ascending
+  bool was_steady = false;                ///< up long enough for earlier ejections to be forgotten
+  std::vector<MemberId> agreeing_voters;  ///< the voters that saw the backend fail, ascending
 };
 /// Sets an ejected, joining or draining backend to up.
 struct ReadyBackend {
   BackendSerial backend{};
   Cause cause{};
-  std::vector<MemberId> witnesses;  ///< the voters that saw the backend reply, ascending
+  std::vector<MemberId> agreeing_voters;  ///< the voters that saw the backend reply, ascending
 };
 struct DrainBackend {
   BackendSerial backend{};
@@ -108,7 +108,7 @@ struct RemoveBackend {
   BackendSerial backend{};
 };
 /// Records the server process at a backend's address, at first contact or after a restart. In a
-/// replicated pool, a restarted backend must be admitted again.
+/// quorum pool, a restarted backend must be admitted again.
 struct NoteIdentity {
   BackendSerial backend{};
   std::string expected_run_id;  ///< the change is refused if the map has a different run_id
@@ -217,8 +217,8 @@ struct Recover {
 // ---- Releases.
 
 /// Makes the cluster use newer rules. A program that does not know them stops applying changes.
-struct RaiseRules {
-  RulesVersion rules = 0;
+struct RaiseVersion {
+  ClusterVersion cluster_version = 0;
 };
 struct NoteRelease {  ///< sets Member::release
   MemberId member{};
@@ -228,7 +228,8 @@ struct NoteRelease {  ///< sets Member::release
 // ---- Shards.
 
 /// Replaces the shard of the same name, and raises its index. The change is refused unless
-/// `next.index` is the shard's current index. A new primary that is not the heir leaves a Loss.
+/// `next.index` is the shard's current index. A new primary that is not the failover target leaves
+/// a Loss.
 struct SetShard {
   /// Writes that a server has taken outside the shard. They leave a Loss, too.
   struct OutsideWrites {
@@ -252,12 +253,12 @@ struct NoteLoss {
   uint64_t number = 0;
   LossFindings findings;
 };
-struct NoteObstacle {  ///< sets Backend::obstacle
+struct NoteJoinRefusal {  ///< sets Backend::refusal
   BackendSerial backend{};
-  Obstacle obstacle;
+  JoinRefusal join_refusal;
 };
 
-/// Makes a pool agree with the marks of its foreign servers (Obstacle::foreign): see adoption.h.
+/// Makes a pool agree with the marks of its foreign servers (JoinRefusal::foreign): see adoption.h.
 struct AdoptServers {
   PoolSerial pool{};
   std::vector<BackendSerial> backends;  ///< ascending; refused unless these are the foreign servers
@@ -301,24 +302,24 @@ using Change =
                  DefinePool, RemovePool, AddBackend, EjectBackend, ReadyBackend, DrainBackend,
                  RemoveBackend, NoteIdentity, AdmitBackend, SetSlotOwner, RaiseSlotConfiguration,
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
-                 ThawSlots, RaiseRules, NoteRelease, SetShard, RemoveShard, NoteLoss, NoteObstacle,
-                 BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools, NoteBusyScripts,
-                 AllowScript, ExcludeOwners>;
+                 ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
+                 NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
+                 NoteBusyScripts, AllowScript, ExcludeOwners>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);
 
 /// Returns the oldest rules under which a cluster may make the change.
-RulesVersion rules_of_change(const Change& change);
+ClusterVersion version_needed_by(const Change& change);
 
 enum class RefusalKind : uint8_t {
-  kNotFound,  ///< the change names something that does not exist
-  kConflict,  ///< the map is not in the expected state, or the name is taken
-  kInvalid,   ///< an invalid value
-  kFloor,     ///< too few backends would remain up
-  kZone,      ///< the last backend of a zone would be ejected automatically
-  kLimit,     ///< a size limit of the map is reached
-  kRules,     ///< the change needs newer rules than the cluster uses
+  kNotFound,        ///< the change names something that does not exist
+  kConflict,        ///< the map is not in the expected state, or the name is taken
+  kInvalid,         ///< an invalid value
+  kFloor,           ///< too few backends would remain up
+  kZone,            ///< the last backend of a zone would be ejected automatically
+  kLimit,           ///< a size limit of the map is reached
+  kClusterVersion,  ///< the change needs newer rules than the cluster uses
 };
 const char* to_string(RefusalKind kind);
 
@@ -335,8 +336,8 @@ struct Applied {
 
 std::optional<Refusal> validate(const ClusterMap& map, const Change& change);
 /// Returns the refusal of validate(), or else a reason not to propose the change now. Only a
-/// proposer may call this: program versions may differ in their objections, but never in apply().
-std::optional<Refusal> objection_to(const ClusterMap& map, const Change& change);
+/// proposer may call this: program versions may differ in their refusals, but never in apply().
+std::optional<Refusal> refusal_for(const ClusterMap& map, const Change& change);
 
 /// Applies the committed change at `index`, or refuses it; map.index moves either way.
 /// REQUIRES: index > map.index.

@@ -19,7 +19,7 @@ struct Format {
   static void fields(auto& io, Is<OnEject> auto& m) { io.choice(m, OnEject::kSpare); }
   static void fields(auto& io, Is<BackendState> auto& m) { io.choice(m, BackendState::kRemoved); }
   static void fields(auto& io, Is<SlotPhase> auto& m) { io.choice(m, SlotPhase::kJoint); }
-  static void fields(auto& io, Is<FollowerStage> auto& m) { io.choice(m, FollowerStage::kCounts); }
+  static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
   static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kRejoin); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
@@ -69,7 +69,7 @@ struct Format {
     for (auto& place : m.places) io(place);
   }
   static void fields(auto& io, Is<ShardServer> auto& m) { io(m.backend, m.run_id); }
-  static void fields(auto& io, Is<Follower> auto& m) { io(m.server, m.stage, m.is_promotable); }
+  static void fields(auto& io, Is<ShardReplica> auto& m) { io(m.server, m.stage, m.is_promotable); }
   static void fields(auto& io, Is<ServerLimits> auto& m) {
     io(m.min_replicas, m.max_lag_s, m.serves_stale, m.sync_delay_s, m.is_read_only,
        m.ignores_max_memory);
@@ -84,18 +84,18 @@ struct Format {
     io(m.is_set);
     io.unbounded(m.writes, m.offset);
   }
-  static void fields(auto& io, Is<Enlisted> auto& m) {
-    io(m.server, m.address, m.own, m.spared_above, m.fence, m.has_diverged, m.is_persistent,
+  static void fields(auto& io, Is<ManagedServer> auto& m) {
+    io(m.server, m.address, m.own, m.protected_above, m.fence, m.has_diverged, m.is_persistent,
        m.released, m.removed_shard);
-    io.unbounded(m.spared_after, m.apply_errors);
+    io.unbounded(m.protected_after, m.apply_errors);
   }
   static void fields(auto& io, Is<Rollback> auto& m) {
     io(m.from_view, m.to_view);
     io.unbounded(m.keys);
   }
   static void fields(auto& io, Is<Shard> auto& m) {
-    io(m.name, m.index, m.view, m.since, m.primary, m.followers, m.heir, m.history, m.enlisted,
-       m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
+    io(m.name, m.index, m.view, m.since, m.primary, m.replicas, m.failover_target, m.replid,
+       m.managed, m.fence, m.is_fencing, m.is_new, m.unverified, m.is_provisional, m.rollbacks);
   }
   static void fields(auto& io, Is<LossFindings> auto& m) {
     io(m.stage, m.unix_seconds, m.has_size, m.writes, m.bytes, m.keys, m.stream, m.offset, m.remark,
@@ -108,7 +108,7 @@ struct Format {
   static void fields(auto& io, Is<Losses> auto& m) {
     io(m.records, m.count, m.counted_writes, m.counted_bytes, m.estimated_writes);
   }
-  static void fields(auto& io, Is<Obstacle> auto& m) {
+  static void fields(auto& io, Is<JoinRefusal> auto& m) {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
   }
   static void fields(auto& io, Is<Pool> auto& m) {
@@ -123,7 +123,7 @@ struct Format {
   static void fields(auto& io, Is<Backend> auto& m) {
     io(m.serial, m.pool, m.rules, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
-    if (io.version() >= 3) io(m.obstacle, m.adopted);
+    if (io.version() >= 3) io(m.join_refusal, m.adopted);
   }
   static void fields(auto& io, Is<Lease> auto& m) {
     io(m.id, m.nonce, m.kind, m.holder, m.ttl_ms, m.what);
@@ -134,7 +134,7 @@ struct Format {
     io(m.id, m.pool, m.backend, m.wait_until_ms, m.patterns);
   }
   static void fields(auto& io, Is<ClusterMap> auto& m) {
-    io.assign(m.rules, io.version());
+    io.assign(m.cluster_version, io.version());
     io(m.cluster, m.generation, m.index, m.epoch);
     io.table(m.members, &Member::id);
     io.table(m.sessions, &Session::id);
@@ -163,9 +163,11 @@ struct Format {
   static void fields(auto& io, Is<RemovePool> auto& m) { io(m.pool); }
   static void fields(auto& io, Is<AddBackend> auto& m) { io(m.pool, m.rules); }
   static void fields(auto& io, Is<EjectBackend> auto& m) {
-    io(m.backend, m.cause, m.was_steady, m.witnesses);
+    io(m.backend, m.cause, m.was_steady, m.agreeing_voters);
   }
-  static void fields(auto& io, Is<ReadyBackend> auto& m) { io(m.backend, m.cause, m.witnesses); }
+  static void fields(auto& io, Is<ReadyBackend> auto& m) {
+    io(m.backend, m.cause, m.agreeing_voters);
+  }
   static void fields(auto& io, Is<DrainBackend> auto& m) { io(m.backend, m.force); }
   static void fields(auto& io, Is<RemoveBackend> auto& m) { io(m.backend); }
   static void fields(auto& io, Is<NoteIdentity> auto& m) {
@@ -195,7 +197,7 @@ struct Format {
   static void fields(auto& io, Is<EndMove> auto& m) { io(m.pool, m.slots, m.back); }
   static void fields(auto& io, Is<ThawSlots::Returned> auto& m) { io(m.backend, m.run_id); }
   static void fields(auto& io, Is<ThawSlots> auto& m) { io(m.pool, m.returned); }
-  static void fields(auto& io, Is<RaiseRules> auto& m) { io(m.rules); }
+  static void fields(auto& io, Is<RaiseVersion> auto& m) { io(m.cluster_version); }
   static void fields(auto& io, Is<NoteRelease> auto& m) { io(m.member, m.release); }
   static void fields(auto& io, Is<SetShard::OutsideWrites> auto& m) {
     io(m.server, m.count, m.stream, m.offset);
@@ -204,7 +206,7 @@ struct Format {
   static void fields(auto& io, Is<AdoptServers> auto& m) { io(m.pool, m.backends); }
   static void fields(auto& io, Is<RemoveShard> auto& m) { io(m.pool, m.name); }
   static void fields(auto& io, Is<NoteLoss> auto& m) { io(m.pool, m.number, m.findings); }
-  static void fields(auto& io, Is<NoteObstacle> auto& m) { io(m.backend, m.obstacle); }
+  static void fields(auto& io, Is<NoteJoinRefusal> auto& m) { io(m.backend, m.join_refusal); }
   static void fields(auto& io, Is<BeginDrill> auto& m) {
     io(m.nonce, m.least_number, m.ttl_ms, m.what);
   }
@@ -215,45 +217,47 @@ struct Format {
   static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
 };
 
-/// A map begins with its rules version plus this number, because release 0.1.0 wrote a 3.
+/// A map begins with its cluster version plus this number, because release 0.1.0 wrote a 3.
 constexpr uint16_t kMapHeadOffset = 2;
 
-/// Returns the rules version at the beginning of `bytes`, or 0 if there is none.
-RulesVersion rules_in_head(std::string_view bytes, uint16_t offset) {
+/// Returns the cluster version at the beginning of `bytes`, or 0 if there is none.
+ClusterVersion version_in_head(std::string_view bytes, uint16_t offset) {
   const auto head = base::ByteReader(bytes).get<uint16_t>();
-  return head > offset ? static_cast<RulesVersion>(head - offset) : RulesVersion{0};
+  return head > offset ? static_cast<ClusterVersion>(head - offset) : ClusterVersion{0};
 }
 
-std::string encode_versioned(const auto& value, RulesVersion rules, uint16_t offset) {
+std::string encode_versioned(const auto& value, ClusterVersion cluster_version, uint16_t offset) {
   std::string out;
-  base::FieldWriter<Format>{out, rules}(static_cast<uint16_t>(rules + offset), value);
+  base::FieldWriter<Format>{out, cluster_version}(static_cast<uint16_t>(cluster_version + offset),
+                                                  value);
   return out;
 }
 
 template <class Value>
 Result<Value, DecodeError> decode_versioned(std::string_view bytes, uint16_t offset) {
   if (bytes.size() <= sizeof(uint16_t)) return Failure{DecodeError::kTruncated};
-  const RulesVersion rules = rules_in_head(bytes, offset);
-  if (rules < kFirstRules || rules > kNewestRules) return Failure{DecodeError::kUnknownVersion};
-  return base::decode_fields<Format, Value>(bytes.substr(sizeof(uint16_t)), rules);
+  const ClusterVersion cluster_version = version_in_head(bytes, offset);
+  if (cluster_version < kFirstClusterVersion || cluster_version > kNewestClusterVersion)
+    return Failure{DecodeError::kUnknownVersion};
+  return base::decode_fields<Format, Value>(bytes.substr(sizeof(uint16_t)), cluster_version);
 }
 
 }  // namespace
 
 std::string encode(const Change& change) {
-  return encode_versioned(change, rules_of_change(change), 0);
+  return encode_versioned(change, version_needed_by(change), 0);
 }
 
 Result<Change, DecodeError> decode_change(std::string_view bytes) {
   auto change = decode_versioned<Change>(bytes, 0);
-  if (change && rules_of_change(change.value()) != rules_in_head(bytes, 0)) {
+  if (change && version_needed_by(change.value()) != version_in_head(bytes, 0)) {
     return Failure{DecodeError::kMalformed};
   }
   return change;
 }
 
 std::string encode(const ClusterMap& map) {
-  return encode_versioned(map, map.rules, kMapHeadOffset);
+  return encode_versioned(map, map.cluster_version, kMapHeadOffset);
 }
 
 Result<ClusterMap, DecodeError> decode_map(std::string_view bytes) {
@@ -263,23 +267,23 @@ Result<ClusterMap, DecodeError> decode_map(std::string_view bytes) {
 }
 
 std::optional<std::string> too_old_for_map(std::string_view bytes, const Program& reader) {
-  const RulesVersion used = rules_in_head(bytes, kMapHeadOffset);
-  if (used <= reader.rules) return std::nullopt;
+  const ClusterVersion used = version_in_head(bytes, kMapHeadOffset);
+  if (used <= reader.cluster_version) return std::nullopt;
   return too_old(reader, used);
 }
 
 Result<std::optional<Change>, std::string> read_committed(const ClusterMap& map,
                                                           std::string_view bytes,
                                                           const Program& reader) {
-  if (rules_in_head(bytes, 0) > map.rules) return std::optional<Change>();
+  if (version_in_head(bytes, 0) > map.cluster_version) return std::optional<Change>();
   auto change = decode_change(bytes);
   if (!change) {
     return Failure{"release " + reader.release + " cannot read a change of the cluster (" +
                    to_string(change.error()) + "): upgrade quorate"};
   }
-  const auto* raise = std::get_if<RaiseRules>(&change.value());
-  if (raise != nullptr && raise->rules > reader.rules)
-    return Failure{too_old(reader, raise->rules)};
+  const auto* raise = std::get_if<RaiseVersion>(&change.value());
+  if (raise != nullptr && raise->cluster_version > reader.cluster_version)
+    return Failure{too_old(reader, raise->cluster_version)};
   return std::optional(std::move(change).value());
 }
 

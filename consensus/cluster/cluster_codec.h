@@ -3,8 +3,9 @@
 // External bytes are validated here. apply() may rely on a decoded value being well-formed, and on
 // a decoded map being within the limits of cluster_map.h.
 //
-// Each encoding begins with its rules version (rules.h): a map with the rules that it uses, and a
-// change with the oldest rules that allow it. So an older release reads everything until the raise.
+// Each encoding begins with its cluster version (cluster_version.h): a map with the rules that it
+// uses, and a change with the oldest rules that allow it. So an older release reads everything
+// until the raise.
 #pragma once
 
 #include <optional>

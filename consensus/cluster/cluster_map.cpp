@@ -16,11 +16,13 @@ class Inspection {
 
   std::optional<std::string> result() {
     // No real counter reaches this bound, and additions below it cannot overflow.
-    constexpr uint64_t kMost = uint64_t{1} << 60;
-    require(map_.index <= kMost && map_.epoch <= kMost && map_.next_member <= kMost &&
-                map_.next_lease <= kMost && map_.last_drill <= kMost,
+    constexpr uint64_t kMax = uint64_t{1} << 60;
+    require(map_.index <= kMax && map_.epoch <= kMax && map_.next_member <= kMax &&
+                map_.next_lease <= kMax && map_.last_drill <= kMax,
             "numbers that cannot have been given");
-    require(map_.rules >= kFirstRules && map_.rules <= kNewestRules, "rules that are not known");
+    require(map_.cluster_version >= kFirstClusterVersion &&
+                map_.cluster_version <= kNewestClusterVersion,
+            "rules that are not known");
     inspect_members();
     inspect_sessions();
     inspect_pools();
@@ -89,7 +91,7 @@ class Inspection {
   }
 
   void inspect_slots(const Pool& pool) {
-    require(pool.slots.empty() == !pool.rules.versioned(), "slots of a pool without replicas");
+    require(pool.slots.empty() == !pool.rules.is_quorum(), "slots of a pool without replicas");
     uint32_t next = 0;
     const SlotRun* before = nullptr;
     for (const SlotRun& run : pool.slots) {
@@ -225,14 +227,14 @@ const Shard* shard_of(const ClusterMap& map, const Backend& backend) {
   return map.pools.at(backend.pool).find_shard(shard_name_of(backend.rules));
 }
 
-bool leads(const ClusterMap& map, const Backend& backend) {
+bool is_primary(const ClusterMap& map, const Backend& backend) {
   const Shard* shard = shard_of(map, backend);
   return shard != nullptr && shard->primary.backend == backend.serial;
 }
 
 bool is_in_service(const ClusterMap& map, const Backend& backend) {
   return backend.state == BackendState::kUp ||
-         (backend.state == BackendState::kDraining && leads(map, backend));
+         (backend.state == BackendState::kDraining && is_primary(map, backend));
 }
 
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
@@ -251,10 +253,10 @@ bool has_unread_writes(const Pool& pool, const ShardServer& server) {
   });
 }
 
-bool has_successor(const ClusterMap& map, const Shard& shard) {
-  return std::ranges::any_of(shard.followers, [&](const Follower& follower) {
-    return follower.stage == FollowerStage::kCounts && follower.is_promotable &&
-           map.backends.at(follower.server.backend).state != BackendState::kEjected;
+bool has_failover_target(const ClusterMap& map, const Shard& shard) {
+  return std::ranges::any_of(shard.replicas, [&](const ShardReplica& replica) {
+    return replica.stage == ReplicaStage::kInSync && replica.is_promotable &&
+           map.backends.at(replica.server.backend).state != BackendState::kEjected;
   });
 }
 

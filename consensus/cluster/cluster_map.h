@@ -20,10 +20,10 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/busy_scripts.h"
+#include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/loss.h"
 #include "consensus/cluster/prefix_rule.h"
-#include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/raft/ids.h"
@@ -41,7 +41,7 @@ enum class LeaseId : uint64_t {};    // 0: none
 constexpr uint32_t number(SessionId id) { return static_cast<uint32_t>(id); }
 constexpr uint64_t number(LeaseId id) { return static_cast<uint64_t>(id); }
 
-/// The number of slots of a replicated pool. A slot is the unit of fencing and ownership.
+/// The number of slots of a quorum pool. A slot is the unit of fencing and ownership.
 inline constexpr uint16_t kSlots = 4096;
 
 /// The maximum size of a slot's member set.
@@ -74,7 +74,7 @@ struct Member {
   std::string name;                         ///< may be empty, otherwise unique
   std::string address;                      ///< the member's peer address
   MemberRole role = MemberRole::kObserver;  ///< from the last committed configuration
-  std::string release{};  ///< the release that the member ran last; empty before rules 2
+  std::string release{};  ///< the release that the member ran last; empty before cluster version 2
   std::string zone{};     ///< the zone of the member's last session
   bool has_named_pools = false;
   std::vector<FilePool> pools{};  ///< ascending by name
@@ -127,11 +127,11 @@ struct PoolRules {
   uint32_t min_up = 1;
   ring::PlacementRules placement;
   DetectionRules detection;
-  /// With kAsync: a primary refuses writes while the follower that counts is silent.
+  /// With kAsync: a primary refuses writes while the replica that is in sync is silent.
   bool bounded_loss = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
 
-  bool versioned() const { return cluster::versioned(consistency); }
+  bool is_quorum() const { return cluster::is_quorum(consistency); }
   bool operator==(const PoolRules&) const = default;
 };
 
@@ -232,7 +232,7 @@ struct Backend {
   Nonce incarnation;              ///< chosen at admission; zero if not admitted
   BackendSerial stands_in_for{};  ///< the backend that this spare replaces, or 0
   uint32_t flaps = 0;             ///< ejections without a steady time between them
-  Obstacle obstacle{};
+  JoinRefusal join_refusal{};
   Origin adopted{};  ///< data of this origin counts as the backend's own (AdoptServers)
 
   bool operator==(const Backend&) const = default;
@@ -261,9 +261,9 @@ struct ClusterMap {
   /// Starts at 1 and grows with each forced recovery. An index identifies a map only within one
   /// generation.
   uint32_t generation = 1;
-  Index index = 0;                   ///< the last applied entry
-  uint64_t epoch = 0;                ///< the last epoch assigned to a pool
-  RulesVersion rules = kFirstRules;  ///< only rises; see rules.h
+  Index index = 0;                                        ///< the last applied entry
+  uint64_t epoch = 0;                                     ///< the last epoch assigned to a pool
+  ClusterVersion cluster_version = kFirstClusterVersion;  ///< only rises; see cluster_version.h
 
   std::map<MemberId, Member> members;
   std::map<SessionId, Session> sessions;
@@ -298,13 +298,13 @@ bool holds_slots(const Pool& pool, BackendSerial backend);
 /// Returns true if a majority that the slots need has lost its data. Frozen slots cannot be read,
 /// written or moved until ThawSlots.
 bool is_frozen(const Pool& pool, const SlotRun& run);
-/// Returns the run that contains `slot`. REQUIRES: pool.rules.versioned(), slot < kSlots.
+/// Returns the run that contains `slot`. REQUIRES: pool.rules.is_quorum(), slot < kSlots.
 const SlotRun& run_of(const Pool& pool, uint16_t slot);
 
 /// Returns the shard of `backend`, or nullptr if its pool has no shards or the backend is removed.
 const Shard* shard_of(const ClusterMap& map, const Backend& backend);
 /// Returns true if the backend is the primary of a shard.
-bool leads(const ClusterMap& map, const Backend& backend);
+bool is_primary(const ClusterMap& map, const Backend& backend);
 /// Returns true if the backend is up, or drains but still leads its shard. Only such a backend can
 /// be ejected.
 bool is_in_service(const ClusterMap& map, const Backend& backend);
@@ -312,7 +312,7 @@ bool is_in_service(const ClusterMap& map, const Backend& backend);
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);
 /// Returns true if a replica is in sync, promotable and not ejected, so that the shard can fail
 /// over.
-bool has_successor(const ClusterMap& map, const Shard& shard);
+bool has_failover_target(const ClusterMap& map, const Shard& shard);
 /// Returns true if `server` is a former primary whose unshipped writes have not been read back yet.
 /// Such a server must not join, because a join deletes these writes.
 bool has_unread_writes(const Pool& pool, const ShardServer& server);

@@ -12,16 +12,18 @@ namespace quorate::cluster {
 enum class Consistency : uint8_t { kNone, kAsync, kAll, kQuorum, kByzantine };
 
 /// Returns true if the pool has slots, and a coordinator writes versions of each key to replicas.
-constexpr bool versioned(Consistency mode) { return mode >= Consistency::kQuorum; }
+constexpr bool is_quorum(Consistency mode) { return mode >= Consistency::kQuorum; }
 
-/// Returns true if each shard has a primary whose followers copy it by the servers' own
+/// Returns true if each shard has a primary whose replicas copy it by the servers' own
 /// replication.
-constexpr bool has_followers(Consistency mode) {
+constexpr bool has_shard_replicas(Consistency mode) {
   return mode == Consistency::kAsync || mode == Consistency::kAll;
 }
 
 /// Returns true if a key has more than one copy, by either method.
-constexpr bool keeps_copies(Consistency mode) { return versioned(mode) || has_followers(mode); }
+constexpr bool keeps_copies(Consistency mode) {
+  return is_quorum(mode) || has_shard_replicas(mode);
+}
 
 constexpr const char* to_string(Consistency mode) {
   switch (mode) {

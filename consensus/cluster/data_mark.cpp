@@ -32,11 +32,11 @@ std::optional<Nonce> parse_cluster(std::string_view text) {
 /// Returns true if the servers that should have the data of `origin` have it.
 bool is_accounted_for(const ClusterMap& map, const Origin& origin) {
   return std::ranges::all_of(backends_of(map, origin), [&](const Backend* backend) {
-    if (backend->state != BackendState::kUp || !backend->obstacle.text.empty()) return false;
+    if (backend->state != BackendState::kUp || !backend->join_refusal.text.empty()) return false;
     const Shard* shard = shard_of(map, *backend);
     if (shard == nullptr) return false;
-    const Follower* replica = shard->find_follower(backend->serial);
-    return replica != nullptr ? replica->stage == FollowerStage::kCounts
+    const ShardReplica* replica = shard->find_replica(backend->serial);
+    return replica != nullptr ? replica->stage == ReplicaStage::kInSync
                               : shard->primary == ShardServer{backend->serial, backend->run_id};
   });
 }
@@ -104,8 +104,8 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
                                uint64_t keys, std::string_view run_id) {
   const Origin& found = mark.origin;
   for (const Backend* owner : backends_of(map, found)) {
-    if (run_id.empty() || !owner->run_id.starts_with(run_id) || owner->obstacle.foreign.origin ||
-        owner->state == BackendState::kEjected) {
+    if (run_id.empty() || !owner->run_id.starts_with(run_id) ||
+        owner->join_refusal.foreign.origin || owner->state == BackendState::kEjected) {
       continue;
     }
     return "is the same server as " + map.pools.at(owner->pool).rules.name + '/' +

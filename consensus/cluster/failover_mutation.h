@@ -1,4 +1,4 @@
-// Planted faults of succession; see consensus/base/mutation.h.
+// Planted faults of failover; see consensus/base/mutation.h.
 #pragma once
 
 #include <cstdint>
@@ -10,20 +10,20 @@ namespace quorate::cluster {
 /// The numbers lie above those of all layers, because only the simulation of shards plants these.
 enum class ShardMutation : uint8_t {
   kNone = 220,
-  kJoiningFollowerLeads,
-  kCountWithoutView,
-  kOrderWithoutCondition,
+  kPromoteJoiningReplica,
+  kInSyncWithoutView,
+  kCommandWithoutCondition,
   kKeepPassword,
   kIgnoreProcess,
-  kFlushedFollowerLeads,
+  kPromoteFlushedReplica,
   kRewriteViewAtOnce,
   kAwaitInSameView,
   kRestartedPrimaryStays,
   kDropWithoutPrimary,
-  kSpareNobody,
+  kProtectNobody,
   kAdmitStranger,
   kKeepLimits,
-  kNeverAbortHandOver,
+  kNeverAbortSwitchover,
   kIgnoreOrigin,
   kEmptyPrimaryOpens,
   kOlderReplicaJoins,

@@ -22,10 +22,10 @@ namespace quorate::cluster {
 inline constexpr size_t kLossesKept = 16;
 
 enum class LossCause : uint8_t {
-  kTakeover,  ///< a follower that counted took the lead
-  kRestart,   ///< the primary restarted, and no follower could take the lead
+  kTakeover,  ///< a replica that counted took the lead
+  kRestart,   ///< the primary restarted, and no replica could take the lead
   kGivenUp,   ///< a server that did not count took the lead
-  kDemotion,  ///< somebody else made the primary a replica, and no follower could take the lead
+  kDemotion,  ///< somebody else made the primary a replica, and no replica could take the lead
   kRejoin,    ///< a server took writes while it was out of the shard, and joins again
 };
 
@@ -77,14 +77,14 @@ struct Losses {
 };
 
 /// Why a server is not used. The record only informs the operator and the operator's commands.
-struct Obstacle {
+struct JoinRefusal {
   std::string text;           ///< empty if nothing is in the way
   uint32_t failed_joins = 0;  ///< in a row
   uint64_t next_attempt = 0;  ///< in seconds since the Unix epoch; 0 if no time is set
   DataMark foreign{};         ///< the mark of a foreign server
   std::string warning{};      ///< what will fail later, although the server can be used
 
-  bool operator==(const Obstacle&) const = default;
+  bool operator==(const JoinRefusal&) const = default;
 };
 
 }  // namespace quorate::cluster

@@ -15,7 +15,7 @@ enum class Mutation : uint8_t {
   kApplyWithoutCheck,
   kKeepStandIn,
   kForgetOwners,
-  kForgetRules,
+  kForgetVersion,
   kEnd,
 };
 

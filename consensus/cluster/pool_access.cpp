@@ -44,19 +44,19 @@ std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader) {
   const auto pools_of = [&map](MemberId member) {
     return std::ranges::count_if(map.pools, [&](const auto& entry) {
       const Pool& pool = entry.second;
-      return (pool.rules.versioned() || !pool.shards.empty()) && may_connect(map, member, pool);
+      return (pool.rules.is_quorum() || !pool.shards.empty()) && may_connect(map, member, pool);
     });
   };
   std::optional<MemberId> best;
-  auto most = pools_of(leader);
+  auto max = pools_of(leader);
   for (const auto& [id, session] : map.sessions) {
     const auto member = map.members.find(session.member);
     if (member == map.members.end() || member->second.role != MemberRole::kVoter ||
-        !member->second.has_named_pools || pools_of(session.member) <= most) {
+        !member->second.has_named_pools || pools_of(session.member) <= max) {
       continue;
     }
     best = session.member;
-    most = pools_of(session.member);
+    max = pools_of(session.member);
   }
   return best;
 }

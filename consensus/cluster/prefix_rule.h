@@ -1,5 +1,5 @@
 // PrefixRule: an exception for the keys of a pool that begin with a prefix. These keys get another
-// promise on the same servers, or they live in another pool.
+// consistency on the same servers, or they live in another pool.
 //
 // The rule with the longest prefix of the raw key applies, and hash tags play no part. A pool's
 // rules are sorted by prefix, so that the order in a file does not matter. Pure.

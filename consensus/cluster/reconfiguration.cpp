@@ -92,10 +92,10 @@ Reconfiguration::Fate Reconfiguration::fate_of(const ClusterMap& map, const Pool
   return can_begin ? Fate::kWaiting : Fate::kHeld;
 }
 
-PoolMotion Reconfiguration::motion_of(const ClusterMap& map, const Pool& pool) {
+RebalanceStatus Reconfiguration::rebalance_status_of(const ClusterMap& map, const Pool& pool) {
   const auto& places = places_of(map, pool);
   const auto answers = [](BackendSerial) { return true; };
-  PoolMotion motion;
+  RebalanceStatus motion;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool == pool.serial) motion.backends[serial];
   }

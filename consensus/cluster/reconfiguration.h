@@ -1,4 +1,4 @@
-// Reconfiguration: finds the slots of replicated pools that are not on their target backends,
+// Reconfiguration: finds the slots of quorum pools that are not on their target backends,
 // chooses the next slots to move, and reports progress. All progress is in the map, so a new leader
 // continues where the previous leader stopped.
 //
@@ -41,7 +41,7 @@ struct BackendSlots {
   bool operator==(const BackendSlots&) const = default;
 };
 
-struct PoolMotion {
+struct RebalanceStatus {
   SlotCounts slots;
   /// Slots that cannot be written now, because they have no owner or no available majority.
   uint32_t unserved = 0;
@@ -57,13 +57,13 @@ class Reconfiguration {
   /// Returns true if a backend is reachable, so that keys can be copied to it.
   using Answers = std::function<bool(BackendSerial)>;
 
-  /// Returns the progress of the pool's moves. REQUIRES: `pool` is a replicated pool of `map`.
-  PoolMotion motion_of(const ClusterMap& map, const Pool& pool);
+  /// Returns the progress of the pool's moves. REQUIRES: `pool` is a quorum pool of `map`.
+  RebalanceStatus rebalance_status_of(const ClusterMap& map, const Pool& pool);
 
   /// Returns the change that the leader should propose now: one BeginMove or EndMove, or none. The
   /// slots of one owner move together, because one scan of a backend serves them all. The next
   /// slots start when half of `moving_slots` have arrived.
-  /// REQUIRES: `pool` is a replicated pool of `map`; moving_slots > 0.
+  /// REQUIRES: `pool` is a quorum pool of `map`; moving_slots > 0.
   std::vector<Change> next(const ClusterMap& map, const Pool& pool, uint32_t moving_slots,
                            const Answers& answers);
 

@@ -8,7 +8,7 @@
 namespace quorate::cluster {
 
 inline constexpr std::string_view kRecordPrefix = "~q:t:";
-inline constexpr uint16_t kHomeSlot = 0;
+inline constexpr uint16_t kTransactionSlot = 0;
 
 constexpr bool is_record_key(std::string_view key) {
   return key.starts_with('~') && key.starts_with(kRecordPrefix);  // the first test is cheaper

@@ -32,7 +32,7 @@ Members turned(const SlotMembers& from, uint16_t slot,
 }  // namespace
 
 std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, const Pool& pool) {
-  ASSERT(pool.rules.versioned());
+  ASSERT(pool.rules.is_quorum());
   std::shared_ptr<ReplicaTable> table(new ReplicaTable());
   table->cluster_ = map.cluster;
   table->index_ = map.index;
@@ -40,7 +40,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->pool_name_ = pool.rules.name;
   table->hash_tag_ = pool.rules.placement.hash_tag;
   table->replicas_ = pool.rules.replicas;
-  table->has_transactions_ = map.rules >= 3;
+  table->has_transactions_ = map.cluster_version >= 3;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.rules.spare) continue;
     if (backend.state == BackendState::kRemoved) continue;
@@ -81,7 +81,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
 
 uint16_t ReplicaTable::slot_of(std::string_view key) const {
   if (is_record_key(key)) [[unlikely]]
-    return kHomeSlot;
+    return kTransactionSlot;
   const std::string_view hashed =
       hash_tag_.empty() ? key : ring::hashed_part(key, hash_tag_[0], hash_tag_[1]);
   return slot_of_hash(ring::hash_of(ring::HashKind::kXxh3, hashed));

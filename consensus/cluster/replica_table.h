@@ -1,4 +1,4 @@
-// ReplicaTable: the data path's lookup table for one replicated pool:
+// ReplicaTable: the data path's lookup table for one quorum pool:
 // key -> slot -> members, owner, phase.
 //
 // The table is immutable. The control thread builds it from the committed ClusterMap, and workers
@@ -75,7 +75,7 @@ struct ReplicaSession {
 
 class ReplicaTable {
  public:
-  /// REQUIRES: `pool` is a replicated pool of `map`.
+  /// REQUIRES: `pool` is a quorum pool of `map`.
   static std::shared_ptr<const ReplicaTable> build(const ClusterMap& map, const Pool& pool);
 
   /// Returns the cluster id of the map that the table was built from.
@@ -83,7 +83,8 @@ class ReplicaTable {
   Index index() const { return index_; }
   PoolSerial pool() const { return pool_; }
   uint32_t replicas() const { return replicas_; }
-  /// Returns true if all proxies know the locks and the records of transactions (rules.h).
+  /// Returns true if all proxies know the locks and the records of transactions
+  /// (cluster_version.h).
   bool has_transactions() const { return has_transactions_; }
 
   /// Returns the upper 12 bits of XXH3 of the key or of its hash tag; see also record_keys.h.

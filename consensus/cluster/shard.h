@@ -1,10 +1,10 @@
-// Shard: one member of a pool's ring that several servers keep, as a primary and its followers.
+// Shard: one member of a pool's ring that several servers keep, as a primary and its replicas.
 //
 // The ring hashes the shard's name, whoever leads. The servers of a shard are the pool's backends
-// that name the shard (shard_name_of). A server that is neither primary nor follower waits for its
+// that name the shard (shard_name_of). A server that is neither primary nor replica waits for its
 // turn. Only SetShard changes who leads and who follows.
 //
-// Invariants: primary and followers are different servers of this shard; since <= view and
+// Invariants: primary and replicas are different servers of this shard; since <= view and
 // fence <= view; the index, the view and the fence never go back.
 #pragma once
 
@@ -20,14 +20,14 @@
 
 namespace quorate::cluster {
 
-/// The most servers of one shard: a primary, two followers, and one that replaces another.
+/// The most servers of one shard: a primary, two replicas, and one that replaces another.
 inline constexpr size_t kMaxShardServers = 4;
 
 /// The largest index and the largest view of a shard.
 inline constexpr uint32_t kMaxShardNumber = UINT32_MAX - 1;
 
-/// The beginning of the channels on which proxies publish at a primary and listen at a follower.
-inline constexpr std::string_view kEchoPrefix = "~q:e:";
+/// The beginning of the channels on which proxies publish at a primary and listen at a replica.
+inline constexpr std::string_view kAckChannelPrefix = "~q:e:";
 
 /// One process of a server. A server that has restarted is another ShardServer.
 struct ShardServer {
@@ -37,27 +37,27 @@ struct ShardServer {
   bool operator==(const ShardServer&) const = default;
 };
 
-enum class FollowerStage : uint8_t {
+enum class ReplicaStage : uint8_t {
   kJoining,  ///< it is being filled, and nobody waits for it
   kAwaited,  ///< replies of `all` wait for it, but it may lack older writes
-  kCounts,   ///< it has every acknowledged write of `all`, and so it may lead
+  kInSync,   ///< it has every acknowledged write of `all`, and so it may lead
 };
 
-constexpr const char* to_string(FollowerStage stage) {
+constexpr const char* to_string(ReplicaStage stage) {
   switch (stage) {
-    case FollowerStage::kJoining: return "joining";
-    case FollowerStage::kAwaited: return "awaited";
-    case FollowerStage::kCounts: return "counts";
+    case ReplicaStage::kJoining: return "joining";
+    case ReplicaStage::kAwaited: return "awaited";
+    case ReplicaStage::kInSync: return "in-sync";
   }
   return "?";
 }
 
-struct Follower {
+struct ShardReplica {
   ShardServer server;
-  FollowerStage stage = FollowerStage::kJoining;
+  ReplicaStage stage = ReplicaStage::kJoining;
   bool is_promotable = true;  ///< false with replica-priority 0
 
-  bool operator==(const Follower&) const = default;
+  bool operator==(const ShardReplica&) const = default;
 };
 
 /// The settings of a Redis server that the group may change while the server is in a shard.
@@ -86,10 +86,10 @@ struct Checkpoint {
 };
 
 /// A Redis server that the group has changed, and must change back when the server leaves.
-struct Enlisted {
-  /// The value of `spared_above` for a server whose data may be replaced.
-  static constexpr uint32_t kNotSpared = UINT32_MAX;
-  /// The value of `spared_after` if no server can have more of that view than the primary.
+struct ManagedServer {
+  /// The value of `protected_above` for a server whose data may be replaced.
+  static constexpr uint32_t kNotProtected = UINT32_MAX;
+  /// The value of `protected_after` if no server can have more of that view than the primary.
   static constexpr uint64_t kHasAllOfView = UINT64_MAX;
 
   /// The process that was admitted last. The backend may be gone.
@@ -98,9 +98,9 @@ struct Enlisted {
   ServerLimits own;     ///< the operator's settings
   /// The server is never emptied while it holds a view above this one: the primary began again
   /// from data of this view, so the server may have the only copy of later writes.
-  uint32_t spared_above = kNotSpared;
+  uint32_t protected_above = kNotProtected;
   /// The offset of that data. It decides about a server that holds the very same view.
-  uint64_t spared_after = kHasAllOfView;
+  uint64_t protected_after = kHasAllOfView;
   /// Not 0 while this process is a former primary that proxies with an older view may still use.
   uint32_t fence = 0;
   /// The unexpected_error_replies of this process that say nothing about its present data.
@@ -112,7 +112,7 @@ struct Enlisted {
   Checkpoint released{};        ///< set when this process may take writes again outside the shard
   std::string removed_shard{};  ///< the shard of a server that this shard only releases
 
-  bool operator==(const Enlisted&) const = default;
+  bool operator==(const ManagedServer&) const = default;
 };
 
 /// A primary has begun again from a file, or empty. A server with later data may have the only copy
@@ -128,22 +128,22 @@ struct Rollback {
 inline constexpr size_t kRollbacksKept = 8;
 
 /// The most entries of Shard::enlisted: the servers of the shard, and as many that have left.
-inline constexpr size_t kMaxEnlisted = 2 * kMaxShardServers;
+inline constexpr size_t kMaxManaged = 2 * kMaxShardServers;
 
 struct Shard {
   std::string name;    ///< hashed by the ring; unique within the pool
   uint32_t index = 1;  ///< grows with each change of the shard
-  /// Grows when the followers that are waited for change, and when another process leads. 0 until
+  /// Grows when the replicas that are waited for change, and when another process leads. 0 until
   /// the group's leader has opened the shard: it has seen the primary, and written the view there.
   uint32_t view = 0;
-  uint32_t since = 0;  ///< the view in which the primary took the lead; names its reign
+  uint32_t since = 0;  ///< the view in which the primary took the lead; names its primary term
   ShardServer primary;
-  std::vector<Follower> followers;
-  /// The follower to which the primary is handing the lead, or 0. Workers hold commands meanwhile.
-  BackendSerial heir{};
-  /// Redis only: the primary's replication id when a follower last began to count.
-  std::string history{};
-  std::vector<Enlisted> enlisted{};  ///< Redis only
+  std::vector<ShardReplica> replicas;
+  /// The replica to which the primary is handing the lead, or 0. Workers hold commands meanwhile.
+  BackendSerial failover_target{};
+  /// Redis only: the primary's replication id when a replica last began to count.
+  std::string replid{};
+  std::vector<ManagedServer> managed{};  ///< Redis only
   /// Redis only: the view of the last change that no proxy may miss, which is a new primary, a
   /// stronger consistency, or other owners of keys. The servers refuse proxies with an older view.
   uint32_t fence = 0;
@@ -160,18 +160,18 @@ struct Shard {
   std::vector<Rollback> rollbacks{};  ///< Redis only; the newest last
 
   bool is_open() const { return view != 0; }
-  const Follower* find_follower(BackendSerial backend) const {
+  const ShardReplica* find_replica(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
-        followers, [&](const Follower& follower) { return follower.server.backend == backend; });
-    return found == followers.end() ? nullptr : &*found;
+        replicas, [&](const ShardReplica& replica) { return replica.server.backend == backend; });
+    return found == replicas.end() ? nullptr : &*found;
   }
-  const Enlisted* find_enlisted(BackendSerial backend) const {
+  const ManagedServer* find_managed(BackendSerial backend) const {
     const auto found = std::ranges::find_if(
-        enlisted, [&](const Enlisted& one) { return one.server.backend == backend; });
-    return found == enlisted.end() ? nullptr : &*found;
+        managed, [&](const ManagedServer& one) { return one.server.backend == backend; });
+    return found == managed.end() ? nullptr : &*found;
   }
-  Enlisted* find_enlisted(BackendSerial backend) {
-    return const_cast<Enlisted*>(std::as_const(*this).find_enlisted(backend));
+  ManagedServer* find_managed(BackendSerial backend) {
+    return const_cast<ManagedServer*>(std::as_const(*this).find_managed(backend));
   }
   bool operator==(const Shard&) const = default;
 };

@@ -9,7 +9,7 @@
 namespace quorate::cluster {
 
 std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, const Pool& pool) {
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
   std::vector<BackendSerial> serials;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.rules.spare) continue;

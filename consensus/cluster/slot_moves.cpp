@@ -83,7 +83,7 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
                     SlotPhase expected) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.rules.versioned()) {
+  if (!pool->second.rules.is_quorum()) {
     return refuse(RefusalKind::kInvalid,
                   "pool " + pool->second.rules.name + " has no replicas, and so no slots");
   }

@@ -9,9 +9,9 @@ bool is_on_ring(const Backend& backend, const PoolRules& rules) {
   switch (backend.state) {
     case BackendState::kUp: return true;
     case BackendState::kEjected:
-      // The members of a replicated pool change by reconfiguration only.
-      return rules.versioned() || rules.on_eject != OnEject::kRehash;
-    case BackendState::kDraining: return rules.versioned();
+      // The members of a quorum pool change by reconfiguration only.
+      return rules.is_quorum() || rules.on_eject != OnEject::kRehash;
+    case BackendState::kDraining: return rules.is_quorum();
     case BackendState::kJoining:
     case BackendState::kRemoved: return false;
   }
@@ -30,7 +30,7 @@ BackendView view_of(const Backend& backend, const Backend& server, const PoolRul
                  .on_ring = is_on_ring(backend, rules),
                  .zone = backend.rules.zone};
   view.refuses = backend.state == BackendState::kEjected && view.member.on_ring &&
-                 &server == &backend && !rules.versioned();
+                 &server == &backend && !rules.is_quorum();
   return view;
 }
 
@@ -39,7 +39,7 @@ BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolRules& 
   BackendView view = view_of(primary, primary, rules);
   view.member.name = shard.name;
   // The keys stay while the lead moves.
-  if (primary.state == BackendState::kDraining || has_successor(map, shard)) {
+  if (primary.state == BackendState::kDraining || has_failover_target(map, shard)) {
     view.member.on_ring = primary.state != BackendState::kJoining;
     view.refuses = false;
   }

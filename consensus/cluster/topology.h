@@ -42,7 +42,7 @@ enum class Protocol : uint8_t { kRedis, kMemcached };
 
 enum class BackendState : uint8_t {
   kUp,
-  kEjected,   ///< commands fail or go elsewhere (OnEject); only a hint in a replicated pool
+  kEjected,   ///< commands fail or go elsewhere (OnEject); only a hint in a quorum pool
   kJoining,   ///< not on the ring yet: must pass health checks or be admitted
   kDraining,  ///< leaving: off the ring, but its data may still be read
   kRemoved,   ///< out of the pool, but still listed until a second RemoveBackend
@@ -55,7 +55,7 @@ struct BackendView {
   std::string address;     ///< the address of `server`
   Nonce incarnation;       ///< the incarnation of `server`
   BackendState state{};
-  ring::PlacementMember member;  ///< name, weight, zone, and whether it is on the ring
+  ring::RingNode member;  ///< name, weight, zone, and whether it is on the ring
   /// True if commands fail immediately: the backend is ejected, on the ring, and has no stand-in.
   bool refuses = false;
 

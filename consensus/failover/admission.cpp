@@ -18,33 +18,33 @@ std::string name_of(const Software& software) {
 }
 
 /// Returns true if the data of one server has come from the other, or both from a third.
-bool are_related(const Sighting& one, const Sighting& other) {
-  const auto is_shared = [&](const std::string& history) {
-    return !history.empty() && (history == other.history || history == other.former_history);
+bool are_related(const ServerState& one, const ServerState& other) {
+  const auto is_shared = [&](const std::string& replid) {
+    return !replid.empty() && (replid == other.replid || replid == other.former_replid);
   };
-  return is_shared(one.history) || is_shared(one.former_history);
+  return is_shared(one.replid) || is_shared(one.former_replid);
 }
 
-std::string advice_to_empty(const Sighting& server) {
+std::string advice_to_empty(const ServerState& server) {
   const bool needs_replicas = server.settings.limits.min_replicas != 0;
   return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
          (needs_replicas ? "set min-replicas-to-write to 0, " : "") +
          cluster::advice_to_flush(server.keys);
 }
 
-std::string objection_to_data(const cluster::Shard& shard, const Sighting& primary,
-                              cluster::BackendSerial backend, const Sighting& server) {
+std::string refusal_for_data(const cluster::Shard& shard, const ServerState& primary,
+                             cluster::BackendSerial backend, const ServerState& server) {
   if (server.keys == 0) return {};
   const std::string flush = advice_to_empty(server);
-  const cluster::Enlisted* known = shard.find_enlisted(backend);
-  if (is_spared(shard, backend, server)) {
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (is_protected(shard, backend, server)) {
     return "has keys that its primary lost in a restart: " + flush;
   }
   if (known != nullptr && (has_data_of_shard(*known, server) ||
                            (!known->released.is_set && are_related(primary, server)))) {
     return {};
   }
-  if (server.is_replica && server.history == primary.history) return {};
+  if (server.is_replica && server.replid == primary.replid) return {};
   if (server.view > shard.view) {
     return "has keys of a newer view than this shard has reached, so they may be newer than the "
            "primary's: " +
@@ -63,14 +63,14 @@ std::string objection_to_data(const cluster::Shard& shard, const Sighting& prima
 
 }  // namespace
 
-uint64_t offset_of_data(const Sighting& server) {
+uint64_t offset_of_data(const ServerState& server) {
   // A server that loads a snapshot as a primary begins a new stream, and its expired keys move on.
   const uint64_t offset = server.is_replica ? server.offset : server.former_end;
   return offset > 1 ? offset : 0;
 }
 
-bool is_spared(const cluster::Shard& shard, cluster::BackendSerial backend,
-               const Sighting& server) {
+bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
+                  const ServerState& server) {
   if (server.keys == 0) return false;
   const uint64_t offset = offset_of_data(server);
   const bool is_later = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
@@ -79,23 +79,24 @@ bool is_spared(const cluster::Shard& shard, cluster::BackendSerial backend,
                ? server.view != 0 && offset == 0 && server.appends && server.keys > one.keys
                : server.view > one.to_view && server.view <= one.from_view;
   });
-  const cluster::Enlisted* known = shard.find_enlisted(backend);
-  if (is_later || known == nullptr || known->spared_above == cluster::Enlisted::kNotSpared)
+  const cluster::ManagedServer* known = shard.find_managed(backend);
+  if (is_later || known == nullptr ||
+      known->protected_above == cluster::ManagedServer::kNotProtected)
     return is_later;
-  if (server.view == 0 || server.view > known->spared_above) return true;
-  if (server.view < known->spared_above ||
-      known->spared_after == cluster::Enlisted::kHasAllOfView) {
+  if (server.view == 0 || server.view > known->protected_above) return true;
+  if (server.view < known->protected_above ||
+      known->protected_after == cluster::ManagedServer::kHasAllOfView) {
     return false;
   }
-  return offset == 0 ? server.appends : offset > known->spared_after;
+  return offset == 0 ? server.appends : offset > known->protected_after;
 }
 
-bool has_data_of_shard(const cluster::Enlisted& known, const Sighting& server) {
+bool has_data_of_shard(const cluster::ManagedServer& known, const ServerState& server) {
   // A released server may have been emptied and used for something else.
   return server.view != 0 || (server.run_id == known.server.run_id && !known.released.is_set);
 }
 
-bool has_apply_errors(const cluster::Enlisted* known, const Sighting& server) {
+bool has_apply_errors(const cluster::ManagedServer* known, const ServerState& server) {
   if (mutated(cluster::ShardMutation::kIgnoreApplyErrors)) return false;
   if (known != nullptr && known->server.run_id == server.run_id) {
     return server.apply_errors > known->apply_errors;
@@ -103,7 +104,7 @@ bool has_apply_errors(const cluster::Enlisted* known, const Sighting& server) {
   return server.is_replica && server.apply_errors != 0;
 }
 
-std::string objection_to_software(const Sighting& primary, const Sighting& server) {
+std::string refusal_for_software(const ServerState& primary, const ServerState& server) {
   constexpr const char* kEffect = ", so it could not apply all that the primary sends";
   const Software& needed = primary.software;
   const Software& own = server.software;
@@ -133,7 +134,7 @@ std::string objection_to_software(const Sighting& primary, const Sighting& serve
   return {};
 }
 
-std::string objection_to_memory(const Settings& primary, const Settings& server) {
+std::string refusal_for_memory(const ServerConfig& primary, const ServerConfig& server) {
   if (server.max_memory == 0) return {};
   const uint64_t needed = primary.max_memory - primary.max_memory / 100 * kMemoryTolerancePercent;
   if (primary.max_memory == 0 || server.max_memory < needed) {
@@ -147,8 +148,8 @@ std::string objection_to_memory(const Settings& primary, const Settings& server)
          primary.policy + ")";
 }
 
-std::string objection_to_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
-                              const Sighting& server) {
+std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
+                             const ServerState& server) {
   for (const auto& [serial, other] : map.backends) {
     // An ejected backend may be a former address of the server.
     if (serial == backend || other.state == cluster::BackendState::kEjected ||
@@ -156,15 +157,15 @@ std::string objection_to_twin(const cluster::ClusterMap& map, cluster::BackendSe
       continue;
     }
     const cluster::Shard* shard = cluster::shard_of(map, other);
-    const bool leads = shard != nullptr && shard->primary.backend == serial &&
-                       shard->primary.run_id == server.run_id;
-    if (!leads && !other.run_id.starts_with(server.run_id)) continue;
+    const bool is_primary = shard != nullptr && shard->primary.backend == serial &&
+                            shard->primary.run_id == server.run_id;
+    if (!is_primary && !other.run_id.starts_with(server.run_id)) continue;
     return "is the same server as " + map.pools.at(other.pool).rules.name + "/" + other.rules.name;
   }
   return {};
 }
 
-std::string objection_to_role(const Sighting& server) {
+std::string refusal_for_role(const ServerState& server) {
   if (server.is_cluster) return "runs with cluster-enabled yes";
   if (server.has_sentinel) {
     return "is managed by a Sentinel, which would undo a failover: remove it there (SENTINEL "
@@ -173,25 +174,25 @@ std::string objection_to_role(const Sighting& server) {
   return {};
 }
 
-std::string objection_to_join(const cluster::Shard& shard, const Sighting& primary,
-                              cluster::BackendSerial backend, const Sighting& server) {
+std::string refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
+                             cluster::BackendSerial backend, const ServerState& server) {
   if (server.run_id == primary.run_id) return "is the same server as its primary";
-  if (auto words = objection_to_role(server); !words.empty()) return words;
+  if (auto words = refusal_for_role(server); !words.empty()) return words;
   if (!server.capabilities.refusal.empty()) return server.capabilities.refusal;
-  if (!server.complaint.empty()) return "refuses " + server.complaint;
-  if (auto words = objection_to_role(primary); !words.empty()) return "has a primary that " + words;
+  if (!server.first_error.empty()) return "refuses " + server.first_error;
+  if (auto words = refusal_for_role(primary); !words.empty()) return "has a primary that " + words;
   if (const std::string& words = primary.capabilities.refusal; !words.empty()) {
     return "has a primary that " + words;
   }
-  if (!primary.complaint.empty()) return "has a primary that refuses " + primary.complaint;
-  if (auto words = objection_to_data(shard, primary, backend, server); !words.empty()) return words;
-  if (auto words = objection_to_software(primary, server); !words.empty()) return words;
-  if (server.is_replica && has_apply_errors(shard.find_enlisted(backend), server)) {
+  if (!primary.first_error.empty()) return "has a primary that refuses " + primary.first_error;
+  if (auto words = refusal_for_data(shard, primary, backend, server); !words.empty()) return words;
+  if (auto words = refusal_for_software(primary, server); !words.empty()) return words;
+  if (server.is_replica && has_apply_errors(shard.find_managed(backend), server)) {
     return "has skipped replicated commands that it could not run (unexpected_error_replies in "
            "INFO; its log names them): remove the cause, then restart it or send it CONFIG "
            "RESETSTAT";
   }
-  return objection_to_memory(primary.settings, server.settings);
+  return refusal_for_memory(primary.settings, server.settings);
 }
 
 }  // namespace quorate::failover

@@ -17,85 +17,85 @@ constexpr std::chrono::milliseconds kWhileReplicating{5};
 
 }  // namespace
 
-void Fencing::step(Desk& desk) {
-  const cluster::Shard& shard = desk.shard();
+void Fencing::step(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
   std::erase_if(attempts_, [&](const auto& entry) {
-    return !shard.find_enlisted(entry.first) && entry.first != shard.primary.backend;
+    return !shard.find_managed(entry.first) && entry.first != shard.primary.backend;
   });
-  if (shard.is_fencing && cluster::has_followers(desk.pool().rules.consistency))
-    fence_primary(desk);
-  for (const cluster::Enlisted& one : shard.enlisted) {
-    if (one.fence != 0) fence_former_primary(desk, one);
+  if (shard.is_fencing && cluster::has_shard_replicas(servers.pool().rules.consistency))
+    fence_primary(servers);
+  for (const cluster::ManagedServer& one : shard.managed) {
+    if (one.fence != 0) fence_former_primary(servers, one);
   }
 }
 
-void Fencing::fence_primary(Desk& desk) {
-  const cluster::Shard& shard = desk.shard();
+void Fencing::fence_primary(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial backend = shard.primary.backend;
-  const Sighting* primary = desk.sound_primary();
+  const ServerState* primary = servers.sound_primary();
   if (primary == nullptr || primary->view == 0 || primary->mark.fence != shard.fence) return;
-  Attempt* attempt = end_connections(desk, backend, *primary, shard.fence);
+  Attempt* attempt = end_connections(servers, backend, *primary, shard.fence);
   if (attempt == nullptr) return;
   // What was acknowledged by the older consistency must reach the replicas, too.
   if (!attempt->offset) {
-    if (desk.sound_primary(attempt->ended) == nullptr) return desk.hurry(backend);
+    if (servers.sound_primary(attempt->ended) == nullptr) return servers.hurry(backend);
     attempt->offset = primary->offset;
   }
-  for (const cluster::Follower& follower : shard.followers) {
-    if (follower.stage == cluster::FollowerStage::kJoining ||
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    if (replica.stage == cluster::ReplicaStage::kJoining ||
         mutated(cluster::ShardMutation::kFenceWithoutReplicas)) {
       continue;
     }
-    const Sighting* seen = desk.seen(follower.server.backend);
-    if (seen == nullptr || seen->history != primary->history || seen->offset < *attempt->offset) {
-      return desk.hurry(follower.server.backend, kWhileReplicating);
+    const ServerState* seen = servers.seen(replica.server.backend);
+    if (seen == nullptr || seen->replid != primary->replid || seen->offset < *attempt->offset) {
+      return servers.hurry(replica.server.backend, kWhileReplicating);
     }
   }
   cluster::Shard next = shard;
   next.is_fencing = false;
-  desk.propose(std::move(next));
+  servers.propose(std::move(next));
 }
 
-void Fencing::fence_former_primary(Desk& desk, const cluster::Enlisted& one) {
+void Fencing::fence_former_primary(ShardServers& servers, const cluster::ManagedServer& one) {
   const cluster::BackendSerial backend = one.server.backend;
-  const Sighting* seen = desk.seen(backend);
+  const ServerState* seen = servers.seen(backend);
   if (seen == nullptr) return;
   if (seen->run_id == one.server.run_id && !seen->is_foreign &&
       !mutated(cluster::ShardMutation::kReleaseWithoutFence)) {
-    if (seen->hides_view || seen->is_handing_over) return;
+    if (seen->hides_view || seen->is_switching_over) return;
     // Proxies refuse a server without a mark, too. A replica gets the fence from its primary.
     if (seen->view != 0 && seen->mark.fence < one.fence) {
-      const bool joins = desk.shard().find_follower(backend) != nullptr;
+      const bool joins = servers.shard().find_replica(backend) != nullptr;
       if (seen->is_replica || joins || !refuses_writes(*seen)) return;
       cluster::DataMark mark = seen->mark;
       mark.fence = one.fence;
-      if (desk.confirm_leadership(backend)) desk.order(backend, WriteView{mark});
+      if (servers.confirm_leadership(backend)) servers.command(backend, WriteView{mark});
       return;
     }
-    if (end_connections(desk, backend, *seen, one.fence) == nullptr) return;
+    if (end_connections(servers, backend, *seen, one.fence) == nullptr) return;
   }
-  cluster::Shard next = desk.shard();
-  next.find_enlisted(backend)->fence = 0;
-  desk.propose(std::move(next));
+  cluster::Shard next = servers.shard();
+  next.find_managed(backend)->fence = 0;
+  servers.propose(std::move(next));
 }
 
-Fencing::Attempt* Fencing::end_connections(Desk& desk, cluster::BackendSerial backend,
-                                           const Sighting& seen, uint32_t fence) {
+Fencing::Attempt* Fencing::end_connections(ShardServers& servers, cluster::BackendSerial backend,
+                                           const ServerState& seen, uint32_t fence) {
   Attempt& attempt = attempts_[backend];
-  if (attempt.fence != fence) attempt = {fence, desk.moment(), desk.now()};
+  if (attempt.fence != fence) attempt = {fence, servers.tick(), servers.now()};
   if (attempt.ended != 0) return &attempt;
-  const bool is_listed = seen.outdated && desk.seen(backend, attempt.marked) != nullptr;
-  if ((is_listed && seen.outdated->empty()) || desk.is_done(backend, attempt.killed) ||
+  const bool is_listed = seen.outdated && servers.seen(backend, attempt.marked) != nullptr;
+  if ((is_listed && seen.outdated->empty()) || servers.is_done(backend, attempt.killed) ||
       mutated(cluster::ShardMutation::kFenceWithoutKill)) {
-    attempt.ended = desk.moment();
+    attempt.ended = servers.tick();
     return &attempt;
   }
-  if (is_listed && desk.now() - attempt.marked_at >= kTimeToLearn) {
-    if (const Moment order = desk.order(backend, KillClients{*seen.outdated}))
-      attempt.killed = order;
-  } else if (desk.now() >= attempt.next_list && desk.list_clients(backend, fence)) {
+  if (is_listed && servers.now() - attempt.marked_at >= kTimeToLearn) {
+    if (const LogicalTime command = servers.command(backend, KillClients{*seen.outdated}))
+      attempt.killed = command;
+  } else if (servers.now() >= attempt.next_list && servers.list_clients(backend, fence)) {
     const bool may_be_refused = !seen.capabilities.warning.empty();
-    attempt.next_list = desk.now() + (may_be_refused ? kTimeToLearn : kBetweenLists);
+    attempt.next_list = servers.now() + (may_be_refused ? kTimeToLearn : kBetweenLists);
   }
   return nullptr;
 }

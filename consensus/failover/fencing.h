@@ -10,37 +10,37 @@
 // A connection that the list lacks reads the mark after the fence was raised. So afterwards every
 // worker that can use the server knows the change.
 //
-// The primary is fenced while Shard::is_fencing. A former primary is fenced while Enlisted::fence,
-// and refuses writes meanwhile (upkeep.h).
+// The primary is fenced while Shard::is_fencing. A former primary is fenced while
+// ManagedServer::fence, and refuses writes meanwhile (upkeep.h).
 #pragma once
 
 #include <map>
 #include <optional>
 
-#include "consensus/failover/desk.h"
+#include "consensus/failover/shard_servers.h"
 
 namespace quorate::failover {
 
 class Fencing {
  public:
-  void step(Desk& desk);
+  void step(ShardServers& servers);
 
  private:
   struct Attempt {
     uint32_t fence = 0;
-    Moment marked = 0;  // when the mark was first seen with the fence
+    LogicalTime marked = 0;  // when the mark was first seen with the fence
     base::Instant marked_at{};
     base::Instant next_list{};
-    Moment killed = 0;
-    Moment ended = 0;                  // from here on, no outdated worker has a connection
+    LogicalTime killed = 0;
+    LogicalTime ended = 0;             // from here on, no outdated worker has a connection
     std::optional<uint64_t> offset{};  // the primary's, after `ended`
   };
 
-  void fence_primary(Desk& desk);
-  void fence_former_primary(Desk& desk, const cluster::Enlisted& one);
+  void fence_primary(ShardServers& servers);
+  void fence_former_primary(ShardServers& servers, const cluster::ManagedServer& one);
   /// Returns nullptr until no outdated worker has a connection. REQUIRES: the mark keeps them out.
-  Attempt* end_connections(Desk& desk, cluster::BackendSerial backend, const Sighting& seen,
-                           uint32_t fence);
+  Attempt* end_connections(ShardServers& servers, cluster::BackendSerial backend,
+                           const ServerState& seen, uint32_t fence);
 
   std::map<cluster::BackendSerial, Attempt> attempts_;
 };

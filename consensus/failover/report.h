@@ -12,18 +12,18 @@ namespace quorate::failover {
 
 struct Lag {
   uint64_t bytes = 0;
-  base::Duration time{};  ///< the age of the oldest offset of the primary that the follower lacks
+  base::Duration time{};  ///< the age of the oldest offset of the primary that the replica lacks
 };
 
 struct ServerReport {
   /// Why the server does not follow or lead, or why its last join failed; else empty. The words
   /// continue the server's name, and stay the same while the reason does.
-  std::string obstacle;
+  std::string join_refusal;
   uint32_t failed_joins = 0;                  ///< in a row
   base::Instant next_attempt = base::kNever;  ///< kNever unless a failed join waits
-  cluster::DataMark foreign{};                ///< see Obstacle
+  cluster::DataMark foreign{};                ///< see JoinRefusal
   std::string warning{};
-  std::optional<Lag> lag{};  ///< only for a follower whose link is up
+  std::optional<Lag> lag{};  ///< only for a replica whose link is up
 };
 
 }  // namespace quorate::failover

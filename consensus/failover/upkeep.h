@@ -3,22 +3,22 @@
 // own settings back. Each function compares sightings with the map, and keeps no state.
 #pragma once
 
-#include "consensus/failover/desk.h"
-#include "consensus/failover/trail.h"
+#include "consensus/failover/offset_history.h"
+#include "consensus/failover/shard_servers.h"
 
 namespace quorate::failover {
 
 /// Records in `next` that the process `seen` is admitted, with its own settings if it is new.
-void enlist(const Desk& desk, cluster::Shard& next, cluster::BackendSerial backend,
-            const Sighting& seen);
+void begin_managing(const ShardServers& servers, cluster::Shard& next,
+                    cluster::BackendSerial backend, const ServerState& seen);
 
 /// Returns true if the server has the setting by which the cluster makes it refuse all writes.
-bool refuses_writes(const Sighting& seen);
+bool refuses_writes(const ServerState& seen);
 
 /// Writes the map's view at the primary, or raises the map's view to the primary's.
-void keep_view(Desk& desk);
+void keep_view(ShardServers& servers);
 
 /// Corrects the settings of all enlisted servers, and releases those that have left.
-void keep_servers(Desk& desk, const Trail& trail);
+void keep_servers(ShardServers& servers, const OffsetHistory& offsets);
 
 }  // namespace quorate::failover

@@ -80,7 +80,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   }
   map_changed_ = true;
   if (leads_ && entry.term == term_ && std::holds_alternative<cluster::FoundCluster>(*change)) {
-    census_.on_founded();
+    versions_.on_founded();
   }
   if (const auto* end = std::get_if<cluster::EndSession>(&change.value())) {
     // A process that has left must not open a new session, which would get slots again.
@@ -88,7 +88,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
     if (is_own && end->cause == cluster::SessionEnd::kLeft) process_.wants_session = false;
   }
   if (const auto* renewal = std::get_if<cluster::RenewLease>(&change.value())) {
-    jury_.renewed(renewal->lease, now_);
+    ejection_vote_.renewed(renewal->lease, now_);
   } else {
     events_.push_back(event_of_change(EventKind::kApplied, text, *change));
   }
@@ -99,8 +99,8 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
 
 void Group::State::watch_map() {
   if (is_voter()) detector_.follow(map_, now_);
-  if (leads_) jury_.follow(map_, now_);
-  deliberate_wanted_ = true;
+  if (leads_) ejection_vote_.follow(map_, now_);
+  decision_wanted_ = true;
   const cluster::Session* own = outdated_ ? nullptr : map_.find_session(process_.nonce);
   if (own != nullptr && own->member != self_) own = nullptr;  // an observer has copied the nonce
   const SessionId before = std::exchange(session_, own == nullptr ? SessionId{} : own->id);

@@ -5,7 +5,7 @@
 // the table of its voter.
 //
 // The table is advice: it chooses who holds a role, and what a proxy reports about itself. No
-// guarantee of consistency depends on it. The table is empty until the cluster uses rules 3.
+// guarantee of consistency depends on it. The table is empty until the cluster uses version 3.
 #pragma once
 
 #include <algorithm>

@@ -80,8 +80,8 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
     watch.failure.clear();
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
     if (watch.answers == watch.rules.readmit_count) {
-      news_.push_back(
-          {EventKind::kOpinion, watch.address + " passes its health checks", Condition::kHealthy});
+      news_.push_back({EventKind::kHealthCheck, watch.address + " passes its health checks",
+                       Condition::kHealthy});
     }
     return;
   }
@@ -90,7 +90,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.failure = result.failure;
   if (watch.failures >= 2 * multiplier_) watch.is_unreached = true;
   if (watch.failures == watch.rules.count) {
-    news_.push_back({EventKind::kOpinion,
+    news_.push_back({EventKind::kHealthCheck,
                      watch.address + " fails its health checks: " + watch.failure,
                      Condition::kUnhealthy});
   }
@@ -120,14 +120,14 @@ void Detector::on_time(Instant now) {
   }
 }
 
-std::vector<Sight> Detector::sights(Instant now) const {
-  std::vector<Sight> sights;
+std::vector<ProbeSummary> Detector::summaries(Instant now) const {
+  std::vector<ProbeSummary> summaries;
   for (const auto& [serial, watch] : watches_) {
     if (!watch.probed) continue;
-    sights.push_back(
+    summaries.push_back(
         {serial, watch.failures / multiplier_, watch.answers, now - watch.seen, watch.run_id});
   }
-  return sights;
+  return summaries;
 }
 
 void Detector::describe(LinkState& state) const {

@@ -1,5 +1,5 @@
 // Detector: one voter's health checks. The Detector schedules probes and counts each backend's
-// consecutive replies and failures. The Jury, on the leader, draws the conclusions.
+// consecutive replies and failures. The EjectionVote, on the leader, draws the conclusions.
 //
 // A probe fails if it times out, unless the prober reports it as undecided (the backend may be busy
 // or restarting). An undecided probe counts neither way. Failures of client traffic do not count
@@ -26,7 +26,7 @@ class Detector {
   void follow(const cluster::ClusterMap& map, Instant now);
   /// Stops all probing.
   void rest();
-  /// Makes sights() report one failure for each `multiplier` failed probes (local_health.h).
+  /// Makes summaries() report one failure for each `multiplier` failed probes (local_health.h).
   void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 
   void on_result(const ProbeResult& result, Instant now);
@@ -40,7 +40,7 @@ class Detector {
   std::vector<Event> take_news() { return std::exchange(news_, {}); }
 
   /// Returns the results for the backends that have been probed at least once.
-  std::vector<Sight> sights(Instant now) const;
+  std::vector<ProbeSummary> summaries(Instant now) const;
   std::vector<BackendStatus> status() const;
   /// Sets the backends of `state`.
   void describe(LinkState& state) const;

@@ -17,7 +17,7 @@ bool is_structural(const cluster::Change& change) {
   return is_one_of<cluster::FoundCluster, cluster::AddMember, cluster::RemoveMember,
                    cluster::DefinePool, cluster::RemovePool, cluster::AddBackend,
                    cluster::RemoveShard, cluster::DismissBackend, cluster::ThawSlots,
-                   cluster::Recover, cluster::RaiseRules, cluster::ExcludeOwners>(change);
+                   cluster::Recover, cluster::RaiseVersion, cluster::ExcludeOwners>(change);
 }
 
 }  // namespace
@@ -30,7 +30,7 @@ Event event_of_change(EventKind kind, std::string text, const cluster::Change& c
   const auto* ejection = std::get_if<cluster::EjectBackend>(&change);
   if (ejection != nullptr && kind == EventKind::kApplied) {
     event.ejected = ejection->backend;
-    event.witnesses = ejection->witnesses;
+    event.agreeing_voters = ejection->agreeing_voters;
   }
   const auto* end = std::get_if<cluster::EndSession>(&change);
   if (end != nullptr && kind == EventKind::kApplied && end->cause == cluster::SessionEnd::kLeft) {

@@ -9,10 +9,10 @@
 namespace quorate::group {
 namespace {
 
-constexpr Duration kLeastInterval = std::chrono::milliseconds(10);
-constexpr Duration kMostInterval = std::chrono::seconds(60);
+constexpr Duration kMinInterval = std::chrono::milliseconds(10);
+constexpr Duration kMaxInterval = std::chrono::seconds(60);
 /// An observer is disconnected after this many intervals of silence.
-constexpr int kObserverPatience = 20;
+constexpr int kObserverTimeoutIntervals = 20;
 
 Bytes shared(const VoterMessage& message) {
   return std::make_shared<const std::string>(encode(message));
@@ -46,9 +46,9 @@ void Feed::on_connected(ConnectionId connection, const cluster::Program& program
   Observer& observer = observers_[connection];
   observer = Observer{};
   observer.program = program;
-  observer.heard = observer.last_beat = now;
-  observer.interval = options_.follow_interval;
-  next_beat_ = std::min(next_beat_, now + observer.interval * kObserverPatience);
+  observer.heard = observer.last_keepalive = now;
+  observer.interval = options_.keepalive_interval;
+  next_keepalive_ = std::min(next_keepalive_, now + observer.interval * kObserverTimeoutIntervals);
   if (observers_.size() > options_.max_observers) close(connection, Goodbye::Reason::kTooMany);
 }
 
@@ -65,7 +65,7 @@ void Feed::part(Goodbye::Reason reason) {
   while (!observers_.empty()) close(observers_.begin()->first, reason);
 }
 
-void Feed::forgive(Duration gap) {
+void Feed::extend_timeouts(Duration gap) {
   for (auto& [id, observer] : observers_) observer.heard += gap;
 }
 
@@ -90,16 +90,16 @@ bool Feed::subscribe(ConnectionId connection, const Subscribe& message,
   }
   observer.subscribed = true;
   observer.name = message.name;
-  observer.interval = std::clamp(message.interval, kLeastInterval, kMostInterval);
+  observer.interval = std::clamp(message.interval, kMinInterval, kMaxInterval);
   observer.heard = now;
-  observer.last_beat = now - observer.interval;  // the first Beat is due
+  observer.last_keepalive = now - observer.interval;  // the first Keepalive is due
   // An index is valid only within its generation. An observer that is ahead waits for this voter.
   const bool known = message.index > 0 && message.generation == map.generation &&
                      message.cluster == map.cluster && message.index >= base_;
   observer.next = known ? message.index + 1 : 0;
   observer.confirmed_index = message.index;
   ready_.insert(connection);
-  next_beat_ = std::min(next_beat_, now);
+  next_keepalive_ = std::min(next_keepalive_, now);
   return true;
 }
 
@@ -135,7 +135,7 @@ void Feed::pump(const cluster::ClusterMap& map, const Leadership& leadership, In
     }
   }
   ready_.clear();
-  if (now >= next_beat_ || leadership != told_) beat(leadership, now);
+  if (now >= next_keepalive_ || leadership != told_) send_keepalives(leadership, now);
   told_ = leadership;
 }
 
@@ -197,25 +197,25 @@ const Feed::Message& Feed::changes_from(Index first) {
   return message;
 }
 
-void Feed::beat(const Leadership& leadership, Instant now) {
-  const Bytes bytes = shared(Beat{last(), leadership.term, leadership.leader});
-  next_beat_ = base::kNever;
+void Feed::send_keepalives(const Leadership& leadership, Instant now) {
+  const Bytes bytes = shared(Keepalive{last(), leadership.term, leadership.leader});
+  next_keepalive_ = base::kNever;
   std::vector<ConnectionId> silent;
   for (auto& [id, observer] : observers_) {
-    const Instant patience = observer.heard + observer.interval * kObserverPatience;
-    if (now > patience) silent.push_back(id);
-    next_beat_ = std::min(next_beat_, patience + Duration(1));
+    const Instant deadline = observer.heard + observer.interval * kObserverTimeoutIntervals;
+    if (now > deadline) silent.push_back(id);
+    next_keepalive_ = std::min(next_keepalive_, deadline + Duration(1));
     if (!observer.subscribed) continue;
-    if (now >= observer.last_beat + observer.interval || leadership != told_) {
+    if (now >= observer.last_keepalive + observer.interval || leadership != told_) {
       sent_.push_back({id, bytes});
-      observer.last_beat = now;
+      observer.last_keepalive = now;
     }
-    next_beat_ = std::min(next_beat_, observer.last_beat + observer.interval);
+    next_keepalive_ = std::min(next_keepalive_, observer.last_keepalive + observer.interval);
   }
   // Batch the beats, so that not every observer's deadline causes a pass over all observers.
-  next_beat_ = std::max(next_beat_, now + kLeastInterval);
+  next_keepalive_ = std::max(next_keepalive_, now + kMinInterval);
   for (const ConnectionId id : silent) close(id, Goodbye::Reason::kProtocol);
-  if (observers_.empty()) next_beat_ = base::kNever;
+  if (observers_.empty()) next_keepalive_ = base::kNever;
 }
 
 // ---- Link states.
@@ -228,7 +228,7 @@ void Feed::on_health(ConnectionId connection, HealthSummary health) {
 void Feed::share(const std::shared_ptr<const Connectivity>& table) {
   Bytes bytes;
   for (auto& [id, observer] : observers_) {
-    if (!observer.subscribed || observer.program.rules < 3) continue;
+    if (!observer.subscribed || observer.program.cluster_version < 3) continue;
     if (std::exchange(observer.table, table) == table) continue;
     if (bytes == nullptr) {
       Advertisements message;
@@ -257,8 +257,8 @@ std::vector<ObserverHealth> Feed::health() const {
 
 // ---- For reports.
 
-std::vector<Heard> Feed::sessions(Instant now) const {
-  std::vector<Heard> sessions;
+std::vector<SessionContact> Feed::sessions(Instant now) const {
+  std::vector<SessionContact> sessions;
   for (const auto& [id, observer] : observers_) {
     if (observer.session == SessionId{}) continue;
     sessions.push_back({observer.session, now - observer.heard, observer.confirmed_index});
@@ -267,10 +267,10 @@ std::vector<Heard> Feed::sessions(Instant now) const {
 }
 
 std::vector<Cohort> Feed::cohorts() const {
-  std::map<std::pair<cluster::RulesVersion, std::string_view>, Cohort> by_program;
+  std::map<std::pair<cluster::ClusterVersion, std::string_view>, Cohort> by_program;
   for (const auto& [id, observer] : observers_) {
     if (!observer.subscribed) continue;
-    Cohort& cohort = by_program[{observer.program.rules, observer.program.release}];
+    Cohort& cohort = by_program[{observer.program.cluster_version, observer.program.release}];
     if (cohort.count++ == 0) {
       cohort.program = observer.program;
       // The name goes to an operator's terminal.

@@ -1,8 +1,10 @@
 // Feed: sends a voter's map to its observers. An observer first gets a snapshot, unless its map is
 // recent enough, and then every change.
 //
-//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and a Beat per interval:
-//        └── has the map of an index that is still kept ──▲             only Beats name the leader
+//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and a Keepalive per
+//   interval:
+//        └── has the map of an index that is still kept ──▲             only Keepalives name the
+//        leader
 //
 // Sending pauses while an observer has too many unconfirmed messages. If the entries that it lacks
 // are dropped meanwhile, the observer gets a new snapshot. So a slow observer costs a bounded queue
@@ -44,7 +46,7 @@ class Feed {
   /// Ends all connections.
   void part(Goodbye::Reason reason);
   /// Extends the observers' timeouts by `gap`, a time during which this process was stalled.
-  void forgive(Duration gap);
+  void extend_timeouts(Duration gap);
 
   /// The term and the leader, as this voter knows them.
   struct Leadership {
@@ -54,7 +56,7 @@ class Feed {
   };
   /// Queues all messages that are due.
   void pump(const cluster::ClusterMap& map, const Leadership& leadership, Instant now);
-  Instant next_deadline() const { return next_beat_; }
+  Instant next_deadline() const { return next_keepalive_; }
 
   std::vector<ObserverEnvelope> take_sent() { return std::exchange(sent_, {}); }
   std::vector<ConnectionId> take_closed() { return std::exchange(closed_, {}); }
@@ -67,7 +69,7 @@ class Feed {
 
   /// Returns LinkState::observers.
   std::vector<ObserverHealth> health() const;
-  std::vector<Heard> sessions(Instant now) const;
+  std::vector<SessionContact> sessions(Instant now) const;
   std::vector<Cohort> cohorts() const;
   std::vector<ObserverStatus> status() const;
 
@@ -89,7 +91,7 @@ class Feed {
     uint64_t confirmed = 0;  ///< the number of those messages that the observer has confirmed
     Index confirmed_index = 0;
     Instant heard{};
-    Instant last_beat{};
+    Instant last_keepalive{};
     HealthSummary health;
     std::shared_ptr<const Connectivity> table;  ///< the last one that was sent
   };
@@ -101,7 +103,7 @@ class Feed {
   void close(ConnectionId connection, Goodbye::Reason reason);
   void begin_snapshot(Observer& observer, const cluster::ClusterMap& map);
   void pump_one(ConnectionId id, Observer& observer, const cluster::ClusterMap& map);
-  void beat(const Leadership& leadership, Instant now);
+  void send_keepalives(const Leadership& leadership, Instant now);
   const Message& changes_from(Index first);
   Index last() const { return base_ + log_.size(); }
 
@@ -114,7 +116,7 @@ class Feed {
   std::shared_ptr<const Snapshot> snapshot_;
   bool all_ready_ = false;
   std::set<ConnectionId> ready_;
-  Instant next_beat_ = base::kNever;
+  Instant next_keepalive_ = base::kNever;
   Leadership told_;  ///< the value last sent to all observers
   bool news_ = false;
   std::vector<ObserverEnvelope> sent_;

@@ -16,7 +16,7 @@ void Group::State::set_health(HealthSummary health) { health_ = std::move(health
 /// A member that has just started learns the cluster's rules from the leader. If it is cut off from
 /// the leader, the link states of the others show that the rules have them.
 bool Group::State::floods() const {
-  return (map_.rules >= 3 || has_heard_link_states_) && !outdated_ &&
+  return (map_.cluster_version >= 3 || has_heard_link_states_) && !outdated_ &&
          raft_.configuration().contains(self_);
 }
 
@@ -30,11 +30,11 @@ void Group::State::flood() {
   const auto bytes = std::make_shared<const std::string>(encode(MemberMessage(std::move(message))));
   for (const MemberId id : raft_.configuration().members()) {
     if (id == self_) continue;
-    const cluster::Program* program = census_.program_of(id);
+    const cluster::Program* program = versions_.program_of(id);
     if (!link_states_.is_connected(id, now_) || program == nullptr) {
       // Every release ignores this message, and learns from it which program this member runs.
-      send(id, Report{});
-    } else if (program->rules >= 3) {
+      send(id, HealthReport{});
+    } else if (program->cluster_version >= 3) {
       to_members_.push_back({id, bytes});
     }
   }
@@ -52,9 +52,9 @@ void Group::State::flood() {
 }
 
 void Group::State::tell_stored_indexes(MemberId to) {
-  const cluster::Program* program = census_.program_of(to);
+  const cluster::Program* program = versions_.program_of(to);
   Advertisements message{{}, stored_.all()};
-  if (!message.stored.empty() && program != nullptr && program->rules >= 3)
+  if (!message.stored.empty() && program != nullptr && program->cluster_version >= 3)
     send(to, std::move(message));
 }
 

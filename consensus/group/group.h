@@ -2,12 +2,12 @@
 //
 //   members' messages ─┐                              ┌─► messages to members, persist orders
 //   observers' bytes ──┤   raft::Raft ─► ClusterMap ──┼─► changes to observers, the map to publish
-//   probes' results ───┤   Detector ─► reports ─► Jury├─► probes wanted
+//   probes' results ───┤   Detector ─► reports ─► EjectionVote├─► probes wanted
 //   requests, time ────┘                              └─► ends of requests, events
 //
 // The Group applies committed entries, feeds them to observers, forwards requests to the leader,
-// orders probes, and reports their results to the leader. On the leader, the Jury turns the reports
-// of all voters into proposals. Only a committed change ejects a backend or ends a session.
+// orders probes, and reports their results to the leader. On the leader, the EjectionVote turns the
+// reports of all voters into proposals. Only a committed change ejects a backend or ends a session.
 //
 // The caller owns connections, framing, authentication, the clock and the disk. The Group validates
 // messages even though their senders are authenticated. The class is not thread-safe. As with
@@ -72,7 +72,7 @@ class Group {
  public:
   /// `durable` comes from Storage or from raft::founding(). `seed` must differ at each start. Call
   /// problem_with() first: the snapshot may be damaged.
-  Group(MemberId self, Self process, const Options& options, const raft::Durable& durable,
+  Group(MemberId self, ProcessInfo process, const Options& options, const raft::Durable& durable,
         uint64_t seed, Instant now);
   ~Group();
   /// Returns an error text if this program cannot start from `durable`.
@@ -138,11 +138,11 @@ class Group {
 
   /// Returns the reason for refusing a peer that is too old. `member` is 0 for other peers. The
   /// caller asks at each handshake, and for all connections when the map's rules have risen.
-  std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
+  std::optional<std::string> refusal_for(MemberId member, const cluster::Program& program) const;
   /// Returns the reason why this member votes but applies no changes, or nullopt.
   const std::optional<std::string>& outdated() const;
   /// Returns a text for each proxy that keeps the rules from rising; none unless this member leads.
-  std::vector<std::string> rules_wait_for() const;
+  std::vector<std::string> version_waits_for() const;
   Programs programs() const;
 
  private:

@@ -5,7 +5,7 @@
 #include <chrono>
 
 #include "consensus/cluster/pool_access.h"
-#include "consensus/raft/quorum.h"
+#include "consensus/raft/majority.h"
 
 namespace quorate::group {
 namespace {
@@ -42,10 +42,10 @@ bool is_survivor(const cluster::ClusterMap& map, const cluster::Shard& shard,
       return checks_servers(map, one.first, pool) && one.second.reaches(server.backend);
     });
   };
-  const bool is_in_use =
-      shard.primary.backend == backend || shard.find_follower(backend) != nullptr;
+  const bool is_in_use = shard.primary.backend == backend || shard.find_replica(backend) != nullptr;
   return is_lost(shard.primary) ||
-         (is_in_use && std::ranges::any_of(shard.followers, is_lost, &cluster::Follower::server));
+         (is_in_use &&
+          std::ranges::any_of(shard.replicas, is_lost, &cluster::ShardReplica::server));
 }
 
 /// Returns nullopt if the member cannot lead.
@@ -56,11 +56,11 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
   const auto is_linked = [&](raft::MemberId other) {
     return table.find(other) != nullptr && table.are_linked(member, other);
   };
-  if (state == nullptr || !raft::quorum_has(configuration, is_linked)) return std::nullopt;
+  if (state == nullptr || !raft::joint_majority_has(configuration, is_linked)) return std::nullopt;
   Fitness fitness;
   fitness.members = std::ranges::count_if(configuration.members(), is_linked);
   const auto needs_leader = [&](const cluster::Pool& pool) {
-    return (pool.rules.versioned() || !pool.shards.empty()) &&
+    return (pool.rules.is_quorum() || !pool.shards.empty()) &&
            cluster::may_connect(map, member, pool);
   };
   for (const auto& [serial, pool] : map.pools) fitness.pools += needs_leader(pool) ? 1 : 0;

@@ -36,7 +36,7 @@ void LinkStates::on_advertisements(MemberId from, const Advertisements& message,
   if (has_news) publish(now);
 }
 
-void LinkStates::forgive(Duration gap) {
+void LinkStates::extend_timeouts(Duration gap) {
   for (auto& [id, neighbor] : neighbors_) {
     neighbor.heard += gap;
     neighbor.advertised += gap;

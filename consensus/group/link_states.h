@@ -29,7 +29,7 @@ class LinkStates {
   void on_advertisements(MemberId from, const Advertisements& message,
                          const raft::Configuration& configuration, Instant now);
   /// Extends the timeouts by `gap`, a time during which this process was stalled.
-  void forgive(Duration gap);
+  void extend_timeouts(Duration gap);
   /// Multiplies the silence after which a member counts as unreached (local_health.h).
   void set_multiplier(uint32_t multiplier) { multiplier_ = multiplier; }
 

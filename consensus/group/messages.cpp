@@ -60,19 +60,19 @@ struct Format {
 
   // ---- Between members.
 
-  static void fields(auto& io, Is<Pulse> auto& m) {
+  static void fields(auto& io, Is<ReportRequest> auto& m) {
     io(m.term);
     io.unbounded(m.stamp);
   }
-  static void fields(auto& io, Is<Sight> auto& m) {
+  static void fields(auto& io, Is<ProbeSummary> auto& m) {
     io(m.backend, m.failures, m.answers, m.age, m.run_id);
     io.require(m.run_id.size() <= cluster::kMaxNameBytes);
   }
-  static void fields(auto& io, Is<Heard> auto& m) { io(m.session, m.age, m.confirmed); }
-  static void fields(auto& io, Is<Report> auto& m) {
+  static void fields(auto& io, Is<SessionContact> auto& m) { io(m.session, m.age, m.confirmed); }
+  static void fields(auto& io, Is<HealthReport> auto& m) {
     io(m.term);
     io.unbounded(m.stamp);
-    io(m.held, m.sights, m.sessions);
+    io(m.held, m.summaries, m.sessions);
   }
   static void fields(auto& io, Is<Forward> auto& m) {
     io(m.term);
@@ -84,11 +84,11 @@ struct Format {
     io(m.request, m.outcome);
   }
   static void fields(auto& io, Is<Cohort> auto& m) {
-    io(m.program.rules, m.program.release, m.count, m.name, m.sessions);
+    io(m.program.cluster_version, m.program.release, m.count, m.name, m.sessions);
     io.require(m.program.release.size() <= cluster::kMaxReleaseBytes &&
                m.name.size() <= cluster::kMaxNameBytes);
   }
-  static void fields(auto& io, Is<Roster> auto& m) {
+  static void fields(auto& io, Is<VersionReport> auto& m) {
     io(m.term);
     io.unbounded(m.stamp);
     io(m.outdated, m.observers);
@@ -159,7 +159,7 @@ struct Format {
       before = entry.index;
     }
   }
-  static void fields(auto& io, Is<Beat> auto& m) {
+  static void fields(auto& io, Is<Keepalive> auto& m) {
     MemberId leader = m.leader.value_or(MemberId{});
     io(m.index, m.term, leader);
     if (leader != MemberId{}) io.assign(m.leader, leader);
@@ -204,11 +204,12 @@ const char* to_string(Refused::Reason reason) {
 std::optional<Refused> refusal_to_send(const Request& request, const cluster::Program& receiver) {
   const auto* change = std::get_if<cluster::Change>(&request);
   if (change == nullptr || mutated(Mutation::kSendUnreadableRequest)) return std::nullopt;
-  const auto* raise = std::get_if<cluster::RaiseRules>(change);
-  const auto needed = raise != nullptr ? raise->rules : cluster::rules_of_change(*change);
-  if (needed <= receiver.rules) return std::nullopt;
+  const auto* raise = std::get_if<cluster::RaiseVersion>(change);
+  const auto needed =
+      raise != nullptr ? raise->cluster_version : cluster::version_needed_by(*change);
+  if (needed <= receiver.cluster_version) return std::nullopt;
   return Refused{Refused::Reason::kInvalid,
-                 "every member must know rules " + std::to_string(needed) +
+                 "every member must know cluster version " + std::to_string(needed) +
                      " first: one of the voters runs " + to_string(receiver)};
 }
 

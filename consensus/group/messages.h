@@ -1,10 +1,11 @@
 // The messages of this layer: between members, and between a voter and its observers. Each message
 // is a small struct. The order of the alternatives in every variant is part of the encoding: add
-// new alternatives at the end, and send them only to a program that knows them (cluster/rules.h).
+// new alternatives at the end, and send them only to a program that knows them
+// (cluster/cluster_version.h).
 //
 // Clocks are never compared across machines, so an observation is sent with its age. A message may
-// be delayed, so a Report also echoes the leader's last timestamp and the time since it arrived.
-// From these the leader computes an upper bound of the age.
+// be delayed, so a HealthReport also echoes the leader's last timestamp and the time since it
+// arrived. From these the leader computes an upper bound of the age.
 #pragma once
 
 #include <optional>
@@ -23,14 +24,14 @@ inline constexpr uint16_t kProtocolVersion = 2;
 
 // ---- Between members.
 
-/// The leader's request for a Report.
-struct Pulse {
+/// The leader's request for a HealthReport.
+struct ReportRequest {
   raft::Term term = 0;
   int64_t stamp = 0;  ///< nanoseconds of the leader's own clock
 };
 
 /// The results of a voter's probes of one backend.
-struct Sight {
+struct ProbeSummary {
   BackendSerial backend{};
   uint32_t failures = 0;  ///< consecutive failures
   uint32_t answers = 0;   ///< consecutive replies
@@ -39,18 +40,18 @@ struct Sight {
 };
 
 /// A voter's last contact with a session's process.
-struct Heard {
+struct SessionContact {
   SessionId session{};
   Duration age{};
   Index confirmed = 0;  ///< the applied index that the process reported
 };
 
-struct Report {
+struct HealthReport {
   raft::Term term = 0;
-  int64_t stamp = 0;  ///< copied from the leader's last Pulse
-  Duration held{};    ///< the time since that Pulse arrived
-  std::vector<Sight> sights;
-  std::vector<Heard> sessions;
+  int64_t stamp = 0;  ///< copied from the leader's last ReportRequest
+  Duration held{};    ///< the time since that ReportRequest arrived
+  std::vector<ProbeSummary> summaries;
+  std::vector<SessionContact> sessions;
 };
 
 /// A request for the leader of `term`. Any other receiver refuses it and does not forward it again.
@@ -74,13 +75,14 @@ struct Cohort {
   std::string name;                 ///< the name of one of these observers
   std::vector<SessionId> sessions;  ///< the sessions of those that have one
 };
-/// A Roster has the cohorts with the oldest rules, and at most this many.
+/// A VersionReport has the cohorts with the oldest rules, and at most this many.
 inline constexpr size_t kMaxCohorts = 16;
 
-/// A member's second answer to a Pulse, for the Census. Release 0.1.0 does not know this message.
-struct Roster {
+/// A member's second answer to a ReportRequest, for the VersionTracker. Release 0.1.0 does not know
+/// this message.
+struct VersionReport {
   raft::Term term = 0;
-  int64_t stamp = 0;      ///< copied from the Pulse
+  int64_t stamp = 0;      ///< copied from the ReportRequest
   bool outdated = false;  ///< the member has stopped applying changes
   std::vector<Cohort> observers;
 };
@@ -109,8 +111,8 @@ struct Advertisements {
   std::string padding{};
 };
 
-using MemberMessage =
-    std::variant<raft::Message, Pulse, Report, Forward, ForwardEnd, Roster, Advertisements>;
+using MemberMessage = std::variant<raft::Message, ReportRequest, HealthReport, Forward, ForwardEnd,
+                                   VersionReport, Advertisements>;
 
 // ---- From an observer to its voter.
 
@@ -142,7 +144,7 @@ struct Traffic {
   uint32_t failures = 0;
 };
 
-/// An observer sends its HealthSummary whenever that changes, if the voter knows rules 3.
+/// An observer sends its HealthSummary whenever that changes, if the voter knows cluster version 3.
 using ObserverMessage = std::variant<Subscribe, Confirm, Propose, Traffic, HealthSummary>;
 
 // ---- From a voter to its observer.
@@ -168,7 +170,7 @@ struct Changes {
 };
 
 /// The voter's keepalive, with its applied index.
-struct Beat {
+struct Keepalive {
   Index index = 0;
   raft::Term term = 0;
   /// The leader that the voter knows. Without a leader, the voter's map may be stale.
@@ -193,7 +195,7 @@ struct Goodbye {
 };
 const char* to_string(Goodbye::Reason reason);
 
-using VoterMessage = std::variant<Piece, Changes, Beat, ProposeEnd, Goodbye, Advertisements>;
+using VoterMessage = std::variant<Piece, Changes, Keepalive, ProposeEnd, Goodbye, Advertisements>;
 
 /// Returns a refusal if `receiver` could not decode the request, which must then not be sent.
 std::optional<Refused> refusal_to_send(const Request& request, const cluster::Program& receiver);

@@ -8,7 +8,7 @@ namespace quorate::group {
 enum class Mutation : uint8_t {
   kNone = static_cast<uint8_t>(cluster::Mutation::kEnd),
   // Evidence.
-  kEjectByOneWitness,
+  kEjectByOneVoter,
   kEjectAfterOneFailure,
   kTrustOldEvidence,
   kTrustLateReports,
@@ -16,7 +16,7 @@ enum class Mutation : uint8_t {
   kForgetPauses,
   // Observers.
   kFeedSkipsEntries,
-  kFollowerSkipsGaps,
+  kObserverSkipsGaps,
   // Requests.
   kUnknownMeansRefused,
   kForwardTwice,
@@ -29,7 +29,7 @@ enum class Mutation : uint8_t {
   kMissDowngrade,
   kAdmitTooOld,
   kLeadThoughOutdated,
-  kRosterToFirstRelease,
+  kVersionReportToFirstRelease,
   kSendUnreadableRequest,
   kEnd,
 };

@@ -27,7 +27,7 @@ std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Requ
     return Refused{Refused::Reason::kInvalid, kObserverRefusal};
   }
   own = open->nonce;
-  if (map.sessions.size() >= kMostSessions) {
+  if (map.sessions.size() >= kMaxObserverSessions) {
     return Refused{Refused::Reason::kInvalid, "too many observers have a session"};
   }
   if (now >= second_ends_) {

@@ -22,7 +22,7 @@ inline constexpr const char* kObserverRefusal =
 class ObserverRights {
  public:
   /// The rest of the table is kept for members, and for requests that are under way.
-  static constexpr size_t kMostSessions = cluster::kMaxSessions * 3 / 4;
+  static constexpr size_t kMaxObserverSessions = cluster::kMaxSessions * 3 / 4;
   static constexpr size_t kSessionsPerSecond = 64;
 
   /// `name` is the name that the observer has proved, or empty if it may take any.

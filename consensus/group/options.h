@@ -16,8 +16,8 @@ struct Options {
   /// The interval at which the leader requests reports. Voters report changes immediately.
   base::Duration report_interval = std::chrono::milliseconds(200);
   /// A session without its own TTL ends after this much silence. The value exceeds the
-  /// follow_patience intervals that an observer needs to leave a silent voter, but lets the end of
-  /// a dead proxy's session commit within a second.
+  /// max_missed_keepalives intervals that an observer needs to leave a silent voter, but lets the
+  /// end of a dead proxy's session commit within a second.
   base::Duration session_timeout = std::chrono::milliseconds(700);
   /// A probe's result stays valid for the probe interval, plus the deadline, plus this time.
   base::Duration evidence_slack = std::chrono::milliseconds(400);
@@ -25,9 +25,9 @@ struct Options {
   base::Duration request_timeout = std::chrono::seconds(5);
   /// The keepalive interval between a voter and an observer. An observer without a session, or with
   /// its own TTL, uses five times this interval.
-  base::Duration follow_interval = std::chrono::milliseconds(100);
+  base::Duration keepalive_interval = std::chrono::milliseconds(100);
   /// An observer switches to another voter after this many intervals of silence.
-  int follow_patience = 4;
+  int max_missed_keepalives = 4;
   /// The first pause after all voters have been tried. Doubles up to reconnect_backoff_max.
   base::Duration reconnect_backoff = std::chrono::milliseconds(20);
   base::Duration reconnect_backoff_max = std::chrono::seconds(1);
@@ -35,7 +35,7 @@ struct Options {
   base::Duration leaderless_timeout = std::chrono::seconds(2);
   /// The leader raises the rules when all proxies have known newer rules for this long. The value
   /// exceeds the time that an observer needs to find another voter.
-  base::Duration rules_delay = std::chrono::seconds(10);
+  base::Duration version_delay = std::chrono::seconds(10);
 
   raft::Index snapshot_every = 4096;     ///< entries
   size_t feed_entries = 4096;            ///< entries kept for lagging observers
@@ -47,7 +47,7 @@ struct Options {
 };
 
 /// The description of this process, which its session publishes.
-struct Self {
+struct ProcessInfo {
   std::string name;
   std::string address;        ///< the peer address; may be empty for an observer
   cluster::Nonce nonce;       ///< drawn at each start
@@ -58,7 +58,9 @@ struct Self {
   std::string zone{};  ///< may be empty
 
   /// Returns the zone that the session can have under the map's rules.
-  std::string zone_in(const cluster::ClusterMap& map) const { return map.rules >= 3 ? zone : ""; }
+  std::string zone_in(const cluster::ClusterMap& map) const {
+    return map.cluster_version >= 3 ? zone : "";
+  }
   /// Returns true if `session`, which may be 0, must be opened or must still get its zone.
   bool must_open(const cluster::ClusterMap& map, cluster::SessionId session) const {
     if (!wants_session || !nonce) return false;

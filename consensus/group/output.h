@@ -1,4 +1,4 @@
-// The effects that a Group or a Follower asks its caller to carry out, and request outcomes.
+// The effects that a Group or a ObserverCore asks its caller to carry out, and request outcomes.
 //
 // The order of the alternatives in Request and Outcome is part of their encoding.
 #pragma once
@@ -95,17 +95,17 @@ enum class EventKind : uint8_t {
   kApplied,         ///< a change of the map
   kRejected,        ///< a committed change that was refused
   kSession,         ///< this process's own session began or ended
-  kOpinion,         ///< this voter's health check of a backend has a new result
+  kHealthCheck,     ///< this voter's health check of a backend has a new result
   kHeld,            ///< the map refuses the ejection or the return of a backend
-  kFollowing,       ///< this observer has connected to a voter, or lost it
+  kSubscription,    ///< this observer has connected to a voter, or lost it
   kMembership,      ///< the Raft group's members changed
   kProtocol,        ///< a peer sent an invalid message
   kUpgradeNeeded,   ///< this program is too old for the cluster
-  kRulesHeld,       ///< some proxies keep the leader from raising the rules
+  kVersionHeld,     ///< some proxies keep the leader from raising the rules
   kLeaderTransfer,  ///< this leader hands its role to a voter that reaches more
 };
 
-/// The condition of the backend that a kOpinion or kHeld event is about.
+/// The condition of the backend that a kHealthCheck or kHeld event is about.
 enum class Condition : uint8_t { kNone, kHealthy, kUnhealthy, kResyncing };
 
 struct Event {
@@ -115,7 +115,7 @@ struct Event {
   bool is_routine = false;  ///< a step of the group's own work, of which an outage has many
   /// For an applied ejection: the backend, and the voters that have seen it fail.
   BackendSerial ejected{};
-  std::vector<MemberId> witnesses{};
+  std::vector<MemberId> agreeing_voters{};
   SessionId left{};  ///< the session that its own, living process has ended
 };
 
@@ -156,8 +156,8 @@ struct Output {
   bool more = false;  ///< take the next output soon
 };
 
-/// A Follower's output. The caller carries it out from top to bottom.
-struct FollowerOutput {
+/// A ObserverCore's output. The caller carries it out from top to bottom.
+struct ObserverOutput {
   bool disconnect = false;             ///< close the connection, or cancel the attempt
   std::optional<std::string> connect;  ///< an address; call on_connected or on_lost with the result
   std::vector<Bytes> send;             ///< on the connection, in order

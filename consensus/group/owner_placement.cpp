@@ -130,7 +130,7 @@ std::optional<cluster::ExcludeOwners> OwnerPlacement::step(const cluster::Cluste
   const std::map<cluster::PoolSerial, Plan> before = std::exchange(plans_, {});
   std::optional<cluster::ExcludeOwners> change;
   for (const auto& [serial, pool] : map.pools) {
-    if (!pool.rules.versioned()) continue;
+    if (!pool.rules.is_quorum()) continue;
     const auto exclusion = exclusion_for(map, pool, table);
     if (!exclusion) continue;
     const auto known = before.find(serial);

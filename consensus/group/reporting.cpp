@@ -1,7 +1,9 @@
-// Health reports: the leader requests them, voters send them, and the Jury evaluates them (jury.h).
+// Health reports: the leader requests them, voters send them, and the EjectionVote evaluates them
+// (ejection_vote.h).
 //
-//   leader: Pulse(stamp of its clock) ──► voter: Report(that stamp, its age, probe results)
-//   voter, when a result changes or a session is new: Report at once, with the last stamp
+//   leader: ReportRequest(stamp of its clock) ──► voter: HealthReport(that stamp, its age, probe
+//   results) voter, when a result changes or a session is new: HealthReport at once, with the last
+//   stamp
 #include <algorithm>
 
 #include "consensus/group/mutation.h"
@@ -17,43 +19,44 @@ int64_t stamp_of(Instant when) { return when.time_since_epoch().count(); }
 void Group::State::begin_to_lead() {
   began_to_lead_ = now_;
   inherited_ = raft_.log().last_index();
-  next_pulse_ = now_;
-  jury_.begin(map_, now_);
-  census_.begin();
+  next_report_request_ = now_;
+  ejection_vote_.begin(map_, now_);
+  versions_.begin();
   placement_ = {};
-  next_rules_note_ = now_ + options_.rules_delay;
+  next_version_note_ = now_ + options_.version_delay;
 }
 
-void Group::State::pulse() {
-  next_pulse_ = now_ + options_.report_interval;
+void Group::State::request_reports() {
+  next_report_request_ = now_ + options_.report_interval;
   for (const MemberId id : raft_.configuration().members()) {
-    if (id != self_) send(id, Pulse{term_, stamp_of(now_)});
+    if (id != self_) send(id, ReportRequest{term_, stamp_of(now_)});
   }
-  handle(self_, make_roster(stamp_of(now_)));
+  handle(self_, make_version_report(stamp_of(now_)));
   if (outdated_) hand_over();
   report_wanted_ = true;
 }
 
-void Group::State::handle(MemberId from, const Pulse& message) {
-  // The first Pulse of a term arrives before the leader's first Raft message.
+void Group::State::handle(MemberId from, const ReportRequest& message) {
+  // The first ReportRequest of a term arrives before the leader's first Raft message.
   if (leader_.value_or(from) != from || message.term != term_) return;
-  // Ignore a Pulse that a newer Pulse has overtaken, but only for one interval. Otherwise a single
-  // stamp far in the future would silence this voter for the rest of the term.
-  const bool late = last_pulse_ && last_pulse_->from == from && last_pulse_->term == message.term &&
-                    message.stamp < last_pulse_->stamp &&
-                    now_ - last_pulse_->arrived < options_.report_interval;
+  // Ignore a ReportRequest that a newer ReportRequest has overtaken, but only for one interval.
+  // Otherwise a single stamp far in the future would silence this voter for the rest of the term.
+  const bool late = last_report_request_ && last_report_request_->from == from &&
+                    last_report_request_->term == message.term &&
+                    message.stamp < last_report_request_->stamp &&
+                    now_ - last_report_request_->arrived < options_.report_interval;
   if (late) return;
-  last_pulse_ = {from, message.term, message.stamp, now_};
-  if (!census_.program_of(from)->is_first() || mutated(Mutation::kRosterToFirstRelease)) {
-    send(from, make_roster(message.stamp));
+  last_report_request_ = {from, message.term, message.stamp, now_};
+  if (!versions_.program_of(from)->is_first() || mutated(Mutation::kVersionReportToFirstRelease)) {
+    send(from, make_version_report(message.stamp));
   }
   report_wanted_ = true;
 }
 
-Report Group::State::make_report() const {
-  Report report;
+HealthReport Group::State::make_report() const {
+  HealthReport report;
   report.term = term_;
-  report.sights = detector_.sights(now_);
+  report.summaries = detector_.summaries(now_);
   report.sessions = feed_.sessions(now_);
   if (session_ != SessionId{}) report.sessions.push_back({session_, Duration(0), map_.index});
   return report;
@@ -62,35 +65,37 @@ Report Group::State::make_report() const {
 void Group::State::report() {
   if (outdated_) return;  // the backends in an old map may have other addresses by now
   if (leads_) {
-    jury_.on_report(self_, make_report(), now_, now_);
-    deliberate_wanted_ = true;
+    ejection_vote_.on_report(self_, make_report(), now_, now_);
+    decision_wanted_ = true;
     return;
   }
-  const bool asked = last_pulse_ && leader_ == last_pulse_->from && term_ == last_pulse_->term;
+  const bool asked = last_report_request_ && leader_ == last_report_request_->from &&
+                     term_ == last_report_request_->term;
   if (!asked) return;
-  Report report = make_report();
-  report.stamp = last_pulse_->stamp;
-  report.held = now_ - last_pulse_->arrived;
-  send(last_pulse_->from, std::move(report));
+  HealthReport report = make_report();
+  report.stamp = last_report_request_->stamp;
+  report.held = now_ - last_report_request_->arrived;
+  send(last_report_request_->from, std::move(report));
 }
 
 /// Returns true for a stamp from this leader's current term.
-bool Group::State::answers_own_pulse(raft::Term term, int64_t stamp) const {
+bool Group::State::answers_own_report_request(raft::Term term, int64_t stamp) const {
   return leads_ && term == term_ && stamp <= stamp_of(now_) && stamp >= stamp_of(began_to_lead_);
 }
 
-void Group::State::handle(MemberId from, const Report& message) {
-  if (!answers_own_pulse(message.term, message.stamp)) return;
-  jury_.on_report(from, message, Instant(Duration(message.stamp)), now_);
-  deliberate_wanted_ = true;
+void Group::State::handle(MemberId from, const HealthReport& message) {
+  if (!answers_own_report_request(message.term, message.stamp)) return;
+  ejection_vote_.on_report(from, message, Instant(Duration(message.stamp)), now_);
+  decision_wanted_ = true;
 }
 
-void Group::State::deliberate() {
-  deliberate_wanted_ = false;
-  for (Jury::Proposal& proposal : jury_.deliberate(map_, raft_.configuration(), now_)) {
+void Group::State::decide() {
+  decision_wanted_ = false;
+  for (EjectionVote::Proposal& proposal :
+       ejection_vote_.decide(map_, raft_.configuration(), now_)) {
     start(proposal.about, std::move(proposal.change));
   }
-  for (Event& event : jury_.take_held()) events_.push_back(std::move(event));
+  for (Event& event : ejection_vote_.take_held()) events_.push_back(std::move(event));
 }
 
 }  // namespace quorate::group

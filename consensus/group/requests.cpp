@@ -1,5 +1,5 @@
 // Routes requests to the leader and their outcomes back. Requests come from this process, its
-// observers, other members and the Jury.
+// observers, other members and the EjectionVote.
 //
 //               ┌── retry: no leader has accepted ──┐
 //               ▼                                   │
@@ -67,12 +67,12 @@ void Group::State::start(Origin origin, Request what) {
 }
 
 /// Returns true if the request neither waits nor is forwarded. A request is forwarded at most once.
-/// The evidence of the Jury and of the Census ages, and they decide again.
+/// The evidence of the EjectionVote and of the VersionTracker ages, and they decide again.
 bool Group::State::is_for_this_leader(const Origin& origin) {
   const auto* own = std::get_if<Own>(&origin);
   return std::holds_alternative<OfMember>(origin) ||
-         std::holds_alternative<Jury::Subject>(origin) ||
-         (own != nullptr && (*own == Own::kRules || *own == Own::kOwners));
+         std::holds_alternative<EjectionVote::Subject>(origin) ||
+         (own != nullptr && (*own == Own::kClusterVersion || *own == Own::kOwners));
 }
 
 void Group::State::route(uint64_t id) {
@@ -84,8 +84,9 @@ void Group::State::route(uint64_t id) {
   if (stays) return finish(id, Refused{Reason::kNoLeader, "this member does not lead"});
   // The request waits until this leader is reachable again, or a new leader is elected. An outdated
   // leader is about to hand over.
-  const cluster::Program* program = leader_ ? census_.program_of(*leader_) : nullptr;
-  if (program == nullptr || program->rules < map_.rules || unreachable_.contains(*leader_)) {
+  const cluster::Program* program = leader_ ? versions_.program_of(*leader_) : nullptr;
+  if (program == nullptr || program->cluster_version < map_.cluster_version ||
+      unreachable_.contains(*leader_)) {
     pending.stage = Stage::kWaiting;
     next_retry_ = std::min(next_retry_, now_ + kRetryInterval);
     return;
@@ -104,13 +105,13 @@ void Group::State::carry_out(uint64_t id, Pending& pending) {
 }
 
 void Group::State::carry_out(uint64_t id, Pending& pending, const cluster::Change& change) {
-  if (const auto refusal = cluster::objection_to(map_, change)) {
+  if (const auto refusal = cluster::refusal_for(map_, change)) {
     // The map of a new leader may still lack committed changes, most of all after a restart.
     if (map_.index < inherited_)
       return refuse(id, pending, {raft::RefusalReason::kNotReady, self_, {}});
     return finish(id, Refused{Reason::kInvalid, refusal->text});
   }
-  if (const auto* raise = std::get_if<cluster::RaiseRules>(&change)) {
+  if (const auto* raise = std::get_if<cluster::RaiseVersion>(&change)) {
     if (auto refused = refusal_of(*raise)) return finish(id, *std::move(refused));
   }
   const auto index = raft_.propose(raft::ProposalId{id}, cluster::encode(change), now_);
@@ -260,8 +261,8 @@ void Group::State::finish(const Origin& origin, Outcome outcome) {
   } else if (const auto* own = std::get_if<Own>(&origin)) {
     finish_own(*own, outcome);
   } else {
-    jury_.ended(std::get<Jury::Subject>(origin));
-    deliberate_wanted_ = true;
+    ejection_vote_.ended(std::get<EjectionVote::Subject>(origin));
+    decision_wanted_ = true;
   }
 }
 

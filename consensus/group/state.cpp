@@ -15,7 +15,7 @@ namespace {
 constexpr Duration kFarewell = std::chrono::seconds(2);
 
 bool is_of_leader(const MemberMessage& message) {
-  if (std::holds_alternative<Pulse>(message)) return true;
+  if (std::holds_alternative<ReportRequest>(message)) return true;
   const auto* from_raft = std::get_if<raft::Message>(&message);
   return from_raft != nullptr && (std::holds_alternative<raft::Heartbeat>(*from_raft) ||
                                   std::holds_alternative<raft::AppendEntries>(*from_raft) ||
@@ -49,7 +49,7 @@ bool proves_set_back(const raft::Message& message, MemberId self, const cluster:
 
 }  // namespace
 
-Group::State::State(MemberId self, Self process, const Options& options,
+Group::State::State(MemberId self, ProcessInfo process, const Options& options,
                     const raft::Durable& durable, uint64_t seed, Instant now)
     : self_(self),
       process_(std::move(process)),
@@ -60,11 +60,11 @@ Group::State::State(MemberId self, Self process, const Options& options,
       published_(std::make_shared<const cluster::ClusterMap>()),
       feed_(options),
       detector_(random_.next()),
-      jury_(options),
-      census_(options),
+      ejection_vote_(options),
+      versions_(options),
       life_(random_.next()),
       last_life_term_(raft_.status().term) {
-  census_.on_message(self_, process_.program);
+  versions_.on_message(self_, process_.program);
   finish_event();
 }
 
@@ -73,14 +73,14 @@ void Group::State::advance(Instant now) {
   // This process received nothing while it was stalled, so that time must not cause timeouts.
   const Duration gap = now - now_;
   if (gap > 2 * options_.report_interval && !mutated(Mutation::kForgetPauses)) {
-    jury_.forgive(gap);
-    feed_.forgive(gap);
-    link_states_.forgive(gap);
+    ejection_vote_.extend_timeouts(gap);
+    feed_.extend_timeouts(gap);
+    link_states_.extend_timeouts(gap);
   }
   now_ = now;
   const uint32_t multiplier = local_health_.multiplier(now);
   detector_.set_multiplier(multiplier);
-  jury_.set_multiplier(multiplier);
+  ejection_vote_.set_multiplier(multiplier);
   link_states_.set_multiplier(multiplier);
   raft_.set_multiplier(multiplier);
 }
@@ -107,9 +107,9 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
       proves_set_back(*of_raft, self_, process_.nonce, raft_.log().last_index())) {
     was_set_back_ = true;
   }
-  // The rules of a new cluster wait for the Roster of its last founder.
-  if (census_.program_of(from) == nullptr) next_pulse_ = now_;
-  census_.on_message(from, program);
+  // The rules of a new cluster wait for the VersionReport of its last founder.
+  if (versions_.program_of(from) == nullptr) next_report_request_ = now_;
+  versions_.on_message(from, program);
   link_states_.on_message(from, now_);
   // A lost leader counts as reachable only after a leader's message: it may have restarted.
   const bool is_back = leader_ != from || is_of_leader(*message);
@@ -228,16 +228,16 @@ void Group::State::finish_event() {
   watch_configuration();
   for (Event& event : detector_.take_news()) {
     events_.push_back(std::move(event));
-    report_wanted_ = deliberate_wanted_ = true;
+    report_wanted_ = decision_wanted_ = true;
     next_flood_ = now_;
   }
   detector_.on_time(now_);
   if (feed_.take_news()) report_wanted_ = true;
-  if (leads_ && now_ >= next_pulse_) pulse();
+  if (leads_ && now_ >= next_report_request_) request_reports();
   if (std::exchange(report_wanted_, false)) report();
   if (outdated_) return feed_.part(Goodbye::Reason::kOutdated);
-  if (leads_ && (deliberate_wanted_ || now_ >= jury_.next_deadline())) deliberate();
-  if (leads_) watch_rules();
+  if (leads_ && (decision_wanted_ || now_ >= ejection_vote_.next_deadline())) decide();
+  if (leads_) watch_version();
   start_own_requests();
   // Observers take a leader's index for the newest one.
   const bool is_replaying = leads_ && map_.index < inherited_;
@@ -283,7 +283,7 @@ void Group::State::watch_configuration() {
   seen_configuration_ = configuration;
   peers_changed_ = true;
   std::erase_if(unreachable_, [&](MemberId id) { return !configuration.contains(id); });
-  census_.keep_only(configuration, self_);
+  versions_.keep_only(configuration, self_);
   stored_.keep_only(configuration);
   // Only voters run health checks.
   is_voter() ? detector_.follow(map_, now_) : detector_.rest();
@@ -348,10 +348,10 @@ Output Group::State::take_output() {
 Instant Group::State::next_deadline() const {
   Instant next = std::min(raft_.next_deadline(), detector_.next_deadline());
   next = std::min({next, next_retry_, next_expiry_});
-  if (leads_) next = std::min(next, next_pulse_);
+  if (leads_) next = std::min(next, next_report_request_);
   if (floods()) next = std::min(next, std::max(next_flood_, now_));
   if (!outdated_) next = std::min(next, feed_.next_deadline());
-  if (leads_ && !outdated_) next = std::min(next, jury_.next_deadline());
+  if (leads_ && !outdated_) next = std::min(next, ejection_vote_.next_deadline());
   for (const auto& [id, left] : leaving_) next = std::min(next, left.second);
   if (next_own_ > now_) next = std::min(next, next_own_);
   return next;
@@ -362,28 +362,28 @@ GroupStatus Group::State::status() const {
           .session = session_,
           .observers = feed_.status(),
           .backends = detector_.status(),
-          .sessions = leads_ ? jury_.sessions() : std::vector<SessionStatus>{},
+          .sessions = leads_ ? ejection_vote_.sessions() : std::vector<SessionStatus>{},
           .leads = leads_,
           .removed = removed_};
 }
 
-std::vector<std::string> Group::State::rules_wait_for() const {
+std::vector<std::string> Group::State::version_waits_for() const {
   if (!leads_ || outdated_) return {};
-  return census_.waits_for(map_, raft_.configuration(), now_);
+  return versions_.waits_for(map_, raft_.configuration(), now_);
 }
 
 void Group::State::check_invariants() const {
   raft_.check_invariants();
   cluster::check_invariants(map_);
   ASSERT(outdated_ || map_.index == raft_.status().applied);
-  ASSERT(map_.rules <= process_.program.rules);
+  ASSERT(map_.cluster_version <= process_.program.cluster_version);
   for (const auto& [index, id] : proposed_) ASSERT(pending_.contains(id));
 }
 
 // ---- The public interface.
 
-Group::Group(MemberId self, Self process, const Options& options, const raft::Durable& durable,
-             uint64_t seed, Instant now)
+Group::Group(MemberId self, ProcessInfo process, const Options& options,
+             const raft::Durable& durable, uint64_t seed, Instant now)
     : state_(std::make_unique<State>(self, std::move(process), options, durable, seed, now)) {}
 Group::~Group() = default;
 
@@ -443,12 +443,12 @@ SessionId Group::session() const { return state_->session(); }
 const raft::Configuration& Group::configuration() const { return state_->configuration(); }
 GroupStatus Group::status() const { return state_->status(); }
 void Group::check_invariants() const { state_->check_invariants(); }
-std::optional<std::string> Group::objection_to(MemberId member,
-                                               const cluster::Program& program) const {
-  return state_->objection_to(member, program);
+std::optional<std::string> Group::refusal_for(MemberId member,
+                                              const cluster::Program& program) const {
+  return state_->refusal_for(member, program);
 }
 const std::optional<std::string>& Group::outdated() const { return state_->outdated(); }
-std::vector<std::string> Group::rules_wait_for() const { return state_->rules_wait_for(); }
+std::vector<std::string> Group::version_waits_for() const { return state_->version_waits_for(); }
 Programs Group::programs() const { return state_->programs(); }
 
 }  // namespace quorate::group

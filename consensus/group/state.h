@@ -8,23 +8,23 @@
 #include <set>
 
 #include "consensus/base/random.h"
-#include "consensus/group/census.h"
 #include "consensus/group/detector.h"
+#include "consensus/group/ejection_vote.h"
 #include "consensus/group/feed.h"
 #include "consensus/group/group.h"
-#include "consensus/group/jury.h"
 #include "consensus/group/leader_placement.h"
 #include "consensus/group/link_states.h"
 #include "consensus/group/local_health.h"
 #include "consensus/group/observer_rights.h"
 #include "consensus/group/owner_placement.h"
 #include "consensus/group/stored_indexes.h"
+#include "consensus/group/version_tracker.h"
 
 namespace quorate::group {
 
 class Group::State {
  public:
-  State(MemberId self, Self process, const Options& options, const raft::Durable& durable,
+  State(MemberId self, ProcessInfo process, const Options& options, const raft::Durable& durable,
         uint64_t seed, Instant now);
 
   // state.cpp
@@ -48,7 +48,7 @@ class Group::State {
   Output take_output();
   Instant next_deadline() const;
   GroupStatus status() const;
-  std::vector<std::string> rules_wait_for() const;
+  std::vector<std::string> version_waits_for() const;
   void check_invariants() const;
 
   // flooding.cpp
@@ -57,7 +57,7 @@ class Group::State {
   void restore_stored_indexes(std::string_view bytes);
 
   // upgrading.cpp
-  std::optional<std::string> objection_to(MemberId member, const cluster::Program& program) const;
+  std::optional<std::string> refusal_for(MemberId member, const cluster::Program& program) const;
 
   const cluster::ClusterMap& map() const { return map_; }
   std::shared_ptr<const cluster::ClusterMap> published() const { return published_; }
@@ -66,7 +66,7 @@ class Group::State {
   SessionId session() const { return session_; }
   const raft::Configuration& configuration() const { return raft_.configuration(); }
   const std::optional<std::string>& outdated() const { return outdated_; }
-  Programs programs() const { return {census_.members(), census_.observers(now_)}; }
+  Programs programs() const { return {versions_.members(), versions_.observers(now_)}; }
 
  private:
   // The origins of a request.
@@ -83,8 +83,8 @@ class Group::State {
     uint64_t request = 0;
   };
   /// This process's own requests.
-  enum class Own : uint8_t { kFound, kDescribe, kSession, kRelease, kRules, kOwners };
-  using Origin = std::variant<Local, OfObserver, OfMember, Own, Jury::Subject>;
+  enum class Own : uint8_t { kFound, kDescribe, kSession, kRelease, kClusterVersion, kOwners };
+  using Origin = std::variant<Local, OfObserver, OfMember, Own, EjectionVote::Subject>;
 
   enum class Stage : uint8_t {
     kWaiting,    ///< no leader has accepted the request yet
@@ -102,7 +102,7 @@ class Group::State {
     Index index = 0;                 ///< the index of the proposed entry, or 0
     std::optional<Outcome> applied;  ///< the result of applying the entry at `index`
   };
-  struct LastPulse {
+  struct LastReportRequest {
     MemberId from{};
     raft::Term term = 0;
     int64_t stamp = 0;
@@ -155,15 +155,15 @@ class Group::State {
   void start_own_requests();
 
   // reporting.cpp
-  void handle(MemberId from, const Pulse& message);
-  void handle(MemberId from, const Report& message);
+  void handle(MemberId from, const ReportRequest& message);
+  void handle(MemberId from, const HealthReport& message);
   void handle(MemberId from, const raft::Message& message);
   void begin_to_lead();
-  void pulse();
+  void request_reports();
   void report();
-  Report make_report() const;
-  bool answers_own_pulse(raft::Term term, int64_t stamp) const;
-  void deliberate();
+  HealthReport make_report() const;
+  bool answers_own_report_request(raft::Term term, int64_t stamp) const;
+  void decide();
 
   // flooding.cpp
   bool floods() const;
@@ -172,16 +172,16 @@ class Group::State {
   void tell_stored_indexes(MemberId to);
 
   // upgrading.cpp
-  Roster make_roster(int64_t stamp) const;
-  void handle(MemberId from, const Roster& message);
-  void watch_rules();
-  std::optional<Refused> refusal_of(const cluster::RaiseRules& raise) const;
+  VersionReport make_version_report(int64_t stamp) const;
+  void handle(MemberId from, const VersionReport& message);
+  void watch_version();
+  std::optional<Refused> refusal_of(const cluster::RaiseVersion& raise) const;
   void become_outdated(std::string why);
   void hand_over();
   bool has_room_for_entries() const;
 
   MemberId self_;
-  Self process_;
+  ProcessInfo process_;
   Options options_;
   base::Random random_;
   raft::Raft raft_;
@@ -199,9 +199,9 @@ class Group::State {
   Feed feed_;
   ObserverRights rights_;
   Detector detector_;
-  Jury jury_;
+  EjectionVote ejection_vote_;
   LocalHealth local_health_;
-  Census census_;
+  VersionTracker versions_;
 
   // Leadership.
   std::optional<MemberId> leader_;
@@ -209,12 +209,12 @@ class Group::State {
   bool leads_ = false;
   Instant began_to_lead_{};
   Index inherited_ = 0;  ///< the end of the log when this member began to lead
-  Instant next_pulse_ = base::kNever;
-  std::optional<LastPulse> last_pulse_;
+  Instant next_report_request_ = base::kNever;
+  std::optional<LastReportRequest> last_report_request_;
   bool report_wanted_ = false;
-  bool deliberate_wanted_ = false;
-  Instant next_rules_note_{};
-  std::string noted_waits_;  ///< the proxies that the last kRulesHeld event named
+  bool decision_wanted_ = false;
+  Instant next_version_note_{};
+  std::string noted_waits_;  ///< the proxies that the last kVersionHeld event named
 
   // Membership.
   raft::Configuration seen_configuration_;

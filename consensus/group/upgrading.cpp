@@ -1,11 +1,11 @@
-// A group of several releases (cluster/rules.h): the leader raises the rules, and a member that is
-// too old for the rules becomes *outdated*.
+// A group of several releases (cluster/cluster_version.h): the leader raises the rules, and a
+// member that is too old for the rules becomes *outdated*.
 //
-//   leader: Pulse ──► member: Roster ──► Census ──► RaiseRules
+//   leader: ReportRequest ──► member: VersionReport ──► VersionTracker ──► RaiseVersion
 //
 // The leader never raises the rules above a member. But a member can be downgraded after its last
-// Roster. Such a member cannot skip the changes that it does not know, because its map would then
-// differ from the other maps at the same index. So its map stays as it is, and it gives up its
+// VersionReport. Such a member cannot skip the changes that it does not know, because its map would
+// then differ from the other maps at the same index. So its map stays as it is, and it gives up its
 // session, its observers and the leadership. It still votes and stores the log, so that the group
 // keeps its quorum. After an upgrade, the member applies the rest of its log.
 #include "consensus/group/mutation.h"
@@ -27,44 +27,47 @@ std::string listed(const std::vector<std::string>& texts) {
 
 // ---- Raising the rules.
 
-Roster Group::State::make_roster(int64_t stamp) const {
+VersionReport Group::State::make_version_report(int64_t stamp) const {
   return {term_, stamp, outdated_.has_value(), feed_.cohorts()};
 }
 
-void Group::State::handle(MemberId from, const Roster& message) {
-  if (!answers_own_pulse(message.term, message.stamp)) return;
-  census_.on_roster(from, message, Instant(Duration(message.stamp)));
+void Group::State::handle(MemberId from, const VersionReport& message) {
+  if (!answers_own_report_request(message.term, message.stamp)) return;
+  versions_.on_version_report(from, message, Instant(Duration(message.stamp)));
 }
 
-void Group::State::watch_rules() {
-  if (!map_.cluster || map_.rules >= process_.program.rules) return;
-  const auto due = census_.due(map_.rules, raft_.configuration(), now_);
-  if (due && may_start_own() && own_.insert(Own::kRules).second) {
-    start(Own::kRules, cluster::RaiseRules{*due});
+void Group::State::watch_version() {
+  if (!map_.cluster || map_.cluster_version >= process_.program.cluster_version) return;
+  const auto due = versions_.due(map_.cluster_version, raft_.configuration(), now_);
+  if (due && may_start_own() && own_.insert(Own::kClusterVersion).second) {
+    start(Own::kClusterVersion, cluster::RaiseVersion{*due});
   }
-  if (now_ < next_rules_note_) return;
-  next_rules_note_ = now_ + options_.rules_delay;
-  const std::string waits = listed(census_.waits_for(map_, raft_.configuration(), now_));
+  if (now_ < next_version_note_) return;
+  next_version_note_ = now_ + options_.version_delay;
+  const std::string waits = listed(versions_.waits_for(map_, raft_.configuration(), now_));
   if (std::exchange(noted_waits_, waits) == waits || waits.empty()) return;
-  note(EventKind::kRulesHeld, "rules " + std::to_string(map_.rules) + " stay because of " + waits);
+  note(EventKind::kVersionHeld,
+       "rules " + std::to_string(map_.cluster_version) + " stay because of " + waits);
 }
 
-std::optional<Refused> Group::State::refusal_of(const cluster::RaiseRules& raise) const {
-  const auto without = census_.members_without(raise.rules, map_, raft_.configuration(), now_);
+std::optional<Refused> Group::State::refusal_of(const cluster::RaiseVersion& raise) const {
+  const auto without =
+      versions_.members_without(raise.cluster_version, map_, raft_.configuration(), now_);
   if (without.empty() || mutated(Mutation::kRaiseOnRequest)) return std::nullopt;
-  return Refused{
-      Refused::Reason::kInvalid,
-      "every member must know rules " + std::to_string(raise.rules) + " first: " + listed(without)};
+  return Refused{Refused::Reason::kInvalid, "every member must know cluster version " +
+                                                std::to_string(raise.cluster_version) +
+                                                " first: " + listed(without)};
 }
 
 // ---- Proxies that are too old.
 
-std::optional<std::string> Group::State::objection_to(MemberId member,
-                                                      const cluster::Program& program) const {
-  if (program.rules >= map_.rules || mutated(Mutation::kAdmitTooOld)) return std::nullopt;
+std::optional<std::string> Group::State::refusal_for(MemberId member,
+                                                     const cluster::Program& program) const {
+  if (program.cluster_version >= map_.cluster_version || mutated(Mutation::kAdmitTooOld))
+    return std::nullopt;
   // An outdated voter still counts for the quorum. The first release would stop instead.
   if (raft_.configuration().is_voter(member) && !program.is_first()) return std::nullopt;
-  return cluster::too_old(program, map_.rules);
+  return cluster::too_old(program, map_.cluster_version);
 }
 
 void Group::State::become_outdated(std::string why) {
@@ -74,17 +77,17 @@ void Group::State::become_outdated(std::string why) {
 }
 
 void Group::State::hand_over() {
-  const auto successor = census_.successor(raft_.configuration(), now_);
+  const auto successor = versions_.successor(raft_.configuration(), now_);
   if (!successor || mutated(Mutation::kLeadThoughOutdated)) return;
-  // A refusal means that a transfer is under way. The next Pulse tries again.
+  // A refusal means that a transfer is under way. The next ReportRequest tries again.
   static_cast<void>(raft_.transfer_leadership(*successor, now_));
 }
 
 /// An outdated member cannot take a snapshot, so only the leader's snapshot can shorten its log.
 /// The leader sends one when it has dropped the entries that this member lacks.
 bool Group::State::has_room_for_entries() const {
-  const Index most = snapshot_index_ + kSnapshotsMissed * options_.snapshot_every;
-  return !outdated_ || raft_.log().last_index() < most;
+  const Index max = snapshot_index_ + kSnapshotsMissed * options_.snapshot_every;
+  return !outdated_ || raft_.log().last_index() < max;
 }
 
 }  // namespace quorate::group

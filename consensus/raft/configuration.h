@@ -2,7 +2,7 @@
 //
 // Voters change by joint consensus (§4.3), not one server at a time (§4.1). Why:
 //  - Replacing a dead member is one decision. One at a time, three voters with one dead would pass
-//    through four voters (quorum three) or two (quorum two), and tolerate no further failure.
+//    through four voters (majority three) or two (majority two), and tolerate no further failure.
 //  - Every change of voters takes the same path, C_old → C_old,new → C_new, so one path is tested.
 //  - Single-server changes have a known flaw (raft-dev, July 2015): two leaders can each have an
 //    uncommitted change, with majorities that do not intersect. The flaw cannot arise here, because

@@ -4,8 +4,8 @@
 #include <algorithm>
 
 #include "consensus/base/assert.h"
+#include "consensus/raft/majority.h"
 #include "consensus/raft/mutation.h"
-#include "consensus/raft/quorum.h"
 #include "consensus/raft/raft.h"
 
 namespace quorate::raft {

@@ -109,7 +109,7 @@ void Raft::handle(MemberId from, const InstallSnapshotResponse& m) {
   if (m.installed) {
     const bool news = advance(*progress, m.snapshot_index);
     count_catch_up(*progress, log_.last_index(), now_, options_.election_timeout);
-    if (news) commit_what_a_quorum_has();
+    if (news) commit_what_a_majority_has();
     return;
   }
   // Ignore a duplicate reply. A lost piece is sent again after the resend timeout.

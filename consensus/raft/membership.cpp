@@ -103,10 +103,10 @@ void Raft::leave() {
   open_round();
   const auto& progress = leader()->progress;
   const auto& voters = log_.configuration().voters;
-  const auto heir = std::max_element(voters.begin(), voters.end(), [&](MemberId a, MemberId b) {
+  const auto target = std::max_element(voters.begin(), voters.end(), [&](MemberId a, MemberId b) {
     return progress.at(a).match < progress.at(b).match;
   });
-  send(*heir, TimeoutNow{hard_state_.term});
+  send(*target, TimeoutNow{hard_state_.term});
   become_follower(hard_state_.term, std::nullopt);
 }
 

@@ -163,7 +163,7 @@ void Raft::on_persisted(uint64_t sequence, Instant now) {
     if (write.snapshot != nullptr) compact(*write.snapshot);
   }
   release_held();
-  commit_what_a_quorum_has();
+  commit_what_a_majority_has();
 }
 
 std::optional<Persist> Raft::take_persist() {

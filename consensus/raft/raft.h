@@ -159,10 +159,10 @@ class Raft {
   void replicate();
   void send_pending(MemberId to, Progress& progress);
   bool send_entries(MemberId to, Progress& progress);
-  void commit_what_a_quorum_has();
+  void commit_what_a_majority_has();
   void advance_commit(Index index);
   Progress* contact(MemberId from);
-  bool hears_quorum() const;
+  bool hears_majority() const;
 
   // installation.cpp
   void handle(MemberId from, const InstallSnapshot& message);

@@ -2,13 +2,13 @@
 // log entry nor a clock.
 //
 //   any member ── ReadIndex ──► leader: index := its commit index        (once it has committed
-//                               round of heartbeats ──► a quorum answers  an entry of its term)
+//                               round of heartbeats ──► a majority answers  an entry of its term)
 //   wait until applied ≥ index ◄── ReadIndexResponse
 //
 // The responses prove that no newer leader existed when the read began. Reads that arrive while a
 // round's heartbeats are still in the outbox share that round.
+#include "consensus/raft/majority.h"
 #include "consensus/raft/mutation.h"
-#include "consensus/raft/quorum.h"
 #include "consensus/raft/raft.h"
 
 namespace quorate::raft {
@@ -62,7 +62,7 @@ void Raft::confirm_reads() {
   Leader& leading = *leader();
   while (!leading.reads.empty() && leading.reads.front().round != 0) {
     const UnconfirmedRead read = leading.reads.front();
-    const bool confirmed = quorum_has(log_.configuration(), [&](MemberId id) {
+    const bool confirmed = joint_majority_has(log_.configuration(), [&](MemberId id) {
       return id == self_ || leading.progress.at(id).round >= read.round;
     });
     if (!confirmed && !mutated(Mutation::kReadWithoutRound)) return;

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "consensus/base/assert.h"
+#include "consensus/raft/majority.h"
 #include "consensus/raft/mutation.h"
-#include "consensus/raft/quorum.h"
 #include "consensus/raft/raft.h"
 
 namespace quorate::raft {
@@ -78,7 +78,7 @@ void Raft::handle(MemberId from, const AppendEntriesResponse& m) {
   if (progress == nullptr || m.match_index > log_.last_index()) return;
   const bool news = advance(*progress, m.match_index);
   count_catch_up(*progress, log_.last_index(), now_, options_.election_timeout);
-  if (news) commit_what_a_quorum_has();
+  if (news) commit_what_a_majority_has();
 }
 
 void Raft::handle(MemberId from, const AppendEntriesRefused& m) {
@@ -102,10 +102,10 @@ void Raft::on_connection_lost(MemberId member) {
   if (found != leading->progress.end()) stop_waiting(found->second);
 }
 
-bool Raft::hears_quorum() const {
+bool Raft::hears_majority() const {
   if (mutated(Mutation::kForgetCheckQuorum)) return true;
   const Leader& leading = *leader();
-  return quorum_has(log_.configuration(), [&](MemberId id) {
+  return joint_majority_has(log_.configuration(), [&](MemberId id) {
     if (id == self_) return true;
     const Instant heard = leading.progress.at(id).last_contact;
     return now_ - heard < 2 * options_.election_timeout * multiplier_;
@@ -116,8 +116,8 @@ void Raft::on_leader_time() {
   Leader& leading = *leader();
   if (leading.transfer && now_ >= leading.transfer->deadline) leading.transfer.reset();
   if (now_ < leading.heartbeat_deadline) return;  // replicate() handles resending
-  // Check-quorum (§6.2): a leader that has lost its quorum steps down, so clients try elsewhere.
-  if (!hears_quorum()) return become_follower(hard_state_.term, std::nullopt);
+  // Check-quorum (§6.2): a leader that has lost its majority steps down, so clients try elsewhere.
+  if (!hears_majority()) return become_follower(hard_state_.term, std::nullopt);
   leading.heartbeat_deadline = now_ + options_.heartbeat_interval;
   std::erase_if(leading.progress, [this](const auto& entry) {
     const auto& until = entry.second.farewell_until;
@@ -204,10 +204,10 @@ bool Raft::send_entries(MemberId to, Progress& progress) {
 
 // ---- Commit.
 
-void Raft::commit_what_a_quorum_has() {
+void Raft::commit_what_a_majority_has() {
   const Leader* leading = leader();
   if (leading == nullptr) return;
-  const Index reached = quorum_index(log_.configuration(), [&](MemberId id) {
+  const Index reached = joint_majority_index(log_.configuration(), [&](MemberId id) {
     if (id != self_) return leading->progress.at(id).match;
     return mutated(Mutation::kCountOwnUnpersisted) ? log_.last_index() : persisted_index_;
   });

@@ -1,11 +1,11 @@
 // The roles of a member (§3.1), as types, so that a leader's state exists only while it leads.
 //
-//            election timeout             a quorum would vote           a quorum voted
+//            election timeout             a majority would vote           a majority voted
 //   Follower ───────────────► PreCandidate ───────────────► Candidate ───────────────► Leader
 //      ▲                        │      ▲                      │    │                      │
 //      │◄── a leader is found ──┘      └── no winner in time ─┘    │                      │
 //      │◄── a leader is found, or a newer term ────────────────────┘                      │
-//      └◄── a newer term, or no quorum replies ───────────────────────────────────────────┘
+//      └◄── a newer term, or no majority replies ───────────────────────────────────────────┘
 //
 // A learner, or a member that has left the configuration, is a Follower that never campaigns.
 #pragma once
@@ -35,7 +35,7 @@ struct Candidate {
   Instant election_deadline{};
 };
 
-/// A read that waits for a quorum to confirm that this leader still leads (§6.4).
+/// A read that waits for a majority to confirm that this leader still leads (§6.4).
 struct UnconfirmedRead {
   MemberId from{};  ///< the requester, which may be the leader itself
   uint64_t request = 0;

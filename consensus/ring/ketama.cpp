@@ -37,7 +37,7 @@ std::vector<RingPoint> ketama_points(std::span<const KetamaServer> servers) {
     for (uint32_t i = 0; i < count / kPointsPerHash; ++i) {
       hashed.assign(server.name).append("-").append(std::to_string(i));
       for (const uint32_t token : md5(hashed)) {
-        points.push_back({.token = ketama_place(token), .member = server.member});
+        points.push_back({.token = ketama_place(token), .node = server.node});
       }
     }
   }
@@ -56,7 +56,7 @@ std::vector<RingPoint> consistent_points(std::span<const KetamaServer> servers, 
     for (uint32_t i = 0; i < kUnweightedPoints; ++i) {
       hashed.assign(server.name).append("-").append(std::to_string(i));
       const uint32_t token = ketama_token(position_of(hash, hash_of(hash, hashed)));
-      points.push_back({.token = ketama_place(token), .member = server.member});
+      points.push_back({.token = ketama_place(token), .node = server.node});
     }
   }
   std::ranges::stable_sort(points, {}, &RingPoint::token);

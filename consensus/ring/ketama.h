@@ -18,7 +18,7 @@ namespace quorate::ring {
 struct KetamaServer {
   std::string_view name;
   uint32_t weight;
-  uint32_t member;
+  uint32_t node;
 };
 
 /// Returns a server's number of points: 0 if its weight is below 1/40 of the average.

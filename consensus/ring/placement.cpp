@@ -17,85 +17,84 @@ namespace {
 constexpr std::array<std::string_view, kDistributions> kDistributionNames = {
     "ring", "ketama", "modula", "random", "libmemcached-ketama", "libmemcached-consistent"};
 
-using MemberSpan = std::span<const PlacementMember>;
+using MemberSpan = std::span<const RingNode>;
 
 /// Returns true if the distribution hashes an empty key to 0, as twemproxy does.
 bool hashes_nothing_to_zero(Distribution distribution) {
   return distribution == Distribution::kKetama || distribution == Distribution::kModula;
 }
 
-std::vector<uint32_t> on_ring(MemberSpan members) {
+std::vector<uint32_t> on_ring(MemberSpan nodes) {
   std::vector<uint32_t> chosen;
-  for (uint32_t i = 0; i < members.size(); ++i) {
-    if (members[i].on_ring) chosen.push_back(i);
+  for (uint32_t i = 0; i < nodes.size(); ++i) {
+    if (nodes[i].on_ring) chosen.push_back(i);
   }
   return chosen;
 }
 
 /// Twemproxy orders its servers by name, short ones first.
-std::vector<uint32_t> in_twemproxy_order(MemberSpan members) {
-  std::vector<uint32_t> order = on_ring(members);
-  std::ranges::sort(order, [members](uint32_t a, uint32_t b) {
-    const std::string& left = members[a].name;
-    const std::string& right = members[b].name;
+std::vector<uint32_t> in_twemproxy_order(MemberSpan nodes) {
+  std::vector<uint32_t> order = on_ring(nodes);
+  std::ranges::sort(order, [nodes](uint32_t a, uint32_t b) {
+    const std::string& left = nodes[a].name;
+    const std::string& right = nodes[b].name;
     return left.size() != right.size() ? left.size() < right.size() : left < right;
   });
   return order;
 }
 
-/// Returns the sorted points of all members. A point is XXH3 of the member's name and the point's
-/// number (four bytes), so adding or removing a member moves only that member's keys.
-std::vector<RingPoint> virtual_nodes(MemberSpan members, uint32_t points_per_weight) {
+/// Returns the sorted points of all nodes. A point is XXH3 of the node's name and the point's
+/// number (four bytes), so adding or removing a node moves only that node's keys.
+std::vector<RingPoint> virtual_nodes(MemberSpan nodes, uint32_t points_per_weight) {
   std::vector<RingPoint> points;
   std::string hashed;
-  for (const uint32_t member : on_ring(members)) {
-    hashed.assign(members[member].name).append(sizeof(uint32_t), '\0');
-    char* number = hashed.data() + members[member].name.size();
-    for (uint32_t i = 0; i < points_per_weight * members[member].weight; ++i) {
+  for (const uint32_t node : on_ring(nodes)) {
+    hashed.assign(nodes[node].name).append(sizeof(uint32_t), '\0');
+    char* number = hashed.data() + nodes[node].name.size();
+    for (uint32_t i = 0; i < points_per_weight * nodes[node].weight; ++i) {
       base::store_u32(number, i);
-      points.push_back({.token = hash_of(HashKind::kXxh3, hashed), .member = member});
+      points.push_back({.token = hash_of(HashKind::kXxh3, hashed), .node = node});
     }
   }
-  // The smaller name wins a tie, so the order of the members does not matter.
-  std::ranges::sort(points, [members](const RingPoint& a, const RingPoint& b) {
-    return a.token != b.token ? a.token < b.token : members[a.member].name < members[b.member].name;
+  // The smaller name wins a tie, so the order of the nodes does not matter.
+  std::ranges::sort(points, [nodes](const RingPoint& a, const RingPoint& b) {
+    return a.token != b.token ? a.token < b.token : nodes[a.node].name < nodes[b.node].name;
   });
   return points;
 }
 
-std::vector<KetamaServer> servers_of(MemberSpan members, const std::vector<uint32_t>& order) {
+std::vector<KetamaServer> servers_of(MemberSpan nodes, const std::vector<uint32_t>& order) {
   std::vector<KetamaServer> servers;
   servers.reserve(order.size());
-  for (const uint32_t member : order) {
-    servers.push_back({members[member].name, members[member].weight, member});
+  for (const uint32_t node : order) {
+    servers.push_back({nodes[node].name, nodes[node].weight, node});
   }
   return servers;
 }
 
-std::vector<uint32_t> number_zones(MemberSpan members) {
+std::vector<uint32_t> number_zones(MemberSpan nodes) {
   std::unordered_map<std::string_view, uint32_t> numbers;
   std::vector<uint32_t> zones;
-  for (const PlacementMember& member : members) {
+  for (const RingNode& node : nodes) {
     zones.push_back(
-        numbers.try_emplace(member.zone, static_cast<uint32_t>(numbers.size())).first->second);
+        numbers.try_emplace(node.zone, static_cast<uint32_t>(numbers.size())).first->second);
   }
   return zones;
 }
 
 uint32_t count_members(std::span<const RingPoint> points) {
-  std::unordered_set<uint32_t> members;
-  for (const RingPoint& point : points) members.insert(point.member);
-  return static_cast<uint32_t>(members.size());
+  std::unordered_set<uint32_t> nodes;
+  for (const RingPoint& point : points) nodes.insert(point.node);
+  return static_cast<uint32_t>(nodes.size());
 }
 
 std::string quoted_name(std::string_view name) { return '"' + std::string(name) + '"'; }
 
-std::optional<std::string> problem_with(const PlacementRules& rules,
-                                        const PlacementMember& member) {
-  if (member.name.empty()) return "a member has no name";
+std::optional<std::string> problem_with(const PlacementRules& rules, const RingNode& node) {
+  if (node.name.empty()) return "a node has no name";
   const uint32_t limit = max_weight(rules.distribution);
-  if (member.weight < 1 || member.weight > limit) {
-    return "the weight of " + quoted_name(member.name) + " is not in 1.." + std::to_string(limit);
+  if (node.weight < 1 || node.weight > limit) {
+    return "the weight of " + quoted_name(node.name) + " is not in 1.." + std::to_string(limit);
   }
   return std::nullopt;
 }
@@ -113,7 +112,7 @@ std::optional<Distribution> distribution_named(std::string_view name) {
   return std::nullopt;
 }
 
-std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan members) {
+std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan nodes) {
   if (!rules.hash_tag.empty() && rules.hash_tag.size() != 2) {
     return "a hash tag must be two characters, or empty";
   }
@@ -123,11 +122,10 @@ std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan 
   }
   std::unordered_set<std::string_view> names;
   uint64_t total_weight = 0;
-  for (const PlacementMember& member : members) {
-    if (auto problem = problem_with(rules, member)) return problem;
-    if (!names.insert(member.name).second)
-      return "two members are named " + quoted_name(member.name);
-    total_weight += member.weight;
+  for (const RingNode& node : nodes) {
+    if (auto problem = problem_with(rules, node)) return problem;
+    if (!names.insert(node.name).second) return "two nodes are named " + quoted_name(node.name);
+    total_weight += node.weight;
   }
   if (ring && total_weight * rules.points > Ring::kMaxPoints) {
     return "the weights times " + std::to_string(rules.points) + " points make more than " +
@@ -152,34 +150,33 @@ Placement Placement::of_redis_cluster(std::span<const uint32_t> owners) {
   return placement;
 }
 
-Placement Placement::build(const PlacementRules& rules, MemberSpan members) {
-  ASSERT(!problem_with(rules, members).has_value());
+Placement Placement::build(const PlacementRules& rules, MemberSpan nodes) {
+  ASSERT(!problem_with(rules, nodes).has_value());
   Placement placement;
   placement.rules_ = rules;
   placement.position_shift_ = position_of(rules.hash, 1) == 1 ? 0 : 32;
-  placement.zones_ = number_zones(members);
+  placement.zones_ = number_zones(nodes);
 
   std::vector<RingPoint> points;
   switch (rules.distribution) {
-    case Distribution::kRing: points = virtual_nodes(members, rules.points); break;
+    case Distribution::kRing: points = virtual_nodes(nodes, rules.points); break;
     case Distribution::kKetama:
-      points = ketama_points(servers_of(members, in_twemproxy_order(members)));
+      points = ketama_points(servers_of(nodes, in_twemproxy_order(nodes)));
       break;
     case Distribution::kLibmemcachedKetama:
-      points = ketama_points(servers_of(members, on_ring(members)));
+      points = ketama_points(servers_of(nodes, on_ring(nodes)));
       break;
     case Distribution::kLibmemcachedConsistent:
-      points = consistent_points(servers_of(members, on_ring(members)), rules.hash);
+      points = consistent_points(servers_of(nodes, on_ring(nodes)), rules.hash);
       break;
     case Distribution::kModula:
-      for (const uint32_t i : in_twemproxy_order(members))
-        placement.slots_.add(i, members[i].weight);
+      for (const uint32_t i : in_twemproxy_order(nodes)) placement.slots_.add(i, nodes[i].weight);
       break;
     case Distribution::kRandom:
-      for (const uint32_t i : in_twemproxy_order(members)) placement.slots_.add(i, 1);
+      for (const uint32_t i : in_twemproxy_order(nodes)) placement.slots_.add(i, 1);
       break;
   }
-  placement.members_on_circle_ = count_members(points);
+  placement.nodes_on_circle_ = count_members(points);
   placement.ring_ = Ring(points);
   return placement;
 }
@@ -216,15 +213,15 @@ uint32_t Placement::owner(std::string_view key, base::Random& random) const {
 }
 
 Explanation Placement::explain(std::string_view key) const {
-  Explanation told{.hashed = part_to_hash(key), .hash = key_hash(key), .token = {}, .member = {}};
+  Explanation told{.hashed = part_to_hash(key), .hash = key_hash(key), .token = {}, .node = {}};
   if (!ring_.empty()) {
     const size_t point = ring_.successor(told.hash << position_shift_);
     const bool narrow = rules_.distribution != Distribution::kRing;
     told.token = narrow ? ketama_token(ring_.token(point)) : ring_.token(point);
-    told.member = ring_.member(point);
+    told.node = ring_.node(point);
   } else if (rules_.distribution == Distribution::kModula && !slots_.empty()) {
     told.token = slots_.slot(told.hash);
-    told.member = slots_.owner(slots_.slot(told.hash));
+    told.node = slots_.owner(slots_.slot(told.hash));
   }
   return told;
 }
@@ -232,31 +229,30 @@ Explanation Placement::explain(std::string_view key) const {
 std::vector<uint32_t> Placement::preference_list(uint64_t position, size_t count) const {
   ASSERT(has_successors());
   struct Met {
-    uint32_t member;
-    uint32_t before;  // the number of earlier members in the same zone
+    uint32_t node;
+    uint32_t before;  // the number of earlier nodes in the same zone
   };
   std::vector<Met> met;
   std::vector<bool> seen(zones_.size(), false);
   std::vector<uint32_t> met_in_zone(zones_.size(), 0);
   size_t zones_met = 0;
 
-  for (size_t point = ring_.successor(position);
-       zones_met < count && met.size() < members_on_circle_;
+  for (size_t point = ring_.successor(position); zones_met < count && met.size() < nodes_on_circle_;
        point = point + 1 < ring_.size() ? point + 1 : 0) {
-    const uint32_t member = ring_.member(point);
-    if (seen[member]) continue;
-    seen[member] = true;
-    const uint32_t before = met_in_zone[zones_[member]]++;
+    const uint32_t node = ring_.node(point);
+    if (seen[node]) continue;
+    seen[node] = true;
+    const uint32_t before = met_in_zone[zones_[node]]++;
     if (before == 0) ++zones_met;
-    met.push_back({member, before});
+    met.push_back({node, before});
   }
 
   std::ranges::stable_sort(met, {}, &Met::before);
   met.resize(std::min(met.size(), count));
-  std::vector<uint32_t> members;
-  members.reserve(met.size());
-  for (const Met& each : met) members.push_back(each.member);
-  return members;
+  std::vector<uint32_t> nodes;
+  nodes.reserve(met.size());
+  for (const Met& each : met) nodes.push_back(each.node);
+  return nodes;
 }
 
 }  // namespace quorate::ring

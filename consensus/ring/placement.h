@@ -1,11 +1,11 @@
-// Placement: maps a key to the member of a pool that owns it.
+// Placement: maps a key to the node of a pool that owns it.
 //
-//   key -> hash tag -> hash -> place -> member        owner(), or explain() to see each step
-//                              place -> members       preference_list(), for replicated pools
+//   key -> hash tag -> hash -> place -> node        owner(), or explain() to see each step
+//                              place -> nodes       preference_list(), for quorum pools
 //
 // A Placement is immutable: each change of the pool builds a new one, and workers read it without a
-// lock. A member is only an index into the list given to build(), with no address or state. Equal
-// rules and members (for kRing, in any order) give the same placement in every process.
+// lock. A node is only an index into the list given to build(), with no address or state. Equal
+// rules and nodes (for kRing, in any order) give the same placement in every process.
 #pragma once
 
 #include <cstddef>
@@ -27,7 +27,7 @@ enum class Distribution : uint8_t {
   kRing,                    ///< virtual nodes: `points` for each unit of weight
   kKetama,                  ///< twemproxy's, bit for bit
   kModula,                  ///< twemproxy's: hash modulo the sum of the weights
-  kRandom,                  ///< twemproxy's: any member, whatever the key and the weights
+  kRandom,                  ///< twemproxy's: any node, whatever the key and the weights
   kLibmemcachedKetama,      ///< MEMCACHED_BEHAVIOR_KETAMA_WEIGHTED, bit for bit
   kLibmemcachedConsistent,  ///< MEMCACHED_BEHAVIOR_KETAMA, bit for bit
 };
@@ -43,7 +43,7 @@ constexpr bool is_libmemcached(Distribution distribution) {
 std::string_view name_of(Distribution distribution);
 std::optional<Distribution> distribution_named(std::string_view name);
 
-/// Returns the largest weight of a member. Only on kRing does each unit of weight cost memory.
+/// Returns the largest weight of a node. Only on kRing does each unit of weight cost memory.
 constexpr uint32_t max_weight(Distribution distribution) {
   return distribution == Distribution::kRing ? 1000 : 1'000'000;
 }
@@ -64,18 +64,18 @@ struct PlacementRules {
   bool operator==(const PlacementRules&) const = default;
 };
 
-struct PlacementMember {
+struct RingNode {
   std::string name;     ///< hashed by the ring; unique
   uint32_t weight = 1;  ///< 1..max_weight(distribution)
-  bool on_ring = true;  ///< false if other members take this member's keys
+  bool on_ring = true;  ///< false if other nodes take this node's keys
   std::string zone;     ///< the failure domain; used only by preference_list()
 
-  bool operator==(const PlacementMember&) const = default;
+  bool operator==(const RingNode&) const = default;
 };
 
-/// Returns an error text for the operator if the rules cannot place these members.
+/// Returns an error text for the operator if the rules cannot place these nodes.
 std::optional<std::string> problem_with(const PlacementRules& rules,
-                                        std::span<const PlacementMember> members);
+                                        std::span<const RingNode> nodes);
 
 /// The steps from a key to its owner.
 struct Explanation {
@@ -83,7 +83,7 @@ struct Explanation {
   uint64_t hash{};          ///< the hash of `hashed`; 32 bits unless XXH3
   /// The owner's point (kRing: 64 bits, ketama: 32 bits), the slot (kModula) or nullopt (kRandom).
   std::optional<uint64_t> token;
-  std::optional<uint32_t> member;  ///< nullopt for kRandom and for an empty ring
+  std::optional<uint32_t> node;  ///< nullopt for kRandom and for an empty ring
 };
 
 class Placement {
@@ -91,35 +91,35 @@ class Placement {
   /// Makes an empty placement.
   Placement() = default;
 
-  /// REQUIRES: !problem_with(rules, members). The ring may be empty.
-  static Placement build(const PlacementRules& rules, std::span<const PlacementMember> members);
+  /// REQUIRES: !problem_with(rules, nodes). The ring may be empty.
+  static Placement build(const PlacementRules& rules, std::span<const RingNode> nodes);
 
-  /// Returns a Redis Cluster's placement, in which slot i belongs to member owners[i]. The Redis
+  /// Returns a Redis Cluster's placement, in which slot i belongs to node owners[i]. The Redis
   /// Cluster itself reports the owners, so the proxies need no shared rules.
   /// REQUIRES: owners.size() == kRedisClusterSlots.
   static Placement of_redis_cluster(std::span<const uint32_t> owners);
 
-  /// Returns true if no member is on the ring.
+  /// Returns true if no node is on the ring.
   bool empty() const { return ring_.empty() && slots_.empty(); }
 
-  /// Returns the member index of the owner of `key`. Only kRandom uses `random`.
+  /// Returns the node index of the owner of `key`. Only kRandom uses `random`.
   /// REQUIRES: !empty().
   uint32_t owner(std::string_view key, base::Random& random) const;
 
   Explanation explain(std::string_view key) const;
 
   /// Returns true if `prefix` holds a whole hash tag that places every key with this prefix where
-  /// `key` is, whatever the members are.
+  /// `key` is, whatever the nodes are.
   bool keeps_with(std::string_view prefix, std::string_view key) const;
 
   /// Returns the key's position on the ring, for preference_list().
   uint64_t position(std::string_view key) const;
 
-  /// Returns true if the members form a ring, which they do not with kModula and kRandom.
+  /// Returns true if the nodes form a ring, which they do not with kModula and kRandom.
   bool has_successors() const { return !ring_.empty(); }
 
-  /// Returns up to `count` distinct members clockwise from `position`, starting with the owner. The
-  /// first member of each zone comes before the second member of any zone, and so on. Without zones
+  /// Returns up to `count` distinct nodes clockwise from `position`, starting with the owner. The
+  /// first node of each zone comes before the second node of any zone, and so on. Without zones
   /// the order is the ring's. REQUIRES: has_successors().
   std::vector<uint32_t> preference_list(uint64_t position, size_t count) const;
 
@@ -128,11 +128,11 @@ class Placement {
   uint64_t key_hash(std::string_view key) const;
 
   PlacementRules rules_;
-  int position_shift_ = 0;          // 32 for hashes of 32 bits
-  Ring ring_;                       // empty for kModula and kRandom
-  Slots slots_;                     // empty for the other distributions
-  std::vector<uint32_t> zones_;     // dense number of each member's zone
-  uint32_t members_on_circle_ = 0;  // members with at least one point
+  int position_shift_ = 0;        // 32 for hashes of 32 bits
+  Ring ring_;                     // empty for kModula and kRandom
+  Slots slots_;                   // empty for the other distributions
+  std::vector<uint32_t> zones_;   // dense number of each node's zone
+  uint32_t nodes_on_circle_ = 0;  // nodes with at least one point
 };
 
 }  // namespace quorate::ring

@@ -15,14 +15,14 @@ Ring::Ring(std::span<const RingPoint> points) {
   ASSERT(points.size() <= kMaxPoints);
 
   tokens_.reserve(points.size() + 1);
-  members_.reserve(points.size() + 1);
+  nodes_.reserve(points.size() + 1);
   for (const RingPoint& point : points) {
     ASSERT(tokens_.empty() || tokens_.back() <= point.token);
     tokens_.push_back(point.token);
-    members_.push_back(point.member);
+    nodes_.push_back(point.node);
   }
   tokens_.push_back(std::numeric_limits<uint64_t>::max());
-  members_.push_back(points.front().member);
+  nodes_.push_back(points.front().node);
 
   const size_t buckets = std::bit_ceil(points.size()) * kBucketsPerPoint;
   shift_ = 64 - std::countr_zero(buckets);

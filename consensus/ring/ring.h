@@ -18,7 +18,7 @@ namespace quorate::ring {
 
 struct RingPoint {
   uint64_t token;
-  uint32_t member;  ///< the caller's index of the member that owns the places up to `token`
+  uint32_t node;  ///< the caller's index of the node that owns the places up to `token`
 };
 
 class Ring {
@@ -35,7 +35,7 @@ class Ring {
 
   /// REQUIRES: index < size().
   uint64_t token(size_t index) const { return tokens_[index]; }
-  uint32_t member(size_t index) const { return members_[index]; }
+  uint32_t node(size_t index) const { return nodes_[index]; }
 
   /// Returns the first point at or after `position`, wrapping around. REQUIRES: !empty().
   size_t successor(uint64_t position) const {
@@ -43,8 +43,8 @@ class Ring {
     return index == size() ? 0 : index;
   }
 
-  /// Returns member(successor(position)), without a branch for wrapping. REQUIRES: !empty().
-  uint32_t owner(uint64_t position) const { return members_[scan(position)]; }
+  /// Returns node(successor(position)), without a branch for wrapping. REQUIRES: !empty().
+  uint32_t owner(uint64_t position) const { return nodes_[scan(position)]; }
 
  private:
   size_t scan(uint64_t position) const {
@@ -54,10 +54,10 @@ class Ring {
     return index;
   }
 
-  // Both vectors end with a sentinel that repeats the first point's member. The sentinel has the
+  // Both vectors end with a sentinel that repeats the first point's node. The sentinel has the
   // largest possible token, so a scan needs no bounds check.
   std::vector<uint64_t> tokens_;
-  std::vector<uint32_t> members_;
+  std::vector<uint32_t> nodes_;
   std::vector<uint32_t> first_in_bucket_;
   int shift_ = 0;
 };

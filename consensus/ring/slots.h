@@ -1,5 +1,5 @@
-// Slots: `hash modulo the sum of the weights`, as in twemproxy's modula. Each member has one slot
-// per unit of weight; the members' ranges are adjacent and in member order.
+// Slots: `hash modulo the sum of the weights`, as in twemproxy's modula. Each node has one slot
+// per unit of weight; the nodes' ranges are adjacent and in node order.
 //
 // The class stores only the end of each range, because weights may be in the thousands. It is
 // immutable once built.
@@ -17,11 +17,11 @@ namespace quorate::ring {
 
 class Slots {
  public:
-  /// Adds a member behind the others. REQUIRES: weight > 0; the sum stays below 2^32.
-  void add(uint32_t member, uint32_t weight) {
+  /// Adds a node behind the others. REQUIRES: weight > 0; the sum stays below 2^32.
+  void add(uint32_t node, uint32_t weight) {
     ASSERT(weight > 0 && weight <= UINT32_MAX - count());
     ends_.push_back(count() + weight);
-    members_.push_back(member);
+    nodes_.push_back(node);
   }
 
   bool empty() const { return ends_.empty(); }
@@ -39,13 +39,13 @@ class Slots {
 
   /// REQUIRES: slot < count().
   uint32_t owner(uint32_t slot) const {
-    if (ends_.size() == count()) return members_[slot];  // all weights are 1
-    return members_[static_cast<size_t>(std::ranges::upper_bound(ends_, slot) - ends_.begin())];
+    if (ends_.size() == count()) return nodes_[slot];  // all weights are 1
+    return nodes_[static_cast<size_t>(std::ranges::upper_bound(ends_, slot) - ends_.begin())];
   }
 
  private:
-  std::vector<uint32_t> ends_;  // one past each member's last slot
-  std::vector<uint32_t> members_;
+  std::vector<uint32_t> ends_;  // one past each node's last slot
+  std::vector<uint32_t> nodes_;
 };
 
 }  // namespace quorate::ring

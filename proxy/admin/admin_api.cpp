@@ -119,8 +119,8 @@ void drill_order(const Call& call) {
   });
 }
 
-void strays(const Call& call) {
-  const auto [status, body] = call.commands.strays(call.request.body);
+void orphans(const Call& call) {
+  const auto [status, body] = call.commands.orphans(call.request.body);
   call.respond(json(status, body));
 }
 
@@ -149,8 +149,8 @@ void unpause(const Call& call) {
       200, pool.empty() ? "no pool is paused now\n" : "pool " + pool + " is not paused now\n"));
 }
 
-void testimony(const Call& call) {
-  send_testimony(call.commands.drills(), call.request, call.guard_client_data());
+void observations(const Call& call) {
+  send_observations(call.commands.drills(), call.request, call.guard_client_data());
 }
 
 void report_as_json(const Call& call) {
@@ -191,7 +191,10 @@ constexpr Route kRoutes[] = {
     {"GET", "/api/v1/history",
      [](const Call& call) { call.respond(json(200, call.pages.history())); }},
     {.method = "GET", .path = "/api/v1/top", .handle = top, .takes_token = true},
-    {.method = "GET", .path = "/api/v1/drill/testimony", .handle = testimony, .takes_token = true},
+    {.method = "GET",
+     .path = "/api/v1/drill/observations",
+     .handle = observations,
+     .takes_token = true},
     {"GET", "/api/v1/export", agreed_pools},
     {.method = "GET",
      .path = "/api/v1/config",
@@ -207,7 +210,7 @@ constexpr Route kRoutes[] = {
     {"POST", "/api/v1/drills", about_drills<keep_drill>, true},
     {"POST", "/api/v1/change", change},
     {"POST", "/api/v1/drill", drill_order, true},
-    {"POST", "/api/v1/strays", strays, true},
+    {"POST", "/api/v1/orphans", orphans, true},
     {"POST", "/api/v1/reload", reload},
     {"POST", "/api/v1/reload/check", reload},
     {"POST", "/api/v1/upgrade", upgrade_route},
@@ -229,20 +232,21 @@ const Route* find_route(const HttpRequest& request) {
 
 }  // namespace
 
-Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::string& token) {
+Handler make_admin_api(Pages& pages, Commands& commands, AccessControl& access,
+                       const std::string& token) {
   return [&](const HttpRequest& request, Respond respond) {
-    if (!gate.accepts_host(request)) {
+    if (!access.accepts_host(request)) {
       return respond(
           text(403, "unknown Host: use the IP address, or add the name to admin.hosts\n"));
     }
-    if (!gate.accepts_origin(request)) {
+    if (!access.accepts_origin(request)) {
       return respond(text(403, "foreign Origin: only the page of this port may ask\n"));
     }
     const Route* route = find_route(request);
     const bool is_known = route != std::end(kRoutes);
     if (is_known && route->method == "POST") {
       if (request.method != "POST") return respond(text(405, "POST only\n"));
-      if (!gate.accepts_token(request, token)) {
+      if (!access.accepts_token(request, token)) {
         return respond(text(401, "needs the token: Authorization: Bearer …\n"));
       }
       if (!route->is_polled) {
@@ -252,7 +256,7 @@ Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::
       return respond(text(405, "GET only\n"));
     }
     if (is_known && route->takes_token && offers_token(request) &&
-        !gate.accepts_token(request, token)) {
+        !access.accepts_token(request, token)) {
       return respond(text(401, "wrong token\n"));
     }
     if (is_known) return route->handle({pages, commands, request, std::move(respond)});

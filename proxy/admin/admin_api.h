@@ -13,15 +13,15 @@
 //   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
 //   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
 //   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
-//   GET  /api/v1/top       figures by backend and command; with the token also hot and large keys
+//   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
 //   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
 //   POST /api/v1/change    runs an operator's command (control/changes/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
 //   POST /api/v1/drill     begins, feeds and ends a drill (drill/api/io/drill_desk.h)
-//        /api/v1/drills    the reports of drills, and /api/v1/drill/testimony (drill_routes.h)
-//   POST /api/v1/strays    counts or deletes strays (control/changes/io/stray_job.h)
+//        /api/v1/drills    the reports of drills, and /api/v1/drill/observations (drill_routes.h)
+//   POST /api/v1/orphans    counts or deletes orphans (control/changes/io/stray_job.h)
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names
@@ -35,8 +35,8 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/admin/access_control.h"
 #include "proxy/admin/drill_routes.h"
-#include "proxy/admin/gate.h"
 #include "proxy/admin/http_server.h"
 
 namespace quorate::admin {
@@ -78,7 +78,7 @@ class Commands {
  public:
   virtual ~Commands() = default;
   /// Returns the HTTP status and JSON.
-  virtual std::pair<int, std::string> strays(const std::string& body) = 0;
+  virtual std::pair<int, std::string> orphans(const std::string& body) = 0;
   virtual void change(const std::string& body,
                       std::function<void(int status, std::string json)> answer) = 0;
   virtual void order_drill(const std::string& body,
@@ -93,6 +93,7 @@ class Commands {
 };
 
 /// All arguments must outlive the handler. The token may change meanwhile.
-Handler make_admin_api(Pages& pages, Commands& commands, Gate& gate, const std::string& token);
+Handler make_admin_api(Pages& pages, Commands& commands, AccessControl& access,
+                       const std::string& token);
 
 }  // namespace quorate::admin

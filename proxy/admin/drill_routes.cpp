@@ -22,11 +22,11 @@ std::string refusal_json(std::string_view text) {
   return nlohmann::ordered_json{{"ok", false}, {"text", text}}.dump() + "\n";
 }
 
-void send_testimony(Drills& drills, const HttpRequest& request, const Respond& respond) {
+void send_observations(Drills& drills, const HttpRequest& request, const Respond& respond) {
   const auto number =
       base::parse_integer<uint64_t>(query_value(request.query, "number").value_or(""));
   if (!number) return respond(drill_json(400, refusal_json("needs ?number=N")));
-  drills.testimony(
+  drills.observations(
       *number, query_value(request.query, "brief") == "1",
       [respond](int status, std::string body) { respond(drill_json(status, std::move(body))); });
 }

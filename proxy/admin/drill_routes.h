@@ -1,9 +1,8 @@
 // The admin port's routes for what drills have seen.
 //
-//   GET  /api/v1/drill/testimony   ?number=N: what all proxies have seen; &brief=1: only the totals
-//   GET  /api/v1/drills            the kept reports, the newest first
-//   GET  /api/v1/drills/N          one report
-//   POST /api/v1/drills            keeps the report in the body
+//   GET  /api/v1/drill/observations   ?number=N: what all proxies have seen; &brief=1: only the
+//   totals GET  /api/v1/drills            the kept reports, the newest first GET  /api/v1/drills/N
+//   one report POST /api/v1/drills            keeps the report in the body
 #pragma once
 
 #include <cstdint>
@@ -21,7 +20,7 @@ class Drills {
   using Answer = std::function<void(int status, std::string json)>;
 
   virtual ~Drills() = default;
-  virtual void testimony(uint64_t number, bool is_brief, Answer answer) = 0;
+  virtual void observations(uint64_t number, bool is_brief, Answer answer) = 0;
   /// Returns why the report is refused, or an empty string.
   virtual std::string keep(std::string report) = 0;
   virtual std::string list() const = 0;
@@ -38,7 +37,7 @@ std::string refusal_json(std::string_view text);
 const std::string* report_named(const Drills& drills, std::string_view path,
                                 std::string_view ending);
 
-void send_testimony(Drills& drills, const HttpRequest& request, const Respond& respond);
+void send_observations(Drills& drills, const HttpRequest& request, const Respond& respond);
 HttpResponse kept_drills(const Drills& drills, const HttpRequest&);
 /// The last part of the request's path is the drill's number.
 HttpResponse kept_drill(const Drills& drills, const HttpRequest& request);

@@ -18,7 +18,7 @@ namespace quorate::admin {
 
 namespace {
 
-constexpr io::HandshakeLimits kAdminHandshakes{.most = limits::kAdminConnections,
+constexpr io::HandshakeLimits kAdminHandshakes{.max = limits::kAdminConnections,
                                                .timeout = std::chrono::seconds(10)};
 constexpr std::string_view kOnlyHttps =
     "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nContent-Length: 40\r\n"
@@ -248,19 +248,19 @@ void HttpServer::drop_other_long_request(const Connection& connection) {
 /// Clients that do not read must not hold a large page for each of their connections. The newest
 /// connections keep their responses.
 void HttpServer::drop_unread_responses() {
-  constexpr size_t kMostUnreadBytes = size_t{32} << 20;
+  constexpr size_t kMaxUnreadBytes = size_t{32} << 20;
   std::vector<Connection*> beyond;
   size_t bytes = 0;
   for (auto entry = connections_.rbegin(); entry != connections_.rend(); ++entry) {
     Connection& connection = *entry->second;
-    if (bytes > kMostUnreadBytes && !connection.output.empty()) beyond.push_back(&connection);
+    if (bytes > kMaxUnreadBytes && !connection.output.empty()) beyond.push_back(&connection);
     bytes += connection.output.size();
   }
   for (Connection* connection : beyond) drop(*connection);
 }
 
 void HttpServer::drop(Connection& connection) {
-  turns_.remove(connection.id);
+  scheduler_.remove(connection.id);
   connection.stream->close();
   connections_.erase(connection.id);
 }
@@ -307,7 +307,7 @@ void HttpServer::dispatch(Connection& connection) {
   request.path = connection.url.substr(0, question);
   if (question != std::string::npos) request.query = connection.url.substr(question + 1);
   if ((request.method == "GET" || request.method == "HEAD") && request.path != "/livez") {
-    turns_.add(connection.id, request.path);
+    scheduler_.add(connection.id, request.path);
     return give_turn();
   }
   handler_(request,
@@ -315,11 +315,11 @@ void HttpServer::dispatch(Connection& connection) {
 }
 
 void HttpServer::give_turn() {
-  if (const std::optional<uint64_t> turn = turns_.begin(common::monotonic_now())) {
+  if (const std::optional<uint64_t> turn = scheduler_.begin(common::monotonic_now())) {
     handler_(connections_.at(*turn)->request,
              [this, id = *turn, began = common::thread_time()](const HttpResponse& response) {
                respond(id, response);
-               turns_.end(id, common::thread_time() - began, common::monotonic_now());
+               scheduler_.end(id, common::thread_time() - began, common::monotonic_now());
                set_timer();
              });
   }
@@ -327,7 +327,7 @@ void HttpServer::give_turn() {
 }
 
 void HttpServer::set_timer() {
-  const base::Instant deadline = turns_.next_deadline();
+  const base::Instant deadline = scheduler_.next_deadline();
   if (deadline == base::kNever) return;
   const auto wait =
       std::chrono::ceil<std::chrono::milliseconds>(deadline - common::monotonic_now());

@@ -1,7 +1,7 @@
 // HttpServer: the admin port. Serves HTTP/1.1, or HTTPS, on the control loop, using http-parser.
 // The handler gets a whole request and responds now or later. The server is small on purpose:
 // responses are sent in order and never chunked, and all input has a size limit. GET requests wait
-// for their turn (turns.h).
+// for their turn (request_scheduler.h).
 #pragma once
 
 #include <uv.h>
@@ -12,10 +12,10 @@
 #include <string>
 #include <string_view>
 
-#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
+#include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
-#include "proxy/admin/turns.h"
+#include "proxy/admin/request_scheduler.h"
 
 namespace quorate::admin {
 
@@ -87,12 +87,12 @@ class HttpServer : public io::Stream::Listener {
   io::ReadBuffer& buffer_;
   Handler handler_;
   tls::Choice tls_;
-  io::Handshakes handshakes_;
+  io::TlsAcceptor handshakes_;
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t timer_{};
   bool is_open_ = false;  ///< from the first listen() to close()
   bool winds_down_ = false;
-  Turns turns_;
+  RequestScheduler scheduler_;
   uint64_t last_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;
 };

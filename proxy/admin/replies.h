@@ -30,7 +30,7 @@ struct SlotsReply {
   }
 };
 
-struct FiguresReply {
+struct StatsReply {
   std::optional<double> rate{};
   std::optional<double> error_rate{};
   std::optional<double> p50_us{};
@@ -58,7 +58,7 @@ struct BackendReply {
   std::string shard{};
   std::string role{};
   std::optional<SlotsReply> slots{};
-  std::optional<FiguresReply> figures{};
+  std::optional<StatsReply> stats{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -74,7 +74,7 @@ struct BackendReply {
     io.optional("shard", shard);
     io.optional("role", role);
     io.optional("slots", slots);
-    io.added("figures", figures);
+    io.added("stats", stats);
   }
 };
 
@@ -96,23 +96,23 @@ struct ShardReply {
   std::string name{};
   uint64_t view = 0;
   std::string primary{};
-  std::vector<ReplicaReply> followers{};
+  std::vector<ReplicaReply> replicas{};
   uint64_t copies = 0;
   bool only_one_copy = false;
   bool fencing = false;
   std::string removed_unfenced{};
-  std::string heir{};
+  std::string failover_target{};
 
   void fields(auto& io) {
     io.required("name", name);
     io.required("view", view);
     io.required("primary", primary);
-    io.required("followers", followers);
+    io.required("replicas", replicas);
     io.required("copies", copies);
     io.required("only_one_copy", only_one_copy);
     io.optional("fencing", fencing);
     io.optional("removed_unfenced", removed_unfenced);
-    io.optional("heir", heir);
+    io.optional("failover_target", failover_target);
   }
 };
 
@@ -226,28 +226,28 @@ struct ClusterReply {
   std::string role{};
   std::string name{};
   std::string member{};
-  bool in_touch = false;
+  bool has_leader = false;
   bool leads = false;
   std::optional<uint64_t> term{};
   uint64_t applied = 0;
   std::optional<uint64_t> behind{};
   uint64_t epoch = 0;
   std::optional<uint64_t> rules{};
-  std::vector<std::string> rules_wait_for{};
+  std::vector<std::string> version_waits_for{};
   std::vector<std::string> differences{};
 
   void fields(auto& io) {
     io.required("role", role);
     io.optional("name", name);
     io.optional("member", member);
-    io.optional("in_touch", in_touch);
-    io.added("leads", leads);
+    io.optional("has_leader", has_leader);
+    io.added("is_leader", leads);
     io.added("term", term);
     io.required("applied", applied);
     io.added("behind", behind);
     io.required("epoch", epoch);
-    io.added("rules", rules);
-    io.optional("rules_wait_for", rules_wait_for);
+    io.added("cluster_version", rules);
+    io.optional("version_waits_for", version_waits_for);
     io.optional("differences", differences);
   }
 };
@@ -277,12 +277,12 @@ struct IncidentReply {
 struct IncidentsReply {
   std::string headline{};
   uint64_t now_ms = 0;
-  std::vector<IncidentReply> incidents{};
+  std::vector<IncidentReply> active{};
 
   void fields(auto& io) {
     io.required("headline", headline);
     io.required("now_ms", now_ms);
-    io.required("incidents", incidents);
+    io.required("active", active);
   }
 };
 
@@ -290,13 +290,13 @@ struct StatusReply {
   std::string version{};
   ClusterReply cluster{};
   std::vector<PoolReply> pools{};
-  std::optional<IncidentsReply> account{};
+  std::optional<IncidentsReply> incidents{};
 
   void fields(auto& io) {
     io.required("version", version);
     io.required("cluster", cluster);
     io.required("pools", pools);
-    io.added("account", account);
+    io.added("incidents", incidents);
   }
 };
 
@@ -328,12 +328,12 @@ struct MemberReply {
 
 struct MembersReply {
   uint64_t term = 0;
-  std::vector<std::string> rules_wait_for{};
+  std::vector<std::string> version_waits_for{};
   std::vector<MemberReply> members{};
 
   void fields(auto& io) {
     io.required("term", term);
-    io.added("rules_wait_for", rules_wait_for);
+    io.added("version_waits_for", version_waits_for);
     io.required("members", members);
   }
 };
@@ -359,7 +359,7 @@ struct ChangeReply {
 struct SweptServerReply {
   std::string address{};
   uint64_t keys = 0;
-  uint64_t strays = 0;
+  uint64_t orphans = 0;
   uint64_t returning = 0;
   uint64_t leaving = 0;
   uint64_t deleted = 0;
@@ -369,7 +369,7 @@ struct SweptServerReply {
   void fields(auto& io) {
     io.required("address", address);
     io.required("keys", keys);
-    io.required("strays", strays);
+    io.required("orphans", orphans);
     io.required("returning", returning);
     io.required("leaving", leaving);
     io.required("deleted", deleted);

@@ -72,7 +72,7 @@ std::string problem_with_reply(std::string_view request, const AdminAnswer& answ
   if (request == "GET /api/v1/members") return problem_as<admin::MembersReply>(answer);
   if (request == "GET /api/v1/drills") return problem_as<admin::DrillsReply>(answer);
   if (request == "POST /api/v1/change") return problem_as<admin::ChangeReply>(answer);
-  if (request == "POST /api/v1/strays") return problem_as<admin::SweepReply>(answer);
+  if (request == "POST /api/v1/orphans") return problem_as<admin::SweepReply>(answer);
   if (request == "POST /api/v1/upgrade") return problem_as<admin::UpgradeReply>(answer);
   if (request.starts_with("POST /api/v1/reload")) return problem_as<admin::ReloadReply>(answer);
   const std::string& text = answer.text;
@@ -84,7 +84,7 @@ std::string problem_with_reply(std::string_view request, const AdminAnswer& answ
 }
 
 AdminAnswer ask_one(const std::string& admin, const std::string& head, const std::string& body,
-                    bool with_token, base::Duration patience, std::ostream& err) {
+                    bool with_token, base::Duration timeout, std::ostream& err) {
   AdminAnswer answer;
   const auto address = admin_endpoint(admin);
   if (!address.ok()) {
@@ -93,7 +93,7 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
     return answer;
   }
   answer.exit_code = kExitUnreachable;
-  auto connected = client::BlockingSocket::connect(address.value(), patience, tls::Party::kAdmin);
+  auto connected = client::BlockingSocket::connect(address.value(), timeout, tls::Party::kAdmin);
   std::string problem = connected.ok() ? "" : connected.error();
   if (connected.ok()) {
     client::BlockingSocket socket = std::move(connected).value();
@@ -131,10 +131,10 @@ AdminAnswer ask_one(const std::string& admin, const std::string& head, const std
 
 /// Sends the request once, to the first address of `list` that answers.
 AdminAnswer ask(const std::string& list, const std::string& head, const std::string& body,
-                bool with_token, base::Duration patience, std::ostream& err) {
+                bool with_token, base::Duration timeout, std::ostream& err) {
   // A proxy that is frozen still accepts connections. The probe keeps a change away from it.
   const std::string admin = answering_admin(list, with_token);
-  AdminAnswer answer = ask_one(admin, head, body, with_token, patience, err);
+  AdminAnswer answer = ask_one(admin, head, body, with_token, timeout, err);
   if (answer.exit_code == kExitUnreachable && admin != list && list.ends_with(admin)) {
     err << "quorate: no address of " << list << " answers\n";
   }
@@ -175,18 +175,18 @@ std::string reason_of(const nlohmann::json::exception& error) {
 }
 
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
-                      base::Duration patience) {
-  return ask(admin, "GET " + path, {}, false, patience, err);
+                      base::Duration timeout) {
+  return ask(admin, "GET " + path, {}, false, timeout, err);
 }
 
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err, base::Duration patience) {
-  return ask(admin, "GET " + path, {}, true, patience, err);
+                                 std::ostream& err, base::Duration timeout) {
+  return ask(admin, "GET " + path, {}, true, timeout, err);
 }
 
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err, base::Duration patience) {
-  return ask(admin, "POST " + path, body, true, patience, err);
+                       std::ostream& err, base::Duration timeout) {
+  return ask(admin, "POST " + path, body, true, timeout, err);
 }
 
 std::string shown(const nlohmann::ordered_json& value) {

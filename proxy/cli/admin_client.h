@@ -13,7 +13,7 @@
 
 namespace quorate::cli {
 
-inline constexpr base::Duration kAnswerPatience = std::chrono::seconds(30);
+inline constexpr base::Duration kAnswerTimeout = std::chrono::seconds(30);
 
 struct AdminAnswer {
   int exit_code = 0;  ///< without a reply: kExitUsage, kExitUnreachable, or kExitFailed (no token)
@@ -36,13 +36,13 @@ std::string reason_of(const nlohmann::json::exception& error);
 
 /// Sends a GET to the address `admin`. Prints the reason on `err` if there is no reply.
 AdminAnswer admin_get(const std::string& admin, const std::string& path, std::ostream& err,
-                      base::Duration patience = kAnswerPatience);
+                      base::Duration timeout = kAnswerTimeout);
 /// Like admin_get(), with a proof of the token that the proxy has stored for its user.
 AdminAnswer admin_get_with_token(const std::string& admin, const std::string& path,
-                                 std::ostream& err, base::Duration patience = kAnswerPatience);
+                                 std::ostream& err, base::Duration timeout = kAnswerTimeout);
 /// Sends a POST with that proof.
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
-                       std::ostream& err, base::Duration patience = kAnswerPatience);
+                       std::ostream& err, base::Duration timeout = kAnswerTimeout);
 
 /// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);

@@ -70,10 +70,10 @@ void Child::signal(int number) {
   if (runs()) ::kill(pid_, number);
 }
 
-void Child::end(int patience_ms) {
+void Child::end(int timeout_ms) {
   if (!runs()) return;
   ::kill(pid_, SIGTERM);
-  const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(patience_ms);
+  const auto until = std::chrono::steady_clock::now() + std::chrono::milliseconds(timeout_ms);
   while (runs()) {
     if (std::chrono::steady_clock::now() >= until) {
       ::kill(pid_, SIGKILL);

@@ -26,8 +26,8 @@ class Child {
   /// Returns true until the child has exited.
   bool runs();
   void signal(int number);
-  /// Sends SIGTERM, then SIGKILL if the child still runs after `patience_ms`.
-  void end(int patience_ms);
+  /// Sends SIGTERM, then SIGKILL if the child still runs after `timeout_ms`.
+  void end(int timeout_ms);
 
  private:
   explicit Child(pid_t pid) : pid_(pid) {}

@@ -12,9 +12,9 @@
 
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/backup/moving_options.h"
+#include "proxy/cli/backup/backup_options.h"
 #include "proxy/cli/change/change_command.h"
-#include "proxy/cli/change/strays_command.h"
+#include "proxy/cli/change/orphans_command.h"
 #include "proxy/cli/check/check_command.h"
 #include "proxy/cli/debug/debug_zip_command.h"
 #include "proxy/cli/drill/drill_options.h"
@@ -135,7 +135,7 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   command->add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command->add_flag_callback(
       "--no-wait", [&options] { options.wait = false; },
-      "do not wait until data or the lead has moved (replicated pools)");
+      "do not wait until data or the lead has moved (quorum pools)");
   const auto json = std::make_shared<std::string>();
   command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
@@ -144,7 +144,7 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
     words.insert(0, above->get_name() + " ");
   }
   command->callback([&options, &result, command, words, dangerous, json] {
-    options.moves_keys = command->get_option_no_throw("--drop-strays") != nullptr;
+    options.moves_keys = command->get_option_no_throw("--delete-orphans") != nullptr;
     options.form = output_form(*json);
     options.what = words;
     options.dangerous = dangerous;
@@ -160,9 +160,9 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       add_change(backend, "add", "add a backend; it joins the ring once it passes health checks",
                  true, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
-  add->add_option("followers", change.followers, "further servers of the same shard");
+  add->add_option("replicas", change.shard_replicas, "further servers of the same shard");
   add->add_option("--shard", change.shard,
-                  "add a follower to this shard, or to the shard of this\n"
+                  "add a replica to this shard, or to the shard of this\n"
                   "backend; without it, the server begins a new shard");
   add->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   add->add_option("--name", change.name, "name on the ring (default: the address)");
@@ -173,7 +173,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   add_time_option(*add, "--over", change.over,
                   "give the backend its keys in ten steps within this time,\n"
                   "such as 10m, so that a cache warms up (pools without copies)")
-      ->excludes("--spare", "--shard", "followers");
+      ->excludes("--spare", "--shard", "replicas");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);
     command->add_option("name", change.name, "the backend's name or address")->required();
@@ -188,7 +188,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       ->add_flag("--whole-shard", change.whole_shard, "remove all servers of the backend's shard");
   named("drain",
         "take a backend out of service, until `backend ready`;\na primary first hands the lead to "
-        "a follower",
+        "a replica",
         true, true);
   named("eject", "take a backend out as if it had failed, until `backend ready`", true, true);
   named("ready", "put a drained or ejected backend back into service", false, false);
@@ -197,7 +197,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
       ->required();
   replace->add_option("--name", change.new_name,
                       "new name on the ring (default: the old name;\n"
-                      "in a replicated pool, the new address)");
+                      "in a quorum pool, the new address)");
   named("weight", "change a backend's share of the keys", true, false)
       ->add_option("weight", change.weight, "relative to the other backends, 1 to 1000")
       ->required();
@@ -216,37 +216,37 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   }
 }
 
-void add_strays_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
+void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
   for (const char* verb : {"add", "remove", "drain", "ready", "replace", "weight"}) {
     backend.get_subcommand(verb)->add_flag(
-        "--drop-strays", change.drop_strays,
+        "--delete-orphans", change.delete_orphans,
         "before and after the change, delete keys from servers that do not\n"
-        "own them; this empties a new server (not a follower; not in quorum pools)");
+        "own them; this empties a new server (not a replica; not in quorum pools)");
   }
-  auto* strays =
-      backend.add_subcommand("strays", "count keys left on servers that do not own them");
-  strays->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  strays->add_flag("--drop,--drop-strays", change.drop_strays,
-                   "delete these keys, so that their old values cannot come back");
-  add_admin_option(*strays, change.admin);
-  add_output_option(*strays, form);
-  strays->callback([&] {
+  auto* orphans =
+      backend.add_subcommand("orphans", "count keys left on servers that do not own them");
+  orphans->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  orphans->add_flag("--delete,--delete-orphans", change.delete_orphans,
+                    "delete these keys, so that their old values cannot come back");
+  add_admin_option(*orphans, change.admin);
+  add_output_option(*orphans, form);
+  orphans->callback([&] {
     change.form = output_form(form);
-    result = run_strays(change, std::cout, std::cerr);
+    result = run_orphans(change, std::cout, std::cerr);
   });
 }
 
 void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* rule = pool.add_subcommand("rule", "change the rules for keys that begin with a prefix");
   rule->require_subcommand(1);
-  auto* add = add_change(*rule, "add", "give keys another promise, or put them in another pool",
+  auto* add = add_change(*rule, "add", "give keys another consistency, or put them in another pool",
                          true, change, result);
   auto* remove = add_change(*rule, "remove", "remove the rule for a prefix", true, change, result);
   for (CLI::App* command : {add, remove}) {
     command->add_option("prefix", change.prefix, "the start of the keys")->required();
     command->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   }
-  add->add_option("--consistency", change.consistency, "the promise for these keys")
+  add->add_option("--consistency", change.consistency, "the consistency for these keys")
       ->check(CLI::IsMember({"async", "all"}));
   add->add_option("--to-pool", change.to_pool, "the pool that has these keys from now on");
   add->add_flag("--force", change.force, "accept a pool that the cluster does not have");
@@ -273,13 +273,13 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
              change, result)
       ->add_option("-p,--pool", change.pool, "the pool")
       ->required();
-  auto* set = add_change(pool, "set", "change a pool's promise, health checks and failover", true,
-                         change, result);
+  auto* set = add_change(pool, "set", "change a pool's consistency, health checks and failover",
+                         true, change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  set->add_option("--consistency", change.consistency, "the promise; the data stays")
+  set->add_option("--consistency", change.consistency, "the consistency; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
   set->add_option("--bounded-loss", change.bounded_loss,
-                  "async: a primary refuses writes while its follower\nis silent (true or false)");
+                  "async: a primary refuses writes while its replica\nis silent (true or false)");
   const auto time = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<std::string>(
         option,
@@ -287,23 +287,23 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
           const auto duration = config::parse_duration(text);
           if (!duration.ok()) throw CLI::ValidationError(text, duration.error());
           const auto count = duration.value() / std::chrono::milliseconds(1);
-          change.figures[key] = static_cast<unsigned>(std::min<int64_t>(count, UINT32_MAX));
+          change.pool_settings[key] = static_cast<unsigned>(std::min<int64_t>(count, UINT32_MAX));
         },
         what);
   };
-  const auto figure = [&](const char* option, const char* key, const char* what) {
+  const auto add_number = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<unsigned>(
-        option, [&change, key](unsigned value) { change.figures[key] = value; }, what);
+        option, [&change, key](unsigned value) { change.pool_settings[key] = value; }, what);
   };
   time("--probe-interval", "probe_interval_ms",
        "time between two health checks of each voter, such as 200ms");
   time("--probe-timeout", "probe_timeout_ms", "connect timeout of a health check, such as 250ms");
-  figure("--probe-failures", "probe_failures",
-         "eject a backend when a majority of voters sees\n"
-         "this many failed checks in a row (0: never)");
-  figure("--readmit-after", "readmit_after",
-         "readmit a backend after this many passed checks in a row");
-  figure("--min-up", "min_up", "never eject if fewer backends than this would be left");
+  add_number("--probe-failures", "probe_failures",
+             "eject a backend when a majority of voters sees\n"
+             "this many failed checks in a row (0: never)");
+  add_number("--readmit-after", "readmit_after",
+             "readmit a backend after this many passed checks in a row");
+  add_number("--min-up", "min_up", "never eject if fewer backends than this would be left");
   set->add_option("--on-eject", change.on_eject,
                   "the keys of an ejected backend get errors (keep), move along\n"
                   "the ring (rehash), or move to a spare backend (spare)")
@@ -323,7 +323,7 @@ void add_member_commands(CLI::App& member, ChangeOptions& change, int& result) {
   named("promote", "turn a learner that has caught up into a voter", false);
   named("remove", "remove a member permanently, even if it is down", true);
   named("transfer-leader", "make another voter the leader", false);
-  add_change(member, "raise-rules", "finish an upgrade without waiting for the observers", true,
+  add_change(member, "raise-version", "finish an upgrade without waiting for the observers", true,
              change, result);
 }
 
@@ -353,7 +353,7 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   add_list(*backend, "list", "list the backends with their states and reasons", run_backend_list)
       ->add_flag("--wide", options.is_wide, "show every column");
   add_backend_commands(*backend, change, result);
-  add_strays_command(*backend, change, form, result);
+  add_orphans_command(*backend, change, form, result);
   auto* pool = app.add_subcommand("pool", "list, change and recover pools");
   pool->require_subcommand(1);
   add_list(*pool, "list", "list the pools and their settings", run_pool_list);
@@ -392,7 +392,7 @@ void add_top_command(CLI::App& app, TopOptions& options, std::string& form, int&
   auto* top = app.add_subcommand("top", "show rates, errors, latency and hot keys of one proxy");
   top->add_option("-p,--pool", options.pool, "only this pool");
   auto* count = top->add_option("-n,--count", options.count,
-                                "end after so many pictures, one each second; 0 for no end\n"
+                                "end after so many frames, one each second; 0 for no end\n"
                                 "(default: 0 on a terminal, else 1)");
   top->add_flag_callback(
          "--once", [&options] { options.count = 1; }, "the same as -n 1")
@@ -557,7 +557,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
 
   std::string twemproxy_file;
   add_import_command(app, twemproxy_file, result);
-  add_moving_commands(app, result);
+  add_backup_commands(app, result);
 
   add_health_command(app, result);
   add_manual_commands(app, result);

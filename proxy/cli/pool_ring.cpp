@@ -37,7 +37,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     ring.rules = pool.placement_rules();
     ring.replicas = pool.replicas;
     ring.prefixes = pool.prefix_rules();
-    for (const ring::PlacementMember& member : pool.ring_members()) {
+    for (const ring::RingNode& member : pool.ring_members()) {
       if (!member.on_ring) continue;
       // The file knows only which server of a shard leads at the beginning.
       const auto first =
@@ -127,7 +127,7 @@ uint16_t PoolRing::slot_of(const std::string& key) const {
 std::vector<uint32_t> PoolRing::holders(const std::string& key) const {
   if (!slots.empty()) return slots[slot_of(key)].members;
   if (placement.empty()) return {};
-  const auto member = placement.explain(key).member;
+  const auto member = placement.explain(key).node;
   return member ? std::vector{*member} : std::vector<uint32_t>();
 }
 

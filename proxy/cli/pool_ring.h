@@ -20,7 +20,7 @@ struct RingServer {
   std::string place;  ///< the name of its member of the ring, as people see it
 };
 
-/// The backends that hold one slot of a replicated pool.
+/// The backends that hold one slot of a quorum pool.
 struct SlotHolders {
   std::vector<uint32_t> members;
   std::string owner;  ///< the coordinating proxy; empty if none is known
@@ -30,7 +30,7 @@ struct PoolRing {
   std::string name;
   std::optional<uint64_t> epoch;  ///< not set for a ring from a file
   ring::PlacementRules rules;
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
   std::vector<RingServer> servers;  ///< the server of each member
   ring::Placement placement;
   uint32_t replicas = 1;           ///< copies of each key

@@ -45,16 +45,16 @@ std::vector<std::string> without(const std::vector<std::string>& names,
 }
 
 /// The location of one key, as table cells and as JSON.
-struct Whereabouts {
+struct KeyLocation {
   std::string token = "-";  ///< the ring point or slot that placed the key
   std::string backends;
   std::string addresses;
   Json json;
 };
 
-Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
-                           const ring::Explanation& how) {
-  Whereabouts found;
+KeyLocation location_of(const PoolRing& ring, const std::string& key,
+                        const ring::Explanation& how) {
+  KeyLocation found;
   if (how.token) found.token = fmt::format("{:x}", *how.token);
   if (!ring.slots.empty()) found.token = fmt::format("slot {}", ring.slot_of(key));
   const std::vector<uint32_t> holders = ring.holders(key);
@@ -79,11 +79,11 @@ Whereabouts whereabouts_of(const PoolRing& ring, const std::string& key,
 }
 
 /// Adds the line for a key that a client of pool `asked` names, and that `ring` has.
-void add_whereabouts(const std::string& asked, const PoolRing& ring, const std::string& key,
-                     Table& table, Json& json) {
+void add_location(const std::string& asked, const PoolRing& ring, const std::string& key,
+                  Table& table, Json& json) {
   const auto how = ring.placement.explain(key);
   const std::string hash = fmt::format("{}:{:x}", ring::name_of(ring.rules.hash), how.hash);
-  const Whereabouts found = whereabouts_of(ring, key, how);
+  const KeyLocation found = location_of(ring, key, how);
   const bool is_own = asked == ring.name;
   table.add({is_own ? asked : asked + "->" + ring.name, key, std::string(how.hashed), hash,
              found.token, found.backends, found.addresses});
@@ -106,7 +106,7 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
     for (const std::string& key : options.keys) {
       const cluster::PrefixRule* rule = cluster::rule_for(asked.prefixes, key);
       if (rule == nullptr || rule->pool.empty()) {
-        add_whereabouts(asked.name, asked, key, table, json);
+        add_location(asked.name, asked, key, table, json);
         continue;
       }
       if (all.empty()) {
@@ -114,7 +114,7 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
       }
       if (const auto ring = std::ranges::find(all, rule->pool, &PoolRing::name);
           ring != all.end()) {
-        add_whereabouts(asked.name, *ring, key, table, json);
+        add_location(asked.name, *ring, key, table, json);
       } else {  // the servers of a pool with discovery place their keys themselves
         table.add({asked.name + "->" + rule->pool, key, "-", "-", "-", "-", "-"});
         json.push_back({{"pool", rule->pool}, {"key", key}, {"by_rule_of", asked.name}});

@@ -11,7 +11,7 @@ namespace quorate::cli {
 int run_upgrade(const UpgradeOptions& options, std::ostream& out, std::ostream& err) {
   const std::string timeout_ms = std::to_string(options.timeout / std::chrono::milliseconds(1));
   const AdminAnswer answer = admin_post(options.admin, "/api/v1/upgrade", timeout_ms, err,
-                                        options.timeout + kAnswerPatience);
+                                        options.timeout + kAnswerTimeout);
   if (answer.exit_code != kExitOk) return answer.exit_code;
   const auto& body = answer.body;
   if (answer.status == 404 || answer.status == 405) {

@@ -13,7 +13,7 @@ namespace quorate::cli {
 
 struct UpgradeOptions {
   std::string admin = "127.0.0.1:9180";
-  base::Duration timeout = process::upgrade::kDefaultPatience;
+  base::Duration timeout = process::upgrade::kDefaultTimeout;
   OutputForm form = OutputForm::kTable;
 };
 

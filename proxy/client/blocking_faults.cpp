@@ -29,15 +29,15 @@ BlockingFaults::BlockingFaults(std::string address, base::Duration timeout)
       timeout_(timeout),
       random_(static_cast<uint64_t>(common::monotonic_now().time_since_epoch().count())) {}
 
-link::ImitatedFault BlockingFaults::current() const {
+link::InjectedFault BlockingFaults::current() const {
   const auto table = table_of_process.load();
-  return table != nullptr ? table->on_connection(address_, false) : link::ImitatedFault{};
+  return table != nullptr ? table->on_connection(address_, false) : link::InjectedFault{};
 }
 
 std::string BlockingFaults::before_connect() const {
-  const link::ImitatedFault fault = current();
+  const link::InjectedFault fault = current();
   if (!fault.resets()) return {};
-  const bool is_dead = fault.kind == link::ImitatedFault::Kind::kDead;
+  const bool is_dead = fault.kind == link::InjectedFault::Kind::kDead;
   return std::generic_category().message(is_dead ? ECONNREFUSED : ENETUNREACH);
 }
 
@@ -52,10 +52,10 @@ std::string BlockingFaults::before_receive() {
 }
 
 std::string BlockingFaults::wait(base::Duration delay) const {
-  using Kind = link::ImitatedFault::Kind;
+  using Kind = link::InjectedFault::Kind;
   for (const base::Instant began = common::monotonic_now();;
        std::this_thread::sleep_for(kLookForThaw)) {
-    const link::ImitatedFault fault = current();
+    const link::InjectedFault fault = current();
     const base::Duration waited = common::monotonic_now() - began;
     if (fault.resets()) return std::generic_category().message(ECONNRESET);
     if (fault.kind != Kind::kFrozen && (fault.kind != Kind::kSlow || waited >= delay)) return {};

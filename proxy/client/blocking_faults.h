@@ -1,4 +1,4 @@
-// BlockingFaults: imitates a drill's fault on one blocking connection to a server. Such connections
+// BlockingFaults: injects a drill's fault on one blocking connection to a server. Such connections
 // run on threads without a loop, so they all read one FaultTable of the process.
 //
 // Each step returns the connection's problem, or an empty string if the step may go on. A step may
@@ -26,7 +26,7 @@ class BlockingFaults {
   std::string before_receive();
 
  private:
-  link::ImitatedFault current() const;
+  link::InjectedFault current() const;
   /// Waits while the server is frozen, or for `delay` while it is slow.
   std::string wait(base::Duration delay) const;
 

@@ -130,7 +130,7 @@ BlockingSocket::BlockingSocket(BlockingSocket&& other) noexcept
 
 BlockingSocket::~BlockingSocket() {
   if (tls_ != nullptr) {
-    tls_->say_goodbye([this](std::string_view alert) {
+    tls_->send_close_notify([this](std::string_view alert) {
       ::send(descriptor_, alert.data(), alert.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
       return std::string();
     });
@@ -234,11 +234,11 @@ std::string BlockingSocket::receive_below(std::string& bytes) const {
   }
 }
 
-std::string BlockingSocket::receive_line(size_t most, std::string& line) {
+std::string BlockingSocket::receive_line(size_t max, std::string& line) {
   line.clear();
   // Reading byte by byte is fast enough for one short line.
   for (std::string byte; !line.ends_with("\r\n"); line += byte) {
-    if (line.size() > most) return "a line of the reply is too long";
+    if (line.size() > max) return "a line of the reply is too long";
     if (std::string problem = receive(1, byte); !problem.empty()) return problem;
   }
   line.resize(line.size() - 2);

@@ -50,7 +50,7 @@ class BlockingSocket {
   /// Appends the bytes that have arrived; waits for at least one.
   std::string receive_more(std::string& bytes);
   /// Reads a line of at most `most` bytes, and strips the CRLF.
-  std::string receive_line(size_t most, std::string& line);
+  std::string receive_line(size_t max, std::string& line);
 
  private:
   BlockingSocket(int descriptor, base::Duration timeout);

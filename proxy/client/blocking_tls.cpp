@@ -44,14 +44,14 @@ std::string BlockingTls::seal(std::string_view bytes, const Send& send) {
   return {};
 }
 
-void BlockingTls::say_goodbye(const Send& send) {
-  char alert[tls::Records::kGoodbyeBytes];
-  send({alert, records_->seal_goodbye(alert)});
+void BlockingTls::send_close_notify(const Send& send) {
+  char alert[tls::Records::kCloseNotifyBytes];
+  send({alert, records_->seal_close_notify(alert)});
 }
 
 void BlockingTls::open(std::string_view bytes) {
   const size_t before = plain_.size();
-  plain_.resize(before + bytes.size() + tls::kMostRecordBytes);
+  plain_.resize(before + bytes.size() + tls::kMaxRecordBytes);
   plain_.resize(before + records_->open(bytes, plain_.data() + before));
 }
 

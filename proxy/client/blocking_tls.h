@@ -26,7 +26,7 @@ class BlockingTls {
   const tls::Peer& peer() const { return peer_; }
 
   std::string seal(std::string_view bytes, const Send& send);
-  void say_goodbye(const Send& send);
+  void send_close_notify(const Send& send);
   /// Adds the content of the socket's bytes to plain().
   void open(std::string_view bytes);
   /// The bytes that have arrived. The caller removes those that it has used.

@@ -78,10 +78,10 @@ std::string ServerConnection::receive() {
   return {};
 }
 
-std::string ServerConnection::receive_bytes(size_t most) {
+std::string ServerConnection::receive_bytes(size_t max) {
   input_.erase(0, std::exchange(taken_, 0));
   if (socket_ && ok() && input_.empty()) receive_more();
-  std::string bytes = ok() ? input_.substr(0, most) : std::string();
+  std::string bytes = ok() ? input_.substr(0, max) : std::string();
   taken_ = bytes.size();
   return bytes;
 }

@@ -31,7 +31,7 @@ class ServerConnection {
   /// empty text after a failure; a reply above 64 MiB is a failure.
   std::string receive();
   /// Returns at least one and at most `most` of the next bytes, or an empty text after a failure.
-  std::string receive_bytes(size_t most);
+  std::string receive_bytes(size_t max);
   /// Sends a Redis command and returns receive().
   std::string ask(std::initializer_list<std::string_view> command);
 

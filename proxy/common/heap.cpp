@@ -39,7 +39,7 @@ size_t resident_bytes() {
   return second_number == text.end() ? 0 : std::strtoull(second_number, nullptr, 10) * page_bytes;
 }
 
-void keep_free_at_most(size_t bytes) {
+void limit_free_memory(size_t bytes) {
   ::mallopt(M_MMAP_THRESHOLD, static_cast<int>(bytes));
   ::mallopt(M_TRIM_THRESHOLD, static_cast<int>(bytes));
 }

@@ -17,7 +17,7 @@ size_t resident_bytes();
 
 /// Makes the allocator keep about `bytes` of free memory per thread at the end of its heap, and map
 /// larger blocks on their own. By default the allocator raises these sizes up to 64 MiB.
-void keep_free_at_most(size_t bytes);
+void limit_free_memory(size_t bytes);
 /// Returns all free pages of all threads to the kernel. Other threads that allocate meanwhile wait,
 /// for milliseconds if the heap has many holes.
 void trim_heap();

@@ -21,8 +21,8 @@ using Json = nlohmann::ordered_json;
 inline constexpr uint64_t kLargest = uint64_t{1} << 53;
 
 inline Json parse(std::string_view text) {
-  constexpr size_t kMostFields = 300;  // the largest object has a field for each pool
-  return parse_untrusted_json<Json>(text, kMostFields);
+  constexpr size_t kMaxFields = 300;  // the largest object has a field for each pool
+  return parse_untrusted_json<Json>(text, kMaxFields);
 }
 
 inline std::string dump(const Json& json) {
@@ -56,17 +56,17 @@ inline int64_t time(const Json& object, const char* name) {
 inline bool flag(const Json& object, const char* name) { return field(object, name) == true; }
 
 /// Returns at most `most_bytes`.
-inline std::string text(const Json& object, const char* name, size_t most_bytes = SIZE_MAX) {
+inline std::string text(const Json& object, const char* name, size_t max_bytes = SIZE_MAX) {
   const Json& value = field(object, name);
-  return value.is_string() ? value.get_ref<const std::string&>().substr(0, most_bytes) : "";
+  return value.is_string() ? value.get_ref<const std::string&>().substr(0, max_bytes) : "";
 }
 
-inline std::vector<std::string> texts(const Json& object, const char* name, size_t most = SIZE_MAX,
-                                      size_t most_bytes = SIZE_MAX) {
+inline std::vector<std::string> texts(const Json& object, const char* name, size_t max = SIZE_MAX,
+                                      size_t max_bytes = SIZE_MAX) {
   std::vector<std::string> all;
   for (const Json& value : list(object, name)) {
-    if (all.size() == most) break;
-    if (value.is_string()) all.push_back(value.get_ref<const std::string&>().substr(0, most_bytes));
+    if (all.size() == max) break;
+    if (value.is_string()) all.push_back(value.get_ref<const std::string&>().substr(0, max_bytes));
   }
   return all;
 }

@@ -13,10 +13,10 @@ namespace quorate::common {
 /// more than `most_fields`. `Json` is one of nlohmann's types. The ordered type needs quadratic
 /// time for the fields of an object.
 template <class Json>
-Json parse_untrusted_json(std::string_view text, size_t most_fields = SIZE_MAX) {
-  constexpr size_t kMostLevels = 32;
+Json parse_untrusted_json(std::string_view text, size_t max_fields = SIZE_MAX) {
+  constexpr size_t kMaxLevels = 32;
   size_t level = 0;
-  std::array<size_t, kMostLevels + 1> fields{};  // by level
+  std::array<size_t, kMaxLevels + 1> fields{};  // by level
   bool in_string = false;
   for (size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
@@ -25,10 +25,10 @@ Json parse_untrusted_json(std::string_view text, size_t most_fields = SIZE_MAX) 
     } else if (in_string) {
       if (c == '\\') ++i;
     } else if (c == '[' || c == '{') {
-      if (++level > kMostLevels) return Json(Json::value_t::discarded);
+      if (++level > kMaxLevels) return Json(Json::value_t::discarded);
       fields[level] = 0;
     } else if (c == ':') {
-      if (++fields[level] > most_fields) return Json(Json::value_t::discarded);
+      if (++fields[level] > max_fields) return Json(Json::value_t::discarded);
     } else if ((c == ']' || c == '}') && level > 0) {
       --level;
     }

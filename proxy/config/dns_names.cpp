@@ -38,8 +38,8 @@ const BackendSettings* origin_of(const PoolSettings& pool, std::string_view name
 }
 
 void check_dns_names(const PoolSettings& pool, const TableFindings& table) {
-  if (pool.resolve != Resolve::kAll || !table.sound({"backends"})) return;
-  if (pool.versioned() || pool.has_shards()) {
+  if (pool.resolve != Resolve::kAll || !table.are_valid({"backends"})) return;
+  if (pool.is_quorum() || pool.has_shards()) {
     return table.error("resolve",
                        "resolve: \"all\" needs consistency \"none\" and no shards; a change in DNS "
                        "must not take a server with copies away");

@@ -2,9 +2,9 @@
 
 #include <utility>
 
-#include "proxy/config/checks/meaning.h"
+#include "proxy/config/checks/cross_checks.h"
 #include "proxy/config/parser/document.h"
-#include "proxy/config/parser/places.h"
+#include "proxy/config/parser/locations.h"
 #include "proxy/config/reader.h"
 #include "proxy/config/tls_profiles.h"
 
@@ -14,14 +14,14 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   Findings findings(text, file_name);
   const auto document = parse_document(text);
   for (const SyntaxError& error : document ? document.value().repetitions : document.error()) {
-    findings.error(error.place, error.message);
+    findings.error(error.location, error.message);
   }
   if (!document) return base::Failure{findings.take()};
-  Places places;
-  Settings settings = read_settings(document.value().table, environment, findings, places);
-  make_profiles(settings, file_name, environment, places, findings);
+  Locations locations;
+  Settings settings = read_settings(document.value().table, environment, findings, locations);
+  make_profiles(settings, file_name, environment, locations, findings);
   assign_profiles(settings);
-  check_meaning(settings, places, findings);
+  run_cross_checks(settings, locations, findings);
   if (findings.has_errors()) return base::Failure{findings.take()};
   return Loaded{std::move(settings), findings.take()};
 }

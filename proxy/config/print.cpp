@@ -31,10 +31,11 @@ std::string shown(const std::vector<Address>& list, const KeyTraits&, bool secre
   return text + "]";
 }
 
-std::string shown(const std::vector<Founder>& list, const KeyTraits&, bool secret) {
+std::string shown(const std::vector<BootstrapMember>& list, const KeyTraits&, bool secret) {
   if (secret) return std::string(kRedacted);
   std::string text = "[";
-  for (const Founder& one : list) text += (text.size() > 1 ? ", " : "") + literal(one.text());
+  for (const BootstrapMember& one : list)
+    text += (text.size() > 1 ? ", " : "") + literal(one.text());
   return text + "]";
 }
 

@@ -39,10 +39,10 @@ std::string hint_for(const Entry& entry, std::span<const std::string_view> known
     return "; write backend_tls = \"NAME\" for the servers, and listen = { address = \"…\", tls = "
            "\"NAME\" } for the clients";
   }
-  if (home_of_key(same) == kHomeOfTlsKeys) {
-    return "; quorate calls it \"" + same + "\", in " + std::string(kHomeOfTlsKeys);
+  if (table_of_key(same) == kTableOfTlsKeys) {
+    return "; quorate calls it \"" + same + "\", in " + std::string(kTableOfTlsKeys);
   }
-  const std::string home = home_of_key(entry.key);
+  const std::string home = table_of_key(entry.key);
   if (entry.value.table() == nullptr && !home.empty()) return "; it belongs to " + home;
   const std::string near(nearest(entry.key, known));
   if (is_top && std::ranges::count(kTables, near) != 0) {
@@ -66,7 +66,7 @@ class SettingsReader : public ValueReader {
   template <class Owner>
   void report_unknown(const Entry& entry, const std::string& path, const std::string& where);
   template <class Owner>
-  void report_missing(const Table& table, const Place& place, const std::string& path,
+  void report_missing(const Table& table, const Location& location, const std::string& path,
                       const std::string& where);
   template <class Owner>
   void read_table(const Entry& entry, Owner& owner);
@@ -82,14 +82,14 @@ class SettingsReader : public ValueReader {
   void refuse_keys_of_other_protocol(Protocol protocol, const std::string& path);
 
   using ValueReader::read;
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
             std::vector<Address>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
             std::vector<BackendSettings>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
             std::vector<RuleSettings>& target);
-  std::optional<Address> read_listener(const Value& value, const Slot& slot, SecretKeys& secrets);
-  BackendSettings read_backend(const Value& value, const Slot& slot);
+  std::optional<Address> read_listener(const Value& value, const Field& field, SecretKeys& secrets);
+  BackendSettings read_backend(const Value& value, const Field& field);
 
   /// A list inside `backends`, as a range of PoolSettings::backends.
   struct ShardList {
@@ -122,20 +122,20 @@ template <class Owner>
 void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner& owner,
                                 const std::string& path) {
   const std::string full = path.empty() ? entry.key : path + "." + entry.key;
-  places_.set(full, entry.value.place);
+  locations_.set(full, entry.value.location);
   std::visit(
       [&](auto member) {
         auto& target = field_of(owner, member);
         using T = std::remove_reference_t<decltype(target)>;
         std::string example;
         if constexpr (!std::is_same_v<T, std::vector<Address>> &&
-                      !std::is_same_v<T, std::vector<Founder>> &&
+                      !std::is_same_v<T, std::vector<BootstrapMember>> &&
                       !std::is_same_v<T, std::vector<RuleSettings>> &&
                       !std::is_same_v<T, std::vector<BackendSettings>>) {
           const Owner defaults{};
           example = toml_of(field_of(defaults, member));
         }
-        read(entry.value, Slot{key.name, key.traits, full, example}, owner.secrets, target);
+        read(entry.value, Field{key.name, key.traits, full, example}, owner.secrets, target);
       },
       key.member);
 }
@@ -153,26 +153,26 @@ void SettingsReader::report_unknown(const Entry& entry, const std::string& path,
   } else {
     message = "unknown key " + toml_string(entry.key) + (where.empty() ? "" : " in " + where);
   }
-  findings_.error(entry.key_place, message + hint_for(entry, known, kIsTop<Owner>));
+  findings_.error(entry.key_location, message + hint_for(entry, known, kIsTop<Owner>));
 }
 
 template <class Owner>
-void SettingsReader::report_missing(const Table& table, const Place& place, const std::string& path,
-                                    const std::string& where) {
+void SettingsReader::report_missing(const Table& table, const Location& location,
+                                    const std::string& path, const std::string& where) {
   for (const Key<Owner>& key : keys_of<Owner>()) {
     if (!key.traits.required || table.find(key.name) != nullptr) continue;
-    findings_.error(place, where + " has no \"" + std::string(key.name) + "\"");
-    places_.mark_unsound(path + "." + std::string(key.name));
+    findings_.error(location, where + " has no \"" + std::string(key.name) + "\"");
+    locations_.mark_invalid(path + "." + std::string(key.name));
   }
 }
 
 template <class Owner>
 void SettingsReader::read_table(const Entry& entry, Owner& owner) {
-  places_.set(entry.key, entry.key_place);
+  locations_.set(entry.key, entry.key_location);
   if (const Table* table = entry.value.table()) {
     read_keys(*table, owner, entry.key, "[" + entry.key + "]");
   } else {
-    findings_.error(entry.key_place,
+    findings_.error(entry.key_location,
                     toml_string(entry.key) + " is a table: write [" + entry.key + "]");
   }
 }
@@ -205,7 +205,7 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
                                                        const std::string& noun) {
   const std::string header = "[" + entry.key + ".NAME]";
   if (entry.value.table() == nullptr) {
-    findings_.error(entry.key_place, "a " + noun + " needs a name: write " + header);
+    findings_.error(entry.key_location, "a " + noun + " needs a name: write " + header);
     return {};
   }
   std::vector<const Entry*> tables;
@@ -213,7 +213,7 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
   for (const Entry& one : entry.value.table()->entries) {
     if (one.value.table() == nullptr) {
       findings_.error(
-          one.key_place,
+          one.key_location,
           std::ranges::count(names, one.key) != 0
               ? fmt::format("{} must be inside a {}: write {}", toml_string(one.key), noun, header)
               : fmt::format("a {} is a table: write [{}.{}]", noun, entry.key, one.key));
@@ -221,7 +221,7 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
     }
     if (!is_table_name(one.key)) {
       findings_.error(
-          one.key_place,
+          one.key_location,
           fmt::format("a {}'s name must be 1 to {} characters from A-Z a-z 0-9 \"_\" \"-\"", noun,
                       kLongestPoolName));
     }
@@ -233,9 +233,10 @@ std::vector<const Entry*> SettingsReader::named_tables(const Entry& entry,
 TlsSettings SettingsReader::read_profile(const Entry& entry) {
   TlsSettings profile{.name = entry.key};
   const std::string path = "tls." + entry.key;
-  places_.set(path, entry.key_place);
+  locations_.set(path, entry.key_location);
   if (entry.key == kNoTls) {
-    findings_.error(entry.key_place, "a profile cannot be named \"none\": that word turns TLS off");
+    findings_.error(entry.key_location,
+                    "a profile cannot be named \"none\": that word turns TLS off");
   }
   read_keys(*entry.value.table(), profile, path, "[" + path + "]");
   return profile;
@@ -246,24 +247,24 @@ PoolSettings SettingsReader::read_pool(const Entry& entry) {
   pool.name = entry.key;
   const std::string path = "pool." + entry.key;
   const std::string where = "[" + path + "]";
-  places_.set(path, entry.key_place);
+  locations_.set(path, entry.key_location);
   const Table& table = *entry.value.table();
   read_keys(table, pool, path, where);
-  report_missing<PoolSettings>(table, entry.key_place, path, where);
+  report_missing<PoolSettings>(table, entry.key_location, path, where);
   fill_dependent_defaults(pool, path);
   join_listed_shards(pool, path);
-  if (places_.is_sound(path + ".protocol")) refuse_other_protocol(pool, path);
+  if (locations_.is_valid(path + ".protocol")) refuse_other_protocol(pool, path);
   return pool;
 }
 
 void SettingsReader::fill_dependent_defaults(PoolSettings& pool, const std::string& path) {
   const PoolSettings defaults = default_pool(pool.protocol, pool.distribution);
-  if (!places_.is_set(path + ".hash")) pool.hash = defaults.hash;
-  if (!places_.is_set(path + ".hash_tag")) pool.hash_tag = defaults.hash_tag;
-  if (!places_.is_set(path + ".replicas") && pool.versioned()) pool.replicas = 3;
+  if (!locations_.is_set(path + ".hash")) pool.hash = defaults.hash;
+  if (!locations_.is_set(path + ".hash_tag")) pool.hash_tag = defaults.hash_tag;
+  if (!locations_.is_set(path + ".replicas") && pool.is_quorum()) pool.replicas = 3;
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     BackendSettings& backend = pool.backends[i];
-    if (places_.is_set(path + ".backends." + std::to_string(i) + ".name")) continue;
+    if (locations_.is_set(path + ".backends." + std::to_string(i) + ".name")) continue;
     backend.name = default_backend_name(backend.address, pool.distribution);
     if (backend.secrets.contains("address")) backend.secrets.names.insert("name");
   }
@@ -281,53 +282,53 @@ template <class Owner>
 void SettingsReader::refuse_keys_of_other_protocol(Protocol protocol, const std::string& path) {
   for (const Key<Owner>& key : keys_of<Owner>()) {
     const std::string full = path + "." + std::string(key.name);
-    if (!key.traits.only || *key.traits.only == protocol || !places_.is_set(full)) continue;
-    findings_.error(places_.of(full, full), std::string(key.name) + ": only a " +
-                                                std::string(choice_text(*key.traits.only)) +
-                                                " pool has this key; this pool is " +
-                                                std::string(choice_text(protocol)));
+    if (!key.traits.only || *key.traits.only == protocol || !locations_.is_set(full)) continue;
+    findings_.error(locations_.of(full, full), std::string(key.name) + ": only a " +
+                                                   std::string(choice_text(*key.traits.only)) +
+                                                   " pool has this key; this pool is " +
+                                                   std::string(choice_text(protocol)));
   }
 }
 
 // ---- addresses and backends
 
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void SettingsReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                           std::vector<Address>& target) {
   const Array* list = value.array();
   const auto is_listener = [&](const Value& one) {
-    return slot.traits.takes_listeners && one.table() != nullptr;
+    return field.traits.takes_listeners && one.table() != nullptr;
   };
   if (list == nullptr && !is_listener(value) &&
       !std::holds_alternative<std::string>(value.content)) {
-    return refuse_type(value, slot, "an address or a list of addresses");
+    return refuse_type(value, field, "an address or a list of addresses");
   }
-  if (list != nullptr && list->empty() && !slot.traits.may_be_empty) {
-    return fail(value, slot, "the list is empty");
+  if (list != nullptr && list->empty() && !field.traits.may_be_empty) {
+    return fail(value, field, "the list is empty");
   }
   const Array single = list == nullptr ? Array{value} : Array{};
   target.clear();
   for (const Value& element : list == nullptr ? single : *list) {
-    const std::string path = slot.path + "." + std::to_string(target.size());
-    places_.set(path, element.place);
-    const Slot own{slot.key, slot.traits, path, slot.default_text};
+    const std::string path = field.path + "." + std::to_string(target.size());
+    locations_.set(path, element.location);
+    const Field own{field.key, field.traits, path, field.default_text};
     const auto address = is_listener(element) ? read_listener(element, own, secrets)
                                               : read_address(element, own, secrets);
-    if (!address) places_.mark_unsound(slot.path);
+    if (!address) locations_.mark_invalid(field.path);
     target.push_back(address.value_or(Address{}));
   }
 }
 
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
+void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
                           std::vector<BackendSettings>& target) {
   const Array* list = value.array();
   if (list == nullptr) {
-    return refuse_type(value, slot, "a list of backends, as in [\"127.0.0.1:6379\"]");
+    return refuse_type(value, field, "a list of backends, as in [\"127.0.0.1:6379\"]");
   }
-  if (list->empty()) return fail(value, slot, "the list is empty");
+  if (list->empty()) return fail(value, field, "the list is empty");
   target.clear();
   const auto add = [&](const Value& element) {
-    const std::string path = slot.path + "." + std::to_string(target.size());
-    target.push_back(read_backend(element, Slot{slot.key, slot.traits, path, ""}));
+    const std::string path = field.path + "." + std::to_string(target.size());
+    target.push_back(read_backend(element, Field{field.key, field.traits, path, ""}));
   };
   for (const Value& element : *list) {
     const Array* servers = element.array();
@@ -335,23 +336,23 @@ void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
       add(element);
       continue;
     }
-    if (servers->empty()) fail(element, slot, "a shard needs at least one server");
+    if (servers->empty()) fail(element, field, "a shard needs at least one server");
     shard_lists_.push_back({.first = target.size(), .count = servers->size()});
     for (const Value& server : *servers) add(server);
   }
 }
 
-void SettingsReader::read(const Value& value, const Slot& slot, SecretKeys&,
+void SettingsReader::read(const Value& value, const Field& field, SecretKeys&,
                           std::vector<RuleSettings>& target) {
-  const std::string wanted = "tables, each written [[" + slot.path + "]]";
+  const std::string wanted = "tables, each written [[" + field.path + "]]";
   const Array* list = value.array();
-  if (list == nullptr) return refuse_type(value, slot, wanted);
+  if (list == nullptr) return refuse_type(value, field, wanted);
   for (const Value& element : *list) {
-    if (element.table() == nullptr) return refuse_type(element, slot, wanted);
-    const std::string path = slot.path + "." + std::to_string(target.size());
-    places_.set(path, element.place);
+    if (element.table() == nullptr) return refuse_type(element, field, wanted);
+    const std::string path = field.path + "." + std::to_string(target.size());
+    locations_.set(path, element.location);
     read_keys(*element.table(), target.emplace_back(), path, "a rule");
-    report_missing<RuleSettings>(*element.table(), element.place, path, "this rule");
+    report_missing<RuleSettings>(*element.table(), element.location, path, "this rule");
   }
 }
 
@@ -364,15 +365,15 @@ void SettingsReader::join_listed_shards(PoolSettings& pool, const std::string& p
       BackendSettings& server = pool.backends[i];
       const std::string own = path + ".backends." + std::to_string(i);
       if (!server.shard.empty() && server.shard != first.shard_name()) {
-        findings_.error(places_.of(own + ".shard", own),
+        findings_.error(locations_.of(own + ".shard", own),
                         "shard: the first server of a list names the shard of that list");
       }
       server.shard = first.shard_name();
       if (first.secrets.contains(first.shard.empty() ? "name" : "shard")) {
         server.secrets.names.insert("shard");
       }
-      if (!places_.is_set(own + ".weight")) server.weight = first.weight;
-      if (!places_.is_set(own + ".db")) server.db = first.db;
+      if (!locations_.is_set(own + ".weight")) server.weight = first.weight;
+      if (!locations_.is_set(own + ".db")) server.db = first.db;
     }
   }
   for (BackendSettings& server : pool.backends) {
@@ -380,35 +381,35 @@ void SettingsReader::join_listed_shards(PoolSettings& pool, const std::string& p
   }
 }
 
-std::optional<Address> SettingsReader::read_listener(const Value& value, const Slot& slot,
+std::optional<Address> SettingsReader::read_listener(const Value& value, const Field& field,
                                                      SecretKeys& secrets) {
   ListenerTable listener;
-  read_keys(*value.table(), listener, slot.path, "a listener");
-  report_missing<ListenerTable>(*value.table(), value.place, slot.path, "this listener");
-  if (!listener.secrets.names.empty()) secrets.names.emplace(slot.key);
-  if (!places_.is_sound(slot.path + ".address")) {
-    places_.mark_unsound(slot.path);
+  read_keys(*value.table(), listener, field.path, "a listener");
+  report_missing<ListenerTable>(*value.table(), value.location, field.path, "this listener");
+  if (!listener.secrets.names.empty()) secrets.names.emplace(field.key);
+  if (!locations_.is_valid(field.path + ".address")) {
+    locations_.mark_invalid(field.path);
     return std::nullopt;
   }
   listener.address.tls = listener.tls;
   return listener.address;
 }
 
-BackendSettings SettingsReader::read_backend(const Value& value, const Slot& slot) {
+BackendSettings SettingsReader::read_backend(const Value& value, const Field& field) {
   BackendSettings backend;
-  places_.set(slot.path, value.place);
+  locations_.set(field.path, value.location);
   if (const Table* table = value.table()) {
-    read_keys(*table, backend, slot.path, "a backend");
-    report_missing<BackendSettings>(*table, value.place, slot.path, "this backend");
+    read_keys(*table, backend, field.path, "a backend");
+    report_missing<BackendSettings>(*table, value.location, field.path, "this backend");
   } else if (std::holds_alternative<std::string>(value.content)) {
-    places_.set(slot.path + ".address", value.place);
+    locations_.set(field.path + ".address", value.location);
     const Key<BackendSettings>& key = keys_of<BackendSettings>().front();
-    const Slot address{slot.key, key.traits, slot.path + ".address", ""};
+    const Field address{field.key, key.traits, field.path + ".address", ""};
     SecretKeys secrets;  // receives the list's key, "backends", in place of "address"
     if (auto parsed = read_address(value, address, secrets)) backend.address = *parsed;
     if (!secrets.names.empty()) backend.secrets.names.insert(std::string(key.name));
   } else {
-    refuse_type(value, slot, "addresses or tables with an \"address\"");
+    refuse_type(value, field, "addresses or tables with an \"address\"");
   }
   return backend;
 }
@@ -416,8 +417,8 @@ BackendSettings SettingsReader::read_backend(const Value& value, const Slot& slo
 }  // namespace
 
 Settings read_settings(const Table& document, const Environment& environment, Findings& findings,
-                       Places& places) {
-  return SettingsReader(environment, findings, places).read_document(document);
+                       Locations& locations) {
+  return SettingsReader(environment, findings, locations).read_document(document);
 }
 
 }  // namespace quorate::config

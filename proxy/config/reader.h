@@ -4,7 +4,7 @@
 
 #include "proxy/config/parser/diagnostic.h"
 #include "proxy/config/parser/document.h"
-#include "proxy/config/parser/places.h"
+#include "proxy/config/parser/locations.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 
@@ -12,6 +12,6 @@ namespace quorate::config {
 
 /// Returns the settings with all defaults filled in. They are usable only without errors.
 Settings read_settings(const Table& document, const Environment& environment, Findings& findings,
-                       Places& places);
+                       Locations& locations);
 
 }  // namespace quorate::config

@@ -14,11 +14,11 @@ constexpr uint64_t nanoseconds(Duration duration) {
   return static_cast<uint64_t>(duration.count());
 }
 
-constexpr Range between(Duration least, Duration most) {
-  return {nanoseconds(least), nanoseconds(most), false};
+constexpr Range between(Duration least, Duration max) {
+  return {nanoseconds(least), nanoseconds(max), false};
 }
-constexpr Range zero_or_between(Duration least, Duration most) {
-  return {nanoseconds(least), nanoseconds(most), true};
+constexpr Range zero_or_between(Duration least, Duration max) {
+  return {nanoseconds(least), nanoseconds(max), true};
 }
 
 bool has_control_character(std::string_view text) {
@@ -123,26 +123,26 @@ using L = LogSettings;
 constexpr std::array<Key<L>, 3> kLogKeys{{
     {"level", &L::level, live()},
     {"format", &L::format, live()},
-    {"file", &L::file, {.rule = file_path}},
+    {"file", &L::file, {.validator = file_path}},
 }};
 
 using A = AdminSettings;
 constexpr std::array<Key<A>, 3> kAdminKeys{{
     {"listen", &A::listen, live()},
-    {"hosts", &A::hosts, {.rule = problem_with_host_pattern}},
+    {"hosts", &A::hosts, {.validator = problem_with_host_pattern}},
     {"tls", &A::tls},
 }};
 
 constexpr std::array<Key<TlsSettings>, 10> kTlsKeys{{
-    {"certificate", &TlsSettings::certificate, {.rule = pem_path}},
-    {"key", &TlsSettings::key, {.rule = pem_path}},
-    {"key_password", &TlsSettings::key_password, {.rule = credential, .secret = true}},
-    {"ca", &TlsSettings::ca, {.rule = pem_path}},
+    {"certificate", &TlsSettings::certificate, {.validator = pem_path}},
+    {"key", &TlsSettings::key, {.validator = pem_path}},
+    {"key_password", &TlsSettings::key_password, {.validator = credential, .secret = true}},
+    {"ca", &TlsSettings::ca, {.validator = pem_path}},
     {"clients", &TlsSettings::clients},
     {"user_from", &TlsSettings::user_from},
     {"min_version", &TlsSettings::min_version},
-    {"ciphers", &TlsSettings::ciphers, {.rule = cipher_list}},
-    {"server_name", &TlsSettings::server_name, {.rule = plain_text}},
+    {"ciphers", &TlsSettings::ciphers, {.validator = cipher_list}},
+    {"server_name", &TlsSettings::server_name, {.validator = plain_text}},
     {"verify", &TlsSettings::verify},
 }};
 
@@ -168,16 +168,16 @@ std::string public_key(std::string_view text) {
 
 using C = ClusterSettings;
 constexpr std::array<Key<C>, 22> kClusterKeys{{
-    {"name", &C::name, restarted(kMembersKnow, {.rule = cluster_name})},
-    {"member", &C::member, restarted(kMembersKnow, {.rule = member_name})},
-    {"zone", &C::zone, restarted(kMembersKnow, {.rule = plain_text})},
+    {"name", &C::name, restarted(kMembersKnow, {.validator = cluster_name})},
+    {"member", &C::member, restarted(kMembersKnow, {.validator = member_name})},
+    {"zone", &C::zone, restarted(kMembersKnow, {.validator = plain_text})},
     {"listen", &C::listen, restarted(kMembersKnow)},
     {"advertise", &C::advertise, restarted(kMembersKnow)},
-    {"data_dir", &C::data_dir, restarted(kLogIsOpen, {.rule = folder_path})},
-    {"secret", &C::secret, restarted(kPeersProved, {.rule = credential, .secret = true})},
+    {"data_dir", &C::data_dir, restarted(kLogIsOpen, {.validator = folder_path})},
+    {"secret", &C::secret, restarted(kPeersProved, {.validator = credential, .secret = true})},
     {"observer_secret", &C::observer_secret,
-     restarted(kPeersProved, {.rule = credential, .secret = true})},
-    {"voter_key", &C::voter_key, restarted(kPeersProved, {.rule = public_key})},
+     restarted(kPeersProved, {.validator = credential, .secret = true})},
+    {"voter_key", &C::voter_key, restarted(kPeersProved, {.validator = public_key})},
     {"tls", &C::tls, restarted(kPeersProved)},
     {"bootstrap", &C::bootstrap, restarted(kJoinedWith, {.may_be_empty = true})},
     {"join", &C::join, restarted(kJoinedWith, {.may_be_empty = true})},
@@ -190,7 +190,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
     {"probe_timeout", &C::probe_timeout, agreed(between(1ms, 1h))},
     {"probe_failures", &C::probe_failures, agreed({0, 100})},
     {"moving_slots", &C::moving_slots, live({1, 4096})},
-    {"max_rules", &C::max_rules, restarted(kJoinedWith, live({0, 65535}))},
+    {"max_cluster_version", &C::max_cluster_version, restarted(kJoinedWith, live({0, 65535}))},
 }};
 
 using P = PoolSettings;
@@ -205,10 +205,13 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
     {"backend_tls", &P::backend_tls, drained()},
     {"password_hosts",
      &P::password_hosts,
-     {.reload = Reload::kDrain, .rule = problem_with_host_pattern}},
+     {.reload = Reload::kDrain, .validator = problem_with_host_pattern}},
     {"rename_commands",
      &P::rename_commands,
-     {.rule = renamed_command, .may_be_empty = true, .secret = true, .only = Protocol::kRedis}},
+     {.validator = renamed_command,
+      .may_be_empty = true,
+      .secret = true,
+      .only = Protocol::kRedis}},
     {"resolve", &P::resolve, {.moves_keys = true}},
     {"resolve_interval", &P::resolve_interval, live(between(100ms, 1h))},
     {"unix_mode", &P::unix_mode, live({0, 0777})},
@@ -217,7 +220,7 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
     {"hash", &P::hash, {.moves_keys = true}},
     {"distribution", &P::distribution, {.moves_keys = true}},
     {"points", &P::points, {.range = {1, ring::kMaxPointsPerWeight}, .moves_keys = true}},
-    {"hash_tag", &P::hash_tag, {.rule = hash_tag, .moves_keys = true}},
+    {"hash_tag", &P::hash_tag, {.validator = hash_tag, .moves_keys = true}},
 
     {"discovery", &P::discovery, {.reload = Reload::kDrain, .only = Protocol::kRedis}},
     {"discovery_interval",
@@ -226,11 +229,11 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
     {"reads", &P::reads, {.only = Protocol::kRedis}},
     {"sentinel_name",
      &P::sentinel_name,
-     {.reload = Reload::kDrain, .rule = plain_text, .only = Protocol::kRedis}},
-    {"sentinel_user", &P::sentinel_user, {.rule = credential, .only = Protocol::kRedis}},
+     {.reload = Reload::kDrain, .validator = plain_text, .only = Protocol::kRedis}},
+    {"sentinel_user", &P::sentinel_user, {.validator = credential, .only = Protocol::kRedis}},
     {"sentinel_password",
      &P::sentinel_password,
-     {.rule = credential, .secret = true, .only = Protocol::kRedis}},
+     {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 
@@ -260,8 +263,8 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
     {"max_value", &PoolLimits::max_value, live({1, 512 * kMebibyte})},
     {"max_split", &PoolLimits::max_split, live({kKibibyte, 4096 * kMebibyte})},
     {"max_client_output", &PoolLimits::max_client_output, live({64 * kKibibyte, 4096 * kMebibyte})},
-    {"password", &P::password, {.rule = credential, .secret = true, .only = Protocol::kRedis}},
-    {"users", &P::users, {.rule = acl_users, .secret = true}},
+    {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
+    {"users", &P::users, {.validator = acl_users, .secret = true}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},
     {"rule", &P::rules, {.moves_keys = true}},
 }};
@@ -270,28 +273,28 @@ std::string key_prefix(std::string_view text) { return cluster::prefix_problem(t
 
 using R = RuleSettings;
 constexpr std::array<Key<R>, 3> kRuleKeys{{
-    {"prefix", &R::prefix, {.rule = key_prefix, .required = true}},
+    {"prefix", &R::prefix, {.validator = key_prefix, .required = true}},
     {"consistency", &R::consistency},
-    {"pool", &R::pool, {.rule = plain_text}},
+    {"pool", &R::pool, {.validator = plain_text}},
 }};
 
 using B = BackendSettings;
 constexpr std::array<Key<B>, 11> kBackendKeys{{
     {"address", &B::address, {.reload = Reload::kDrain, .required = true}},
-    {"name", &B::name, {.rule = backend_name, .moves_keys = true}},
+    {"name", &B::name, {.validator = backend_name, .moves_keys = true}},
     {"weight",
      &B::weight,
      {.range = {1, 1'000'000},
       .range_note = "; with distribution \"ring\", the default, at most 1000",
       .moves_keys = true}},
-    {"zone", &B::zone, {.rule = plain_text}},
+    {"zone", &B::zone, {.validator = plain_text}},
     {"spare", &B::spare, {.moves_keys = true}},
     {"db", &B::db, {.reload = Reload::kDrain, .range = {0, 65535}, .only = Protocol::kRedis}},
-    {"user", &B::user, {.reload = Reload::kDrain, .rule = credential}},
-    {"password", &B::password, {.reload = Reload::kDrain, .rule = credential, .secret = true}},
-    {"shard", &B::shard, {.rule = plain_text, .moves_keys = true}},
+    {"user", &B::user, {.reload = Reload::kDrain, .validator = credential}},
+    {"password", &B::password, {.reload = Reload::kDrain, .validator = credential, .secret = true}},
+    {"shard", &B::shard, {.validator = plain_text, .moves_keys = true}},
     {"replicate_from", &B::replicate_from, {.only = Protocol::kRedis}},
-    {"tls", &B::tls, {.reload = Reload::kDrain, .rule = plain_text}},
+    {"tls", &B::tls, {.reload = Reload::kDrain, .validator = plain_text}},
 }};
 
 // A key of twemproxy, Redis, memcached or HAProxy, and quorate's key for the same setting.
@@ -401,20 +404,20 @@ std::string_view foreign_key(std::string_view name) {
   return {};
 }
 
-std::string home_of_key(std::string_view name) {
+std::string table_of_key(std::string_view name) {
   if (has_key<Settings>(name)) return "the top of the file, above the first [table]";
   if (has_key<LogSettings>(name)) return "[log]";
   if (has_key<PoolSettings>(name)) return "[pool.NAME]";
   if (name == "tls") return "a listener, a backend, [admin] or [cluster]";
   if (has_key<ClusterSettings>(name)) return "[cluster]";
   if (has_key<BackendSettings>(name)) return "a backend";
-  if (has_key<TlsSettings>(name)) return std::string(kHomeOfTlsKeys);
+  if (has_key<TlsSettings>(name)) return std::string(kTableOfTlsKeys);
   if (name == "prefix") return "[[pool.NAME.rule]]";
   return {};
 }
 
 std::string range_text(const Range& range, std::string (*text_of)(uint64_t)) {
-  std::string text = text_of(range.least) + " to " + text_of(range.most);
+  std::string text = text_of(range.least) + " to " + text_of(range.max);
   if (range.zero && range.least > 0) text += ", or " + text_of(0);
   return text;
 }

@@ -2,8 +2,9 @@
 // reader, "did you mean", the printer, the diff and the test of conf/quorate.toml all walk these
 // tables, so they cannot disagree.
 //
-// A key has the type and the default of the member that it fills. meaning.h has the cross-checks.
-// The members are in settings.h, and the limits of a pool in backends/link/pool_limits.h.
+// A key has the type and the default of the member that it fills. cross_checks.h has the
+// cross-checks. The members are in settings.h, and the limits of a pool in
+// backends/link/pool_limits.h.
 #pragma once
 
 #include <cstdint>
@@ -31,20 +32,20 @@ enum class Reload : uint8_t {
 /// An inclusive range: nanoseconds for durations, bytes for sizes. `zero` also allows 0.
 struct Range {
   uint64_t least = 0;
-  uint64_t most = std::numeric_limits<uint64_t>::max();
+  uint64_t max = std::numeric_limits<uint64_t>::max();
   bool zero = false;
 
   bool holds(uint64_t value) const {
-    return (value >= least && value <= most) || (zero && value == 0);
+    return (value >= least && value <= max) || (zero && value == 0);
   }
 };
 
 /// Validates a string. Returns the error message, or an empty string.
-using TextRule = std::string (*)(std::string_view text);
+using TextValidator = std::string (*)(std::string_view text);
 
 /// The word that stands in place of a profile's name for a connection without TLS.
 inline constexpr std::string_view kNoTls = "none";
-inline constexpr std::string_view kHomeOfTlsKeys = "[tls.NAME]";
+inline constexpr std::string_view kTableOfTlsKeys = "[tls.NAME]";
 
 /// An entry of a pool's `listen` that is written as a table. Settings keep it as one Address.
 struct ListenerTable {
@@ -74,9 +75,9 @@ struct Members<AdminSettings> {
 };
 template <>
 struct Members<ClusterSettings> {
-  using Type =
-      MemberOf<ClusterSettings, bool, uint32_t, Duration, std::string, MemberRole,
-               std::optional<Address>, std::vector<Founder>, std::vector<Address>, tls::Choice>;
+  using Type = MemberOf<ClusterSettings, bool, uint32_t, Duration, std::string, MemberRole,
+                        std::optional<Address>, std::vector<BootstrapMember>, std::vector<Address>,
+                        tls::Choice>;
 };
 template <>
 struct Members<TlsSettings> {
@@ -121,10 +122,10 @@ auto& field_of(Owner& owner, T Holder::*member) {
 /// The properties of a key that do not depend on its table.
 struct KeyTraits {
   Reload reload = Reload::kLive;
-  std::string_view fixed_because{};  ///< the reason for Reload::kRestart
-  Range range{};                     ///< for numbers, durations and sizes
-  std::string_view range_note{};     ///< appended to an out-of-range message
-  TextRule rule = nullptr;           ///< for strings
+  std::string_view fixed_because{};   ///< the reason for Reload::kRestart
+  Range range{};                      ///< for numbers, durations and sizes
+  std::string_view range_note{};      ///< appended to an out-of-range message
+  TextValidator validator = nullptr;  ///< for strings
   bool required = false;
   bool may_be_empty = false;       ///< for lists
   bool takes_listeners = false;    ///< an address of the list may be a ListenerTable
@@ -174,7 +175,7 @@ std::vector<std::string_view> names_of_keys() {
 std::string_view foreign_key(std::string_view name);
 
 /// Returns the table that has this key, such as "[log]", or an empty string.
-std::string home_of_key(std::string_view name);
+std::string table_of_key(std::string_view name);
 
 /// Returns the range for a message: "0 to 1024", "1ms to 1h, or 0s".
 std::string range_text(const Range& range, std::string (*text_of)(uint64_t));

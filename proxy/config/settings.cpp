@@ -21,7 +21,7 @@ bool is_member_name(std::string_view name) {
 
 std::optional<Address> ClusterSettings::own_address() const {
   if (advertise) return advertise;
-  for (const Founder& founder : bootstrap) {
+  for (const BootstrapMember& founder : bootstrap) {
     if (founder.name == member) return founder.address;
   }
   return listen;
@@ -36,13 +36,13 @@ std::vector<cluster::PrefixRule> PoolSettings::prefix_rules() const {
 }
 
 bool PoolSettings::has_shards() const {
-  return has_followers(consistency) ||
+  return has_shard_replicas(consistency) ||
          std::ranges::any_of(backends,
                              [](const BackendSettings& one) { return !one.shard.empty(); });
 }
 
-std::vector<ring::PlacementMember> PoolSettings::ring_members() const {
-  std::vector<ring::PlacementMember> members;
+std::vector<ring::RingNode> PoolSettings::ring_members() const {
+  std::vector<ring::RingNode> members;
   std::set<std::string_view> placed;
   const bool by_shard = has_shards();
   for (const BackendSettings& one : backends) {

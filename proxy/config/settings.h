@@ -48,7 +48,7 @@ enum class Resolve : uint8_t {
 enum class Reads : uint8_t {
   kPrimary,
   kReplica,
-  kEarly,  ///< at the primary, without waiting for the followers of an `all` pool
+  kEarly,  ///< at the primary, without waiting for the replicas of an `all` pool
 };
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 
@@ -121,8 +121,8 @@ struct PoolSettings {
   std::string name{};  ///< [A-Za-z0-9_-], 1..64 bytes
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
-  uint32_t replicas = 1;      ///< copies of each key; default 3 if versioned()
-  bool bounded_loss = false;  ///< "async": a primary refuses writes while its follower is silent
+  uint32_t replicas = 1;      ///< copies of each key; default 3 if is_quorum()
+  bool bounded_loss = false;  ///< "async": a primary refuses writes while its replica is silent
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard leads at the beginning.
   std::vector<BackendSettings> backends{};
@@ -168,11 +168,11 @@ struct PoolSettings {
   SecretKeys secrets{};
   bool operator==(const PoolSettings&) const = default;
 
-  bool versioned() const { return cluster::versioned(consistency); }
+  bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if the members of the ring are shards, which may have several servers.
   bool has_shards() const;
   /// Returns the members of the ring: each backend, or the first server of each shard.
-  std::vector<ring::PlacementMember> ring_members() const;
+  std::vector<ring::RingNode> ring_members() const;
   /// Returns `rules` as the cluster keeps them.
   std::vector<cluster::PrefixRule> prefix_rules() const;
   ring::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
@@ -200,12 +200,12 @@ struct AdminSettings {
 bool is_member_name(std::string_view name);
 
 /// One of the initial members of a cluster.
-struct Founder {
+struct BootstrapMember {
   std::string name{};
   Address address{};  ///< the peer port
   /// Returns "name=host:port", as in the file.
   std::string text() const { return name + "=" + address.text(); }
-  bool operator==(const Founder&) const = default;
+  bool operator==(const BootstrapMember&) const = default;
 };
 
 /// The Raft group of this proxy. Without `member`, the proxy forms a group of one, in memory.
@@ -220,7 +220,7 @@ struct ClusterSettings {
   std::string observer_secret{};  ///< optional; allows following the cluster, but no changes
   std::string voter_key{};        ///< hex (peer/voter_key.h); if empty, the first voter is trusted
   tls::Choice tls{};
-  std::vector<Founder> bootstrap{};
+  std::vector<BootstrapMember> bootstrap{};
   std::vector<Address> join{};
   MemberRole role = MemberRole::kVoter;
   bool session = true;        ///< only an observer may go without a session
@@ -230,9 +230,9 @@ struct ClusterSettings {
   Duration election_timeout = 200ms;
   Duration probe_interval = 200ms;
   Duration probe_timeout = 250ms;
-  uint32_t probe_failures = 2;  ///< failures in a row; zero turns ejection off
-  uint32_t moving_slots = 512;  ///< slots that move at once in each replicated pool
-  uint32_t max_rules = 0;       ///< this proxy acts as if it knew no newer rules; 0: no limit
+  uint32_t probe_failures = 2;       ///< failures in a row; zero turns ejection off
+  uint32_t moving_slots = 512;       ///< slots that move at once in each quorum pool
+  uint32_t max_cluster_version = 0;  ///< this proxy acts as if it knew no newer rules; 0: no limit
 
   SecretKeys secrets{};
   bool operator==(const ClusterSettings&) const = default;

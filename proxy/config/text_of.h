@@ -39,9 +39,9 @@ std::string text_of(const T& value) {
     return value.text();
   } else if constexpr (std::is_same_v<T, std::optional<Address>>) {
     return value ? value->text() : "\"\"";
-  } else if constexpr (std::is_same_v<T, std::vector<Founder>>) {
+  } else if constexpr (std::is_same_v<T, std::vector<BootstrapMember>>) {
     std::string list;
-    for (const Founder& one : value) list += (list.empty() ? "" : ", ") + one.text();
+    for (const BootstrapMember& one : value) list += (list.empty() ? "" : ", ") + one.text();
     return "[" + list + "]";
   } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
     std::string list;

@@ -140,14 +140,14 @@ const TlsSettings* find_profile(const Settings& settings, std::string_view name)
 }
 
 void make_profiles(Settings& settings, std::string_view file_name, const Environment& environment,
-                   const Places& places, Findings& findings) {
+                   const Locations& locations, Findings& findings) {
   const std::filesystem::path folder = std::filesystem::path(file_name).parent_path();
   for (TlsSettings& profile : settings.tls) {
     profile.loaded.name = profile.name;
-    const TableFindings table("tls." + profile.name, places, findings);
-    const bool is_sound = std::ranges::all_of(
-        names_of_keys<TlsSettings>(), [&](std::string_view key) { return table.sound({key}); });
-    if (is_sound && check_profile_keys(profile, table) && environment.pem_file) {
+    const TableFindings table("tls." + profile.name, locations, findings);
+    const bool is_valid = std::ranges::all_of(
+        names_of_keys<TlsSettings>(), [&](std::string_view key) { return table.are_valid({key}); });
+    if (is_valid && check_profile_keys(profile, table) && environment.pem_file) {
       ProfileMaker(profile, folder, environment, table).make();
     }
   }

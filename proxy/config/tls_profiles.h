@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "proxy/config/parser/diagnostic.h"
-#include "proxy/config/parser/places.h"
+#include "proxy/config/parser/locations.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 
@@ -17,7 +17,7 @@ const TlsSettings* find_profile(const Settings& settings, std::string_view name)
 /// Sets each TlsSettings::loaded. Its Profile is null after an error, and if `environment` reads no
 /// certificates. A relative path starts from the folder of `file_name`.
 void make_profiles(Settings& settings, std::string_view file_name, const Environment& environment,
-                   const Places& places, Findings& findings);
+                   const Locations& locations, Findings& findings);
 
 /// Completes every Choice of `settings` from its name, and copies it to the addresses of the pools
 /// and of the admin port.

@@ -18,191 +18,193 @@ std::string mode_text(uint64_t bits) { return octal_text({static_cast<uint32_t>(
 
 }  // namespace
 
-void ValueReader::fail(const Value& value, const Slot& slot, const std::string& message) {
-  places_.mark_unsound(slot.path);
-  findings_.error(value.place, std::string(slot.key) + ": " + message);
+void ValueReader::fail(const Value& value, const Field& field, const std::string& message) {
+  locations_.mark_invalid(field.path);
+  findings_.error(value.location, std::string(field.key) + ": " + message);
 }
 
-void ValueReader::refuse_type(const Value& value, const Slot& slot, std::string_view wanted) {
-  fail(value, slot, "takes " + std::string(wanted) + ", not " + std::string(value.kind()));
+void ValueReader::refuse_type(const Value& value, const Field& field, std::string_view wanted) {
+  fail(value, field, "takes " + std::string(wanted) + ", not " + std::string(value.kind()));
 }
 
-bool ValueReader::in_range(const Value& value, const Slot& slot, uint64_t number,
+bool ValueReader::in_range(const Value& value, const Field& field, uint64_t number,
                            const std::string& shown, std::string (*text_of_number)(uint64_t)) {
-  if (slot.traits.range.holds(number)) return true;
-  fail(value, slot,
-       shown + " is outside the range " + range_text(slot.traits.range, text_of_number) +
-           std::string(slot.traits.range_note));
+  if (field.traits.range.holds(number)) return true;
+  fail(value, field,
+       shown + " is outside the range " + range_text(field.traits.range, text_of_number) +
+           std::string(field.traits.range_note));
   return false;
 }
 
-std::optional<Text> ValueReader::read_text(const Value& value, const Slot& slot,
+std::optional<Text> ValueReader::read_text(const Value& value, const Field& field,
                                            SecretKeys& secrets, std::string_view wanted) {
   const auto* written = std::get_if<std::string>(&value.content);
   if (written == nullptr) {
-    refuse_type(value, slot, wanted);
+    refuse_type(value, field, wanted);
     return std::nullopt;
   }
   auto made = substitute(*written, environment_);
   if (!made) {
-    fail(value, slot, made.error());
+    fail(value, field, made.error());
     return std::nullopt;
   }
-  if (made.value().secret) secrets.names.insert(std::string(slot.key));
+  if (made.value().secret) secrets.names.insert(std::string(field.key));
   return Text{made.value().text, *written, made.value().secret};
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys&, bool& target) {
+void ValueReader::read(const Value& value, const Field& field, SecretKeys&, bool& target) {
   if (const auto* boolean = std::get_if<bool>(&value.content)) {
     target = *boolean;
   } else {
-    refuse_type(value, slot, "true or false");
+    refuse_type(value, field, "true or false");
   }
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys&, uint32_t& target) {
+void ValueReader::read(const Value& value, const Field& field, SecretKeys&, uint32_t& target) {
   const auto* integer = std::get_if<int64_t>(&value.content);
-  if (integer == nullptr) return refuse_type(value, slot, "a whole number");
+  if (integer == nullptr) return refuse_type(value, field, "a whole number");
   const std::string shown = std::to_string(*integer);
   // The cast puts a negative number above every range.
-  if (in_range(value, slot, static_cast<uint64_t>(*integer), shown, number_text)) {
+  if (in_range(value, field, static_cast<uint64_t>(*integer), shown, number_text)) {
     target = static_cast<uint32_t>(*integer);
   }
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        uint64_t& target) {
   // A default of zero means "automatic", and is no example of a size.
-  const std::string example = slot.default_text == "\"0B\"" ? "\"512MiB\"" : slot.default_text;
+  const std::string example = field.default_text == "\"0B\"" ? "\"512MiB\"" : field.default_text;
   if (std::holds_alternative<int64_t>(value.content)) {
-    return fail(value, slot, "a size needs a unit, as in " + example);
+    return fail(value, field, "a size needs a unit, as in " + example);
   }
-  const auto text = read_text(value, slot, secrets, "a size, as in " + example);
+  const auto text = read_text(value, field, secrets, "a size, as in " + example);
   if (!text) return;
   const auto size = parse_size(text->value);
-  if (!size) return fail(value, slot, text->explain(size.error(), "a size"));
-  if (in_range(value, slot, size.value(), text->written, size_text)) target = size.value();
+  if (!size) return fail(value, field, text->explain(size.error(), "a size"));
+  if (in_range(value, field, size.value(), text->written, size_text)) target = size.value();
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        Duration& target) {
   if (std::holds_alternative<int64_t>(value.content) ||
       std::holds_alternative<double>(value.content)) {
-    return fail(value, slot, "a duration needs a unit, as in " + slot.default_text);
+    return fail(value, field, "a duration needs a unit, as in " + field.default_text);
   }
-  const auto text = read_text(value, slot, secrets, "a duration, as in " + slot.default_text);
+  const auto text = read_text(value, field, secrets, "a duration, as in " + field.default_text);
   if (!text) return;
   const auto duration = parse_duration(text->value);
-  if (!duration) return fail(value, slot, text->explain(duration.error(), "a duration"));
-  if (in_range(value, slot, static_cast<uint64_t>(duration.value().count()), text->written,
+  if (!duration) return fail(value, field, text->explain(duration.error(), "a duration"));
+  if (in_range(value, field, static_cast<uint64_t>(duration.value().count()), text->written,
                nanoseconds_text)) {
     target = duration.value();
   }
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        FileMode& target) {
-  const std::string form = "a string of octal digits, as in " + slot.default_text;
-  const auto text = read_text(value, slot, secrets, form);
+  const std::string form = "a string of octal digits, as in " + field.default_text;
+  const auto text = read_text(value, field, secrets, form);
   if (!text) return;
   const std::string& digits = text->value;
   const bool octal =
       (digits.size() == 3 || digits.size() == 4) &&
       std::all_of(digits.begin(), digits.end(), [](char c) { return c >= '0' && c <= '7'; });
-  if (!octal) return fail(value, slot, toml_string(text->written) + " is not " + form);
+  if (!octal) return fail(value, field, toml_string(text->written) + " is not " + form);
   uint32_t bits = 0;
   for (char c : digits) bits = bits * 8 + static_cast<uint32_t>(c - '0');
-  if (in_range(value, slot, bits, text->written, mode_text)) target.bits = bits;
+  if (in_range(value, field, bits, text->written, mode_text)) target.bits = bits;
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        std::string& target) {
-  auto text = read_text(value, slot, secrets, "a string");
+  auto text = read_text(value, field, secrets, "a string");
   if (!text) return;
-  const std::string problem = slot.traits.rule == nullptr ? "" : slot.traits.rule(text->value);
-  if (!problem.empty()) return fail(value, slot, problem);
+  const std::string problem =
+      field.traits.validator == nullptr ? "" : field.traits.validator(text->value);
+  if (!problem.empty()) return fail(value, field, problem);
   target = std::move(text->value);
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        std::vector<std::string>& target) {
   const Array* list = value.array();
-  if (list == nullptr) return refuse_type(value, slot, "a list of strings");
+  if (list == nullptr) return refuse_type(value, field, "a list of strings");
   target.clear();
-  for (const Value& element : *list) read(element, slot, secrets, target.emplace_back());
+  for (const Value& element : *list) read(element, field, secrets, target.emplace_back());
 }
 
-std::optional<Address> ValueReader::read_address(const Value& value, const Slot& slot,
+std::optional<Address> ValueReader::read_address(const Value& value, const Field& field,
                                                  SecretKeys& secrets) {
-  const auto text = read_text(value, slot, secrets, "an address, as in \"127.0.0.1:6379\"");
+  const auto text = read_text(value, field, secrets, "an address, as in \"127.0.0.1:6379\"");
   if (!text) return std::nullopt;
   const auto address = parse_address(text->value);
   if (address) return address.value();
-  fail(value, slot,
+  fail(value, field,
        text->explain(address.error(), "an address (host:port, [v6]:port or unix:/path)"));
   return std::nullopt;
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets, Address& target) {
-  if (auto address = read_address(value, slot, secrets)) target = std::move(*address);
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
+                       Address& target) {
+  if (auto address = read_address(value, field, secrets)) target = std::move(*address);
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        std::optional<Address>& target) {
   if (const auto* written = std::get_if<std::string>(&value.content); written && written->empty()) {
     target.reset();
     return;
   }
-  const auto address = read_address(value, slot, secrets);
+  const auto address = read_address(value, field, secrets);
   if (!address) return;
-  if (address->is_unix()) return fail(value, slot, "takes host:port, not a unix socket");
+  if (address->is_unix()) return fail(value, field, "takes host:port, not a unix socket");
   target = *address;
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
-                       std::vector<Founder>& target) {
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
+                       std::vector<BootstrapMember>& target) {
   constexpr std::string_view kForm = "members, as in [\"a=10.0.0.1:7400\", \"b=10.0.0.2:7400\"]";
   const Array* list = value.array();
-  if (list == nullptr) return refuse_type(value, slot, "a list of " + std::string(kForm));
+  if (list == nullptr) return refuse_type(value, field, "a list of " + std::string(kForm));
   target.clear();
   for (const Value& element : *list) {
-    const std::string path = slot.path + "." + std::to_string(target.size());
-    places_.set(path, element.place);
+    const std::string path = field.path + "." + std::to_string(target.size());
+    locations_.set(path, element.location);
     target.emplace_back();
-    const auto text = read_text(element, slot, secrets, kForm);
+    const auto text = read_text(element, field, secrets, kForm);
     if (!text) continue;
     const size_t equals = text->value.find('=');
     if (equals == 0 || equals == std::string::npos) {
-      fail(element, slot, toml_string(text->written) + " is not NAME=HOST:PORT");
+      fail(element, field, toml_string(text->written) + " is not NAME=HOST:PORT");
       continue;
     }
     const auto address = parse_address(text->value.substr(equals + 1));
     if (!address) {
-      fail(element, slot, text->explain(address.error(), "an address (host:port)"));
+      fail(element, field, text->explain(address.error(), "an address (host:port)"));
       continue;
     }
     if (address.value().is_unix()) {
-      fail(element, slot, "takes host:port, not a unix socket");
+      fail(element, field, "takes host:port, not a unix socket");
       continue;
     }
     target.back() = {text->value.substr(0, equals), address.value()};
   }
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        tls::Choice& target) {
-  const auto text = read_text(value, slot, secrets, "the NAME of a [tls.NAME]");
+  const auto text = read_text(value, field, secrets, "the NAME of a [tls.NAME]");
   if (!text) return;
   if (text->secret && text->value.empty()) {
-    return fail(value, slot, toml_string(text->written) + " is empty; \"none\" turns TLS off");
+    return fail(value, field, toml_string(text->written) + " is empty; \"none\" turns TLS off");
   }
   if (text->value != kNoTls) target.name = text->value;
 }
 
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        tls::Verify& target) {
   const auto* boolean = std::get_if<bool>(&value.content);
-  if (boolean == nullptr) return read<tls::Verify>(value, slot, secrets, target);
+  if (boolean == nullptr) return read<tls::Verify>(value, field, secrets, target);
   target = *boolean ? tls::Verify::kFull : tls::Verify::kNone;
 }
 

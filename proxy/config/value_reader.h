@@ -11,8 +11,8 @@
 
 #include "proxy/config/choices.h"
 #include "proxy/config/parser/document.h"
+#include "proxy/config/parser/locations.h"
 #include "proxy/config/parser/nearest.h"
-#include "proxy/config/parser/places.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/substitution.h"
 #include "proxy/config/text_of.h"
@@ -20,10 +20,10 @@
 namespace quorate::config {
 
 /// The key whose value is being read.
-struct Slot {
+struct Field {
   std::string_view key;
   const KeyTraits& traits;
-  std::string path;          // in Places
+  std::string path;          // in Locations
   std::string default_text;  // an example of the right form
 };
 
@@ -41,51 +41,51 @@ struct Text {
 
 class ValueReader {
  public:
-  ValueReader(const Environment& environment, Findings& findings, Places& places)
-      : environment_(environment), findings_(findings), places_(places) {}
+  ValueReader(const Environment& environment, Findings& findings, Locations& locations)
+      : environment_(environment), findings_(findings), locations_(locations) {}
 
  protected:
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, bool& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint32_t& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, uint64_t& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Duration& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, FileMode& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, std::string& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+  void read(const Value& value, const Field& field, SecretKeys& secrets, bool& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, uint32_t& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, uint64_t& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, Duration& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, FileMode& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, std::string& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
             std::vector<std::string>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Address& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
+  void read(const Value& value, const Field& field, SecretKeys& secrets, Address& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
             std::optional<Address>& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets,
-            std::vector<Founder>& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets,
+            std::vector<BootstrapMember>& target);
   /// Reads only the name.
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, tls::Choice& target);
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, tls::Verify& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, tls::Choice& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, tls::Verify& target);
   template <class Enumeration>
   requires std::is_enum_v<Enumeration>
-  void read(const Value& value, const Slot& slot, SecretKeys& secrets, Enumeration& target);
+  void read(const Value& value, const Field& field, SecretKeys& secrets, Enumeration& target);
 
-  std::optional<Text> read_text(const Value& value, const Slot& slot, SecretKeys& secrets,
+  std::optional<Text> read_text(const Value& value, const Field& field, SecretKeys& secrets,
                                 std::string_view wanted);
-  std::optional<Address> read_address(const Value& value, const Slot& slot, SecretKeys& secrets);
+  std::optional<Address> read_address(const Value& value, const Field& field, SecretKeys& secrets);
 
-  void fail(const Value& value, const Slot& slot, const std::string& message);
-  void refuse_type(const Value& value, const Slot& slot, std::string_view wanted);
+  void fail(const Value& value, const Field& field, const std::string& message);
+  void refuse_type(const Value& value, const Field& field, std::string_view wanted);
   /// Returns false and reports an error if `number` is out of range. `shown` is the number as
   /// written; `text_of_number` formats the bounds.
-  bool in_range(const Value& value, const Slot& slot, uint64_t number, const std::string& shown,
+  bool in_range(const Value& value, const Field& field, uint64_t number, const std::string& shown,
                 std::string (*text_of_number)(uint64_t));
 
   const Environment& environment_;
   Findings& findings_;
-  Places& places_;
+  Locations& locations_;
 };
 
 template <class Enumeration>
 requires std::is_enum_v<Enumeration>
-void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets,
+void ValueReader::read(const Value& value, const Field& field, SecretKeys& secrets,
                        Enumeration& target) {
-  const auto text = read_text(value, slot, secrets, "a string");
+  const auto text = read_text(value, field, secrets, "a string");
   if (!text) return;
   std::vector<std::string_view> words;
   std::string list;
@@ -98,7 +98,7 @@ void ValueReader::read(const Value& value, const Slot& slot, SecretKeys& secrets
     list += (list.empty() ? "" : " ") + toml_string(choice.text);
   }
   const std::string_view near = text->secret ? std::string_view() : nearest(text->value, words);
-  fail(value, slot,
+  fail(value, field,
        toml_string(text->written) +
            (near.empty() ? " is not one of " + list
                          : " is not known; did you mean " + toml_string(near) + "?"));

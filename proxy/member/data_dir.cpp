@@ -21,7 +21,7 @@ bool is_blank(const raft::Durable& durable) {
 raft::Configuration founders_of(const config::ClusterSettings& settings) {
   raft::Configuration configuration;
   uint64_t number = 0;
-  for (const config::Founder& founder : founders_by_name(settings)) {
+  for (const config::BootstrapMember& founder : founders_by_name(settings)) {
     const raft::MemberId id{++number};
     configuration.voters.push_back(id);
     configuration.addresses[id] = founder.address.text();
@@ -31,7 +31,7 @@ raft::Configuration founders_of(const config::ClusterSettings& settings) {
 
 raft::MemberId founder_id(const config::ClusterSettings& settings) {
   const auto founders = founders_by_name(settings);
-  const auto own = std::ranges::find(founders, settings.member, &config::Founder::name);
+  const auto own = std::ranges::find(founders, settings.member, &config::BootstrapMember::name);
   return raft::MemberId{static_cast<uint64_t>(own - founders.begin()) + 1};
 }
 
@@ -163,9 +163,9 @@ std::string disk_failure(const storage::Error& error) {
          storage::to_string(error);
 }
 
-std::vector<config::Founder> founders_by_name(const config::ClusterSettings& settings) {
-  std::vector<config::Founder> founders = settings.bootstrap;
-  std::ranges::sort(founders, {}, &config::Founder::name);
+std::vector<config::BootstrapMember> founders_by_name(const config::ClusterSettings& settings) {
+  std::vector<config::BootstrapMember> founders = settings.bootstrap;
+  std::ranges::sort(founders, {}, &config::BootstrapMember::name);
   return founders;
 }
 

@@ -38,10 +38,10 @@ storage::Status save_stored_indexes(storage::Directory& directory, const std::st
 
 /// Returns why the disk takes no writes, or nullopt. Writes, syncs and removes a file.
 std::optional<storage::Error> try_disk(storage::Directory& directory);
-/// Returns the text for Standing::stopped.
+/// Returns the text for MemberStatus::stopped.
 std::string disk_failure(const storage::Error& error);
 
 /// Returns the founders in the order of their member numbers, which begin with 1.
-std::vector<config::Founder> founders_by_name(const config::ClusterSettings& settings);
+std::vector<config::BootstrapMember> founders_by_name(const config::ClusterSettings& settings);
 
 }  // namespace quorate::member

@@ -12,17 +12,17 @@ std::string_view name_of(const group::Event& event) {
     case group::EventKind::kApplied: return "change applied";
     case group::EventKind::kRejected: return "change rejected";
     case group::EventKind::kSession: return "session";
-    case group::EventKind::kOpinion:
+    case group::EventKind::kHealthCheck:
       return event.condition == group::Condition::kHealthy ? "backend healthy"
                                                            : "backend unhealthy";
     case group::EventKind::kHeld:
       return event.condition == group::Condition::kResyncing ? "backend resyncing"
                                                              : "backend change refused";
-    case group::EventKind::kFollowing: return "following";
+    case group::EventKind::kSubscription: return "following";
     case group::EventKind::kMembership: return "members changed";
     case group::EventKind::kProtocol: return "message refused";
     case group::EventKind::kUpgradeNeeded: return "upgrade needed";
-    case group::EventKind::kRulesHeld: return "rules not raised";
+    case group::EventKind::kVersionHeld: return "rules not raised";
     case group::EventKind::kLeaderTransfer: return "leadership transfer";
   }
   return "?";
@@ -33,11 +33,11 @@ bool is_warning(group::EventKind kind) {
          kind == group::EventKind::kUpgradeNeeded || kind == group::EventKind::kRejected;
 }
 
-/// The account tells of leaders and of backends in its own lines.
+/// The incident list tells of leaders and of backends in its own lines.
 bool is_detail(const group::Event& event, bool is_history) {
   switch (event.kind) {
     case group::EventKind::kLeader:
-    case group::EventKind::kOpinion: return true;
+    case group::EventKind::kHealthCheck: return true;
     case group::EventKind::kHeld: return event.condition == group::Condition::kResyncing;
     case group::EventKind::kApplied:
     case group::EventKind::kRejected:

@@ -89,14 +89,12 @@ std::string encode_registered(const Identity& identity) {
 
 std::string encode_admitted() { return text_of({{"ok", true}}); }
 
-std::string encode_objection(const std::string& objection) {
-  return text_of({{"objection", objection}});
-}
+std::string encode_refusal(const std::string& refusal) { return text_of({{"objection", refusal}}); }
 
-std::string decode_objection(const std::string& text) {
-  const auto objection = decode<std::string>(
+std::string decode_refusal(const std::string& text) {
+  const auto refusal = decode<std::string>(
       text, [](const Json& json) { return json.at("objection").get<std::string>(); });
-  return objection ? objection.value() : "";
+  return refusal ? refusal.value() : "";
 }
 
 std::string encode_table(const MemberTable& table) {
@@ -110,14 +108,14 @@ std::string encode_table(const MemberTable& table) {
                     {"behind", json_of(row.behind)},
                     {"last_contact", json_of(row.last_contact_seconds)},
                     {"release", json_of(row.release)},
-                    {"known_rules", json_of(row.known_rules)},
+                    {"known_rules", json_of(row.known_cluster_version)},
                     {"zone", row.zone}});
     if (row.down_seconds) rows.back()["down_seconds"] = *row.down_seconds;
     if (row.epoch) rows.back()["epoch"] = *row.epoch;
   }
   return text_of({{"term", table.term},
-                  {"rules", table.rules},
-                  {"rules_wait_for", table.rules_wait_for},
+                  {"rules", table.cluster_version},
+                  {"rules_wait_for", table.version_waits_for},
                   {"members", rows}});
 }
 
@@ -142,14 +140,14 @@ base::Result<MemberTable, std::string> decode_table(const std::string& text) {
     MemberTable table;
     table.term = json.at("term");
     // A leader of release 0.1.0 says nothing about rules and releases.
-    table.rules = json.value("rules", cluster::kFirstRules);
-    table.rules_wait_for = json.value("rules_wait_for", std::vector<std::string>());
+    table.cluster_version = json.value("rules", cluster::kFirstClusterVersion);
+    table.version_waits_for = json.value("rules_wait_for", std::vector<std::string>());
     for (const Json& row : json.at("members")) {
       table.rows.push_back(
           {row.at("name"), row.at("id"), row.at("address"), row.at("state"),
            optional_at<uint64_t>(row, "applied"), optional_at<uint64_t>(row, "behind"),
            optional_at<double>(row, "last_contact"), optional_at<std::string>(row, "release"),
-           optional_at<cluster::RulesVersion>(row, "known_rules"), row.value("zone", "")});
+           optional_at<cluster::ClusterVersion>(row, "known_rules"), row.value("zone", "")});
     }
     return table;
   });

@@ -41,14 +41,14 @@ base::Result<Question, std::string> decode_question(const std::string& text);
 std::string encode_error(const std::string& why);
 std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
-std::string encode_objection(const std::string& objection);
+std::string encode_refusal(const std::string& refusal);
 std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
 /// Returns the reason for a refusal, or nullopt if the member was admitted.
 std::optional<std::string> decode_admitted(const std::string& text);
 /// Returns an empty text also for an error: an older release does not know the request.
-std::string decode_objection(const std::string& text);
+std::string decode_refusal(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 
 }  // namespace quorate::member

@@ -49,9 +49,9 @@ std::string write_atomically(const std::string& path, std::string_view bytes) {
 
 cluster::ClusterMap servable(cluster::ClusterMap map) {
   std::erase_if(map.backends, [&](const auto& entry) {
-    return map.pools.at(entry.second.pool).rules.versioned();
+    return map.pools.at(entry.second.pool).rules.is_quorum();
   });
-  std::erase_if(map.pools, [](const auto& entry) { return entry.second.rules.versioned(); });
+  std::erase_if(map.pools, [](const auto& entry) { return entry.second.rules.is_quorum(); });
   return map;
 }
 

@@ -3,7 +3,7 @@
 //
 //   Alone      a proxy without [cluster]: a group with one member, in memory, that decides at once
 //   Voter      a member with a log (voter or learner): group::Group, a disk thread, a peer port
-//   Observer   follows a voter: group::Follower and a peer port without a listener
+//   Observer   follows a voter: group::ObserverCore and a peer port without a listener
 //
 // All calls happen on the control loop.
 #pragma once
@@ -21,11 +21,11 @@
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
 #include "consensus/group/output.h"
-#include "proxy/member/peers/drill_note.h"
+#include "proxy/member/peers/drill_message.h"
 
 namespace quorate::member {
 
-class Timekeeper;
+class ClockSync;
 
 /// The remaining bytes of a long forward or of a long reply.
 using Pieces = std::vector<std::string>;
@@ -43,23 +43,23 @@ struct Upcalls {
   /// Called before on_map() with the map that the events have changed.
   std::function<void(const std::vector<group::Event>&)> on_events;
   std::function<void(const group::ProbeOrder&)> on_probe_order;
-  /// Receives a command of a replicated pool from another member (relay/shared/forward.h).
-  std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
+  /// Receives a command of a quorum pool from another member (relay/shared/forward.h).
+  std::function<bool(uint64_t reply_to, std::string_view bytes, Pieces more)> on_forward;
   std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
   /// Called after each batch of forwards and replies.
   std::function<void()> after_forwards;
   std::function<void(raft::MemberId member)> on_member_lost;
   /// Called when the member has stopped. The proxy keeps serving with the last map.
   std::function<void(const std::string& why)> on_stopped;
-  std::function<void(const DrillNote&)> on_drill_note{};
-  /// Called when a line for drill notes to that proxy has opened.
-  std::function<void(const std::string& proxy)> on_drill_line{};
+  std::function<void(const DrillMessage&)> on_drill_message{};
+  /// Called when a line for drill messages to that proxy has opened.
+  std::function<void(const std::string& proxy)> on_drill_link{};
   /// Returns why this proxy would send the server no password, or an empty text.
-  std::function<std::string(const NewServer&)> objection_to_login = [](const NewServer&) {
+  std::function<std::string(const NewServer&)> refusal_for_login = [](const NewServer&) {
     return "";
   };
   /// Outlives the membership; nullptr for a proxy that is alone.
-  Timekeeper* timekeeper = nullptr;
+  ClockSync* clock_sync = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
   std::function<size_t()> max_memory = [] { return SIZE_MAX; };
   /// Gets the size of each read from a peer. These bytes may stay in memory.
@@ -67,7 +67,7 @@ struct Upcalls {
 };
 
 /// The current state of this proxy in its group.
-struct Standing {
+struct MemberStatus {
   std::string role;    ///< "alone" "voter" "learner" "observer"
   std::string member;  ///< this member's name; empty if alone
   std::string cluster;
@@ -77,18 +77,18 @@ struct Standing {
   /// Number of committed entries that are not applied yet; nullopt if the commit index is unknown.
   std::optional<uint64_t> behind = 0;
   bool leads = false;
-  bool in_touch = false;  ///< true if the leader, or the followed voter, responds
-  std::string leader;     ///< the leader's name; empty if unknown
-  std::string voter;      ///< address of the voter that an observer follows or dials
-  std::string problem;    ///< "address: reason" of the last failure to follow, or empty
+  bool has_leader = false;  ///< true if the leader, or the followed voter, responds
+  std::string leader;       ///< the leader's name; empty if unknown
+  std::string voter;        ///< address of the voter that an observer follows or dials
+  std::string problem;      ///< "address: reason" of the last failure to follow, or empty
   /// By address: why an observer has failed to follow a voter since it was last in touch.
   std::map<std::string, std::string> voter_problems;
   std::string stopped;  ///< why the member has stopped, or empty
   bool is_disk_stalled = false;
-  cluster::RulesVersion known_rules = cluster::kNewestRules;
+  cluster::ClusterVersion known_cluster_version = cluster::kNewestClusterVersion;
   std::string outdated;  ///< why this proxy is too old to follow its cluster, or empty
   /// The proxies that keep the rules from rising. Only the leader knows them.
-  std::vector<std::string> rules_wait_for;
+  std::vector<std::string> version_waits_for;
 };
 
 /// A line of `quorate member list`.
@@ -101,7 +101,7 @@ struct MemberRow {
   std::optional<uint64_t> behind;
   std::optional<double> last_contact_seconds;
   std::optional<std::string> release{};
-  std::optional<cluster::RulesVersion> known_rules{};
+  std::optional<cluster::ClusterVersion> known_cluster_version{};
   std::string zone{};
   std::optional<double> down_seconds{};  ///< set by the proxy that shows the table
   std::optional<uint64_t> epoch{};       ///< at `applied`; also set by that proxy
@@ -110,8 +110,8 @@ struct MemberRow {
 struct MemberTable {
   uint64_t term = 0;
   std::vector<MemberRow> rows;
-  cluster::RulesVersion rules = cluster::kFirstRules;
-  std::vector<std::string> rules_wait_for{};
+  cluster::ClusterVersion cluster_version = cluster::kFirstClusterVersion;
+  std::vector<std::string> version_waits_for{};
 };
 
 /// The result of sending a forward.
@@ -125,7 +125,7 @@ enum class Delivery : uint8_t {
 class Membership {
  public:
   using Answer = std::function<void(const group::Outcome&)>;
-  using OnObjection = std::function<void(const std::string&)>;
+  using OnRefusal = std::function<void(const std::string&)>;
 
   virtual ~Membership() = default;
 
@@ -160,23 +160,23 @@ class Membership {
   /// Returns how often peers were refused, by reason.
   virtual std::map<std::string_view, uint64_t> refusals() const { return {}; }
 
-  /// Dials the members at these addresses for drill notes. Must be called again and again.
-  virtual void keep_drill_lines(std::set<std::string>) {}
-  virtual void send_drill_note(DrillNote) {}
+  /// Dials the members at these addresses for drill messages. Must be called again and again.
+  virtual void keep_drill_links(std::set<std::string>) {}
+  virtual void send_drill_message(DrillMessage) {}
   /// Applies the faults to the open and to all later peer connections; nullptr ends them. REQUIRES:
   /// the call does not come from an upcall.
-  virtual void imitate(PeerFaults) {}
+  virtual void inject(PeerFaults) {}
 
   /// Returns the map, which is empty until the group is known. Never returns nullptr.
   virtual std::shared_ptr<const cluster::ClusterMap> map() const = 0;
-  virtual Standing standing() const = 0;
+  virtual MemberStatus member_status() const = 0;
   /// Returns why this proxy has no connection to members that it dials, by their names.
   virtual std::map<std::string, std::string> unreached_members() const { return {}; }
   /// Calls `answer` with the leader's table, or with an empty table if no leader responds.
   virtual void list_members(std::function<void(MemberTable)> answer) = 0;
-  /// Calls `answer` with Upcalls::objection_to_login of the member at `address`, or with an empty
+  /// Calls `answer` with Upcalls::refusal_for_login of the member at `address`, or with an empty
   /// text if that member does not tell.
-  virtual void check_login(const std::string& /*address*/, const NewServer&, OnObjection answer) {
+  virtual void check_login(const std::string& /*address*/, const NewServer&, OnRefusal answer) {
     answer({});
   }
   /// The loop must keep running until the handles are closed.

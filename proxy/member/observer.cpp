@@ -47,18 +47,18 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   PeerPort::Upcalls port;
   port.on_voter_connected = [this](raft::MemberId member, const cluster::Program& program) {
     problem_.clear();
-    voter_problems_.erase(follower_->status(monotonic_now()).voter);
-    follower_->on_connected(member, program, monotonic_now());
+    voter_problems_.erase(core_->status(monotonic_now()).voter);
+    core_->on_connected(member, program, monotonic_now());
   };
   port.on_voter_message = [this](std::string_view bytes) {
-    if (!voter_problems_.empty() && standing().in_touch) voter_problems_.clear();
-    return follower_->on_message(bytes, monotonic_now());
+    if (!voter_problems_.empty() && member_status().has_leader) voter_problems_.clear();
+    return core_->on_message(bytes, monotonic_now());
   };
   port.on_voter_lost = [this](const std::string& why) {
     problem_ = why;
-    voter_problems_[follower_->status(monotonic_now()).voter] = why;
+    voter_problems_[core_->status(monotonic_now()).voter] = why;
     if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
-    follower_->on_lost(monotonic_now());
+    core_->on_lost(monotonic_now());
     again_ = true;
   };
   port.on_forward_reply = [this](raft::MemberId from, std::string_view bytes, Pieces more) {
@@ -72,28 +72,28 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   };
   port.name_of = [this](raft::MemberId member) { return name_of(*map_, member); };
   port.after = [this] { pump(); };
-  port.on_drill_note = upcalls_.on_drill_note;
-  port.on_drill_line = upcalls_.on_drill_line;
-  port.timekeeper = upcalls_.timekeeper;
+  port.on_drill_message = upcalls_.on_drill_message;
+  port.on_drill_link = upcalls_.on_drill_link;
+  port.clock_sync = upcalls_.clock_sync;
   port.max_memory = upcalls_.max_memory;
   port.on_received = upcalls_.on_received;
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), std::move(port));
   uv_timer_init(loop_, timer_);
   timer_->data = this;
 
-  const group::Self self{.name = settings.member,
-                         .address = {},
-                         .nonce = random_nonce(),
-                         .wants_session = settings.session,
-                         .coordinator = false,
-                         .session_ttl_ms = static_cast<uint32_t>(settings.session_expiry /
-                                                                 std::chrono::milliseconds(1)),
-                         .program = own_program(settings),
-                         .zone = settings.zone};
+  const group::ProcessInfo self{.name = settings.member,
+                                .address = {},
+                                .nonce = random_nonce(),
+                                .wants_session = settings.session,
+                                .coordinator = false,
+                                .session_ttl_ms = static_cast<uint32_t>(
+                                    settings.session_expiry / std::chrono::milliseconds(1)),
+                                .program = own_program(settings),
+                                .zone = settings.zone};
   group::Options options;
   options.raft.heartbeat_interval = settings.heartbeat_interval;
   options.raft.election_timeout = settings.election_timeout;
-  follower_.emplace(self, options, texts_of(settings.join), random_number(), monotonic_now());
+  core_.emplace(self, options, texts_of(settings.join), random_number(), monotonic_now());
   pump();
 }
 
@@ -102,22 +102,22 @@ Observer::~Observer() { ASSERT(timer_ == nullptr); }
 void Observer::request(group::Request request, Answer answer) {
   const group::RequestId id{++last_request_};
   requests_[id] = std::move(answer);
-  follower_->request(id, std::move(request), monotonic_now());
+  core_->request(id, std::move(request), monotonic_now());
   pump();
 }
 
 void Observer::on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) {
-  follower_->on_traffic(backend, failures_in_a_row, monotonic_now());
+  core_->on_traffic(backend, failures_in_a_row, monotonic_now());
   pump();
 }
 
 void Observer::set_health(const group::HealthSummary& health) {
-  follower_->set_health(health);
+  core_->set_health(health);
   pump();
 }
 
 std::shared_ptr<const group::Connectivity> Observer::connectivity() const {
-  return follower_->connectivity();
+  return core_->connectivity();
 }
 
 void Observer::pump() {
@@ -125,7 +125,7 @@ void Observer::pump() {
   if (pumping_ || timer_ == nullptr) return;
   pumping_ = true;
   while (std::exchange(again_, false)) {
-    group::FollowerOutput output = follower_->take_output();
+    group::ObserverOutput output = core_->take_output();
     if (output.disconnect) port_->disconnect_from_voter();
     if (output.connect) port_->connect_to_voter(*output.connect);
     for (const group::Bytes& bytes : output.send) port_->outbox().send_to_voter(*bytes);
@@ -152,11 +152,11 @@ void Observer::pump() {
 }
 
 void Observer::connect_to_owners() {
-  const bool replicated = std::ranges::any_of(
-      map_->pools, [](const auto& one) { return one.second.rules.versioned(); });
+  const bool has_quorum_pool = std::ranges::any_of(
+      map_->pools, [](const auto& one) { return one.second.rules.is_quorum(); });
   std::map<raft::MemberId, std::string> voters;
   for (const auto& [id, member] : map_->members) {
-    if (replicated && member.role == cluster::MemberRole::kVoter) voters[id] = member.address;
+    if (has_quorum_pool && member.role == cluster::MemberRole::kVoter) voters[id] = member.address;
   }
   port_->set_members(voters);
 }
@@ -166,7 +166,7 @@ Delivery Observer::forward_to_member(raft::MemberId to, std::string_view bytes, 
 }
 
 void Observer::arm_timer() {
-  const base::Instant deadline = follower_->next_deadline();
+  const base::Instant deadline = core_->next_deadline();
   if (deadline == base::kNever) {
     uv_timer_stop(timer_);
     return;
@@ -178,7 +178,7 @@ void Observer::arm_timer() {
       timer_,
       [](uv_timer_t* timer) {
         auto& observer = *static_cast<Observer*>(timer->data);
-        observer.follower_->on_time(monotonic_now());
+        observer.core_->on_time(monotonic_now());
         observer.pump();
       },
       static_cast<uint64_t>(std::max<int64_t>(wait, 0)), 0);
@@ -193,25 +193,26 @@ void Observer::close() {
            [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
 }
 
-Standing Observer::standing() const {
-  const group::FollowerStatus status = follower_->status(monotonic_now());
-  Standing standing;
-  standing.role = "observer";
-  standing.member = settings_.member;
-  standing.cluster = settings_.name;
-  standing.id = cluster::number(status.session);
-  standing.applied = status.index;
-  standing.behind = status.connected ? std::optional(status.behind_by()) : std::nullopt;
-  standing.in_touch = status.connected && status.behind_since == base::kNever;
-  standing.term = status.term;
-  if (status.leader) standing.leader = name_of(*map_, *status.leader);
-  standing.voter = status.voter;
-  standing.problem =
+MemberStatus Observer::member_status() const {
+  const group::ObserverCoreStatus status = core_->status(monotonic_now());
+  MemberStatus member_status;
+  member_status.role = "observer";
+  member_status.member = settings_.member;
+  member_status.cluster = settings_.name;
+  member_status.id = cluster::number(status.session);
+  member_status.applied = status.index;
+  member_status.behind = status.connected ? std::optional(status.behind_by()) : std::nullopt;
+  member_status.has_leader = status.connected && status.behind_since == base::kNever;
+  member_status.term = status.term;
+  if (status.leader) member_status.leader = name_of(*map_, *status.leader);
+  member_status.voter = status.voter;
+  member_status.problem =
       status.is_voter_set_back ? status.voter + ": " + std::string(cluster::kSetBack) : problem_;
-  standing.voter_problems = voter_problems_;
-  standing.known_rules = own_program(settings_).rules;
-  if (!standing.in_touch) standing.outdated = status.outdated.empty() ? refused_ : status.outdated;
-  return standing;
+  member_status.voter_problems = voter_problems_;
+  member_status.known_cluster_version = own_program(settings_).cluster_version;
+  if (!member_status.has_leader)
+    member_status.outdated = status.outdated.empty() ? refused_ : status.outdated;
+  return member_status;
 }
 
 std::map<std::string, std::string> Observer::unreached_members() const {
@@ -237,11 +238,10 @@ void Observer::ask_members(std::vector<std::string> addresses,
              });
 }
 
-void Observer::check_login(const std::string& address, const NewServer& server,
-                           OnObjection answer) {
+void Observer::check_login(const std::string& address, const NewServer& server, OnRefusal answer) {
   port_->ask(
       address, encode(Question(server)),
-      [answer](const std::string& text, const std::string&) { answer(decode_objection(text)); });
+      [answer](const std::string& text, const std::string&) { answer(decode_refusal(text)); });
 }
 
 void Observer::list_members(std::function<void(MemberTable)> answer) {

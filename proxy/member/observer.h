@@ -1,6 +1,6 @@
-// Observer: a proxy without a vote. Does the I/O for group::Follower, which follows one voter at a
-// time. An observer owns no slots. So if a pool is replicated, the observer also connects to every
-// voter, to forward the commands that only a slot's owner can run.
+// Observer: a proxy without a vote. Does the I/O for group::ObserverCore, which follows one voter
+// at a time. An observer owns no slots. So if a pool is replicated, the observer also connects to
+// every voter, to forward the commands that only a slot's owner can run.
 #pragma once
 
 #include <uv.h>
@@ -13,7 +13,7 @@
 #include <utility>
 #include <vector>
 
-#include "consensus/group/follower.h"
+#include "consensus/group/observer_core.h"
 #include "proxy/config/settings.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/peer_port.h"
@@ -32,21 +32,22 @@ class Observer final : public Membership {
   void set_health(const group::HealthSummary& health) override;
   std::shared_ptr<const group::Connectivity> connectivity() const override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
-  Standing standing() const override;
+  MemberStatus member_status() const override;
   std::map<std::string, std::string> unreached_members() const override;
-  void check_login(const std::string& address, const NewServer& server,
-                   OnObjection answer) override;
+  void check_login(const std::string& address, const NewServer& server, OnRefusal answer) override;
   void list_members(std::function<void(MemberTable)> answer) override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
   void flush_forwards() override { port_->flush(); }
   std::map<std::string_view, uint64_t> refusals() const override {
     return port_->refusals().counts();
   }
-  void keep_drill_lines(std::set<std::string> addresses) override {
-    port_->keep_drill_lines(std::move(addresses));
+  void keep_drill_links(std::set<std::string> addresses) override {
+    port_->keep_drill_links(std::move(addresses));
   }
-  void send_drill_note(DrillNote note) override { port_->drill_lines().send(std::move(note)); }
-  void imitate(PeerFaults faults) override { port_->imitate(std::move(faults)); }
+  void send_drill_message(DrillMessage note) override {
+    port_->drill_links().send(std::move(note));
+  }
+  void inject(PeerFaults faults) override { port_->inject(std::move(faults)); }
   void close() override;
 
  private:
@@ -59,11 +60,11 @@ class Observer final : public Membership {
   const config::ClusterSettings settings_;
   Upcalls upcalls_;
   std::optional<PeerPort> port_;
-  std::optional<group::Follower> follower_;
+  std::optional<group::ObserverCore> core_;
   std::shared_ptr<const cluster::ClusterMap> map_;
   std::map<group::RequestId, Answer> requests_;
-  std::string problem_;                                ///< Standing::problem
-  std::map<std::string, std::string> voter_problems_;  ///< see Standing
+  std::string problem_;                                ///< MemberStatus::problem
+  std::map<std::string, std::string> voter_problems_;  ///< see MemberStatus
   std::string refused_;  ///< why a voter has refused this proxy as too old, or empty
   uint64_t last_request_ = 0;
   bool pumping_ = false;

@@ -6,8 +6,10 @@
 namespace quorate::member {
 
 cluster::Program own_program(const config::ClusterSettings& settings) {
-  const bool limited = settings.max_rules != 0 && settings.max_rules < cluster::kNewestRules;
-  return {limited ? static_cast<cluster::RulesVersion>(settings.max_rules) : cluster::kNewestRules,
+  const bool limited = settings.max_cluster_version != 0 &&
+                       settings.max_cluster_version < cluster::kNewestClusterVersion;
+  return {limited ? static_cast<cluster::ClusterVersion>(settings.max_cluster_version)
+                  : cluster::kNewestClusterVersion,
           kVersion};
 }
 

@@ -1,15 +1,16 @@
-// The program of this process, as its peers and its operator see it (consensus/cluster/rules.h).
+// The program of this process, as its peers and its operator see it
+// (consensus/cluster/cluster_version.h).
 #pragma once
 
 #include <string>
 #include <string_view>
 
-#include "consensus/cluster/rules.h"
+#include "consensus/cluster/cluster_version.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::member {
 
-/// Returns this release, with its rules limited by max_rules.
+/// Returns this release, with its rules limited by max_cluster_version.
 cluster::Program own_program(const config::ClusterSettings& settings);
 
 /// Returns the reason if `problem`, the end of a connection, is a peer's refusal of this proxy as

@@ -38,7 +38,7 @@ struct Since2026 {
 };
 
 base::Result<cluster::ClusterMap, std::string> map_of(const raft::Durable& durable) {
-  const cluster::Program program{cluster::kNewestRules, kVersion};
+  const cluster::Program program{cluster::kNewestClusterVersion, kVersion};
   cluster::ClusterMap map;
   if (durable.snapshot != nullptr) {
     if (auto why = cluster::too_old_for_map(durable.snapshot->state, program)) return Failure{*why};

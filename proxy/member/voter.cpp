@@ -57,7 +57,7 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
   local.secret = settings.secret;
   local.observer_secret = settings.observer_secret;
   if (!local.observer_secret.empty()) local.private_key = peer::voters_private_key(local.secret);
-  local.objection = [this](const peer::Hello& remote) { return objection_to(remote); };
+  local.refusal = [this](const peer::Hello& remote) { return refusal_for(remote); };
   local.agreed_name = [this](raft::MemberId id) { return agreed_name(id); };
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), port_upcalls());
   uv_timer_init(loop_, timer_);
@@ -126,13 +126,13 @@ void Voter::start_group(const raft::Durable& durable) {
   }
   port_->local().hello.member = identity_.id;
   port_->local().hello.cluster_id = wire(identity_.cluster);
-  const group::Self self{.name = settings_.member,
-                         .address = own_address_,
-                         .nonce = nonce,
-                         .wants_session = true,
-                         .coordinator = settings_.role == config::MemberRole::kVoter,
-                         .program = own_program(settings_),
-                         .zone = settings_.zone};
+  const group::ProcessInfo self{.name = settings_.member,
+                                .address = own_address_,
+                                .nonce = nonce,
+                                .wants_session = true,
+                                .coordinator = settings_.role == config::MemberRole::kVoter,
+                                .program = own_program(settings_),
+                                .zone = settings_.zone};
   group_.emplace(identity_.id, self, options_of(settings_), durable, random_number(),
                  common::monotonic_now());
   group_->restore_stored_indexes(stored_indexes_);
@@ -163,8 +163,8 @@ PeerPort::Upcalls Voter::port_upcalls() {
   upcalls.on_member_failed = [this](raft::MemberId member, const std::string& why) {
     on_refused(member, why);
   };
-  upcalls.on_forward = [this](uint64_t way_back, std::string_view bytes, Pieces more) {
-    return !upcalls_.on_forward || upcalls_.on_forward(way_back, bytes, std::move(more));
+  upcalls.on_forward = [this](uint64_t reply_to, std::string_view bytes, Pieces more) {
+    return !upcalls_.on_forward || upcalls_.on_forward(reply_to, bytes, std::move(more));
   };
   upcalls.on_forward_reply = [this](raft::MemberId from, std::string_view bytes, Pieces more) {
     return !upcalls_.on_forward_reply || upcalls_.on_forward_reply(from, bytes, std::move(more));
@@ -193,9 +193,9 @@ PeerPort::Upcalls Voter::port_upcalls() {
   };
   upcalls.name_of = [this](raft::MemberId member) { return member_name(member); };
   upcalls.after = [this] { pump(); };
-  upcalls.on_drill_note = upcalls_.on_drill_note;
-  upcalls.on_drill_line = upcalls_.on_drill_line;
-  upcalls.timekeeper = upcalls_.timekeeper;
+  upcalls.on_drill_message = upcalls_.on_drill_message;
+  upcalls.on_drill_link = upcalls_.on_drill_link;
+  upcalls.clock_sync = upcalls_.clock_sync;
   upcalls.max_memory = upcalls_.max_memory;
   upcalls.on_received = upcalls_.on_received;
   return upcalls;
@@ -252,12 +252,12 @@ Delivery Voter::forward_to_member(raft::MemberId to, std::string_view bytes, Pie
   return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
-bool Voter::reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) {
-  return stopped_.empty() && port_->outbox().reply_forward(way_back, bytes, std::move(more));
+bool Voter::reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) {
+  return stopped_.empty() && port_->outbox().reply_forward(reply_to, bytes, std::move(more));
 }
 
-bool Voter::takes_replies(uint64_t way_back) const {
-  return !stopped_.empty() || port_->outbox().takes_replies(way_back);
+bool Voter::takes_replies(uint64_t reply_to) const {
+  return !stopped_.empty() || port_->outbox().takes_replies(reply_to);
 }
 
 void Voter::flush_forwards() {
@@ -296,8 +296,8 @@ bool Voter::carry_out(group::Output& output) {
   }
   if (output.persist) disk_->write(std::move(*output.persist));
   // A peer that is too old must be gone before the messages with the raise are sent.
-  if (output.map != nullptr && output.map->rules > map_->rules) {
-    port_->review_peers([this](const peer::Hello& remote) { return objection_to_release(remote); });
+  if (output.map != nullptr && output.map->cluster_version > map_->cluster_version) {
+    port_->review_peers([this](const peer::Hello& remote) { return refusal_for_release(remote); });
   }
   if (output.peers) {
     // The Raft configuration keeps a member's first address for good.

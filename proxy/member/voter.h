@@ -7,7 +7,7 @@
 // name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h).
 //
 // The member stops if the disk fails. A stopped member closes its connections, acknowledges nothing
-// more, and notifies the process. Seat tells what happens then.
+// more, and notifies the process. LocalMember tells what happens then.
 #pragma once
 
 #include <uv.h>
@@ -55,30 +55,31 @@ class Voter final : public Membership {
   std::shared_ptr<const group::Connectivity> connectivity() const override;
   cluster::SessionId session() const override;
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more) override;
-  bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) override;
-  bool takes_replies(uint64_t way_back) const override;
-  bool is_restricted(uint64_t way_back) const override { return port_->is_restricted(way_back); }
+  bool reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) override;
+  bool takes_replies(uint64_t reply_to) const override;
+  bool is_restricted(uint64_t reply_to) const override { return port_->is_restricted(reply_to); }
   void flush_forwards() override;
   std::map<std::string_view, uint64_t> refusals() const override {
     return port_->refusals().counts();
   }
-  void keep_drill_lines(std::set<std::string> addresses) override {
-    port_->keep_drill_lines(std::move(addresses));
+  void keep_drill_links(std::set<std::string> addresses) override {
+    port_->keep_drill_links(std::move(addresses));
   }
-  void send_drill_note(DrillNote note) override { port_->drill_lines().send(std::move(note)); }
-  void imitate(PeerFaults faults) override { port_->imitate(std::move(faults)); }
+  void send_drill_message(DrillMessage note) override {
+    port_->drill_links().send(std::move(note));
+  }
+  void inject(PeerFaults faults) override { port_->inject(std::move(faults)); }
   std::shared_ptr<const cluster::ClusterMap> map() const override { return map_; }
-  Standing standing() const override;
+  MemberStatus member_status() const override;
   std::map<std::string, std::string> unreached_members() const override;
-  void check_login(const std::string& address, const NewServer& server,
-                   OnObjection answer) override;
+  void check_login(const std::string& address, const NewServer& server, OnRefusal answer) override;
   void list_members(std::function<void(MemberTable)> answer) override;
   void close() override;
 
   /// Returns true if the destructor of this closed member would wait for the disk.
   bool is_writing() const { return disk_ && !disk_->has_ended(); }
   /// Returns the voter that can take the lead soonest, or nullopt unless this member leads.
-  std::optional<raft::MemberId> heir() const;
+  std::optional<raft::MemberId> transfer_target() const;
   /// Returns true if all observers that follow this member have applied the entry at `index`.
   bool has_told_observers(raft::Index index) const;
 
@@ -113,8 +114,8 @@ class Voter final : public Membership {
   void answer_register(const Register& question, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
   std::string agreed_name(raft::MemberId id) const;
-  std::string objection_to(const peer::Hello& remote) const;
-  std::string objection_to_release(const peer::Hello& remote) const;
+  std::string refusal_for(const peer::Hello& remote) const;
+  std::string refusal_for_release(const peer::Hello& remote) const;
   void on_refused(raft::MemberId by, const std::string& why);
 
   // Status (voter_status.cpp).

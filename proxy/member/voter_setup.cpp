@@ -56,7 +56,8 @@ void Voter::find_moved_members() {
   if (group_->leader() || !identity_.cluster || now < next_search_) return;
   next_search_ = now + std::chrono::seconds(1);
   std::set<std::string> addresses;
-  for (const config::Founder& one : settings_.bootstrap) addresses.insert(one.address.text());
+  for (const config::BootstrapMember& one : settings_.bootstrap)
+    addresses.insert(one.address.text());
   for (const config::Address& one : settings_.join) addresses.insert(one.text());
   addresses.erase(own_address_);
   for (const auto& [id, address] : dialed_) {
@@ -173,20 +174,20 @@ std::string Voter::agreed_name(raft::MemberId id) const {
   const uint64_t number = raft::number(id);
   if (!group_ || number == 0 || number > founders.size()) return {};
   // The operator may have edited `bootstrap` since the founding, so the address must agree too.
-  const config::Founder& founder = founders[number - 1];
+  const config::BootstrapMember& founder = founders[number - 1];
   const auto& addresses = group_->configuration().addresses;
   const auto address = addresses.find(id);
   return address != addresses.end() && address->second == founder.address.text() ? founder.name
                                                                                  : "";
 }
 
-std::string Voter::objection_to_release(const peer::Hello& remote) const {
-  const auto why = group_ ? group_->objection_to(remote.member, remote.program) : std::nullopt;
+std::string Voter::refusal_for_release(const peer::Hello& remote) const {
+  const auto why = group_ ? group_->refusal_for(remote.member, remote.program) : std::nullopt;
   return why ? remote.name + ": " + *why : std::string();
 }
 
-std::string Voter::objection_to(const peer::Hello& remote) const {
-  if (std::string why = objection_to_release(remote); !why.empty()) return why;
+std::string Voter::refusal_for(const peer::Hello& remote) const {
+  if (std::string why = refusal_for_release(remote); !why.empty()) return why;
   if (raft::number(remote.member) == 0 || remote.cluster_id != peer::ClusterId{}) return {};
   std::string name;
   if (const auto now = map_->members.find(remote.member); now != map_->members.end()) {
@@ -230,7 +231,7 @@ void Voter::answer_question(uint64_t link, const std::string& text,
     return answer_admit(*two, std::move(answer));
   }
   if (const auto* server = std::get_if<NewServer>(&question.value())) {
-    return answer(encode_objection(upcalls_.objection_to_login(*server)));
+    return answer(encode_refusal(upcalls_.refusal_for_login(*server)));
   }
   if (!group_->status().leads) return answer(encode_error("this member is not the leader"));
   answer(encode_table(table()));

@@ -29,35 +29,35 @@ std::map<std::string, std::string> Voter::unreached_members() const {
   return members;
 }
 
-Standing Voter::standing() const {
-  Standing standing;
-  standing.role = "voter";
-  standing.member = settings_.member;
-  standing.cluster = settings_.name;
-  standing.id = raft::number(identity_.id);
-  standing.stopped = stopped_;
-  standing.is_disk_stalled = stopped_.empty() && disk_stall_.is_stalled();
-  standing.applied = map_->index;
-  standing.known_rules = own_program(settings_).rules;
-  standing.outdated = refused_;
+MemberStatus Voter::member_status() const {
+  MemberStatus member_status;
+  member_status.role = "voter";
+  member_status.member = settings_.member;
+  member_status.cluster = settings_.name;
+  member_status.id = raft::number(identity_.id);
+  member_status.stopped = stopped_;
+  member_status.is_disk_stalled = stopped_.empty() && disk_stall_.is_stalled();
+  member_status.applied = map_->index;
+  member_status.known_cluster_version = own_program(settings_).cluster_version;
+  member_status.outdated = refused_;
   if (!group_) {
-    standing.role = "joining";
-    return standing;
+    member_status.role = "joining";
+    return member_status;
   }
   const group::GroupStatus status = group_->status();
   if (!group_->configuration().is_voter(identity_.id)) {
     const bool learner = group_->configuration().contains(identity_.id);
-    standing.role = learner ? "learner" : (status.removed ? "removed" : "joining");
+    member_status.role = learner ? "learner" : (status.removed ? "removed" : "joining");
   }
-  standing.term = status.raft.term;
-  standing.applied = group_->map().index;
-  standing.behind = status.raft.commit - std::min(status.raft.commit, standing.applied);
-  standing.leads = status.leads;
-  standing.in_touch = stopped_.empty() && status.raft.leader && !group_->outdated();
-  standing.outdated = standing.in_touch ? "" : group_->outdated().value_or(refused_);
-  standing.rules_wait_for = group_->rules_wait_for();
-  if (status.raft.leader) standing.leader = member_name(*status.raft.leader);
-  return standing;
+  member_status.term = status.raft.term;
+  member_status.applied = group_->map().index;
+  member_status.behind = status.raft.commit - std::min(status.raft.commit, member_status.applied);
+  member_status.leads = status.leads;
+  member_status.has_leader = stopped_.empty() && status.raft.leader && !group_->outdated();
+  member_status.outdated = member_status.has_leader ? "" : group_->outdated().value_or(refused_);
+  member_status.version_waits_for = group_->version_waits_for();
+  if (status.raft.leader) member_status.leader = member_name(*status.raft.leader);
+  return member_status;
 }
 
 MemberTable Voter::table() const {
@@ -71,12 +71,12 @@ MemberTable Voter::table() const {
     const auto found = known.find(id);
     if (found == known.end()) return;
     row.release = found->second.release;
-    row.known_rules = found->second.rules;
+    row.known_cluster_version = found->second.cluster_version;
   };
   MemberTable table;
   table.term = status.raft.term;
-  table.rules = map_->rules;
-  table.rules_wait_for = group_->rules_wait_for();
+  table.cluster_version = map_->cluster_version;
+  table.version_waits_for = group_->version_waits_for();
   for (const auto& [id, member] : map_->members) {
     MemberRow row{member.name, raft::number(id), member.address, to_string(member.role), {}, {},
                   {}};
@@ -96,7 +96,8 @@ MemberTable Voter::table() const {
         row.last_contact_seconds = seconds(peer->last_contact);
       if (peer->installing) row.state += " (snapshot)";
     }
-    if (row.known_rules && *row.known_rules < map_->rules) row.state += " (outdated)";
+    if (row.known_cluster_version && *row.known_cluster_version < map_->cluster_version)
+      row.state += " (outdated)";
     table.rows.push_back(std::move(row));
   }
   for (const auto& [id, session] : map_->sessions) {
@@ -123,20 +124,20 @@ MemberTable Voter::table() const {
 /// Adds the programs that this member knows, because a leader of release 0.1.0 names none.
 MemberTable Voter::with_programs(MemberTable table) const {
   for (MemberRow& row : table.rows) {
-    if (row.id == 0 || row.known_rules) continue;
+    if (row.id == 0 || row.known_cluster_version) continue;
     const raft::MemberId id{row.id};
     const peer::Hello* hello = id == identity_.id ? &port_->local().hello : port_->hello_of(id);
     if (hello == nullptr) continue;
     row.release = hello->program.release;
-    row.known_rules = hello->program.rules;
+    row.known_cluster_version = hello->program.cluster_version;
   }
   return table;
 }
 
-void Voter::check_login(const std::string& address, const NewServer& server, OnObjection answer) {
+void Voter::check_login(const std::string& address, const NewServer& server, OnRefusal answer) {
   port_->ask(
       address, encode(Question(server)),
-      [answer](const std::string& text, const std::string&) { answer(decode_objection(text)); });
+      [answer](const std::string& text, const std::string&) { answer(decode_refusal(text)); });
 }
 
 void Voter::list_members(std::function<void(MemberTable)> answer) {
@@ -152,7 +153,7 @@ void Voter::list_members(std::function<void(MemberTable)> answer) {
       });
 }
 
-std::optional<raft::MemberId> Voter::heir() const {
+std::optional<raft::MemberId> Voter::transfer_target() const {
   if (!group_ || !stopped_.empty()) return std::nullopt;
   const base::Instant now = common::monotonic_now();
   std::optional<raft::PeerStatus> best;

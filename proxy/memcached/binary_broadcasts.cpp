@@ -57,8 +57,8 @@ void render_binary_stats(const relay::Join& join, const std::vector<std::string_
 
 }  // namespace
 
-Progress BinaryBroadcasts::send(Session& session, const wire::BinaryRequest& request,
-                                std::string_view bytes) {
+DispatchResult BinaryBroadcasts::send(Session& session, const wire::BinaryRequest& request,
+                                      std::string_view bytes) {
   const relay::JoinKind kind = request.loud == BinaryOpcode::kStat ? relay::JoinKind::kBinaryStats
                                                                    : relay::JoinKind::kBinaryFirst;
   Broadcast broadcast(relay_);
@@ -74,7 +74,7 @@ Progress BinaryBroadcasts::send(Session& session, const wire::BinaryRequest& req
   join.opaque = request.opaque;
   join.memory.keys = request.key;
   broadcast.send(session, join, bytes, has_odd_topic(request));
-  broadcast.tell_followers(followers_, request);
+  broadcast.notify_replicas(replicas_, request);
   return kDone;
 }
 

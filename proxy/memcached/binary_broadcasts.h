@@ -6,24 +6,24 @@
 #include <string_view>
 
 #include "proxy/memcached/binary_replies.h"
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 
 namespace quorate::memcached {
 
 class BinaryBroadcasts {
  public:
-  BinaryBroadcasts(relay::Core& relay, BinaryReplies& replies, Followers& followers)
-      : relay_(relay), replies_(replies), followers_(followers) {}
+  BinaryBroadcasts(relay::Core& relay, BinaryReplies& replies, CacheReplicas& replicas)
+      : relay_(relay), replies_(replies), replicas_(replicas) {}
 
   /// Sends `bytes`, the forwarded form of `request`, to all backends.
-  Progress send(Session& session, const wire::BinaryRequest& request, std::string_view bytes);
+  DispatchResult send(Session& session, const wire::BinaryRequest& request, std::string_view bytes);
   /// Writes the client's reply to `out`.
   void render(const relay::Join& join, std::string& out) const;
 
  private:
   relay::Core& relay_;
   BinaryReplies& replies_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
 };
 
 }  // namespace quorate::memcached

@@ -37,7 +37,7 @@ size_t BinaryDialect::reject(Session& session) {
   return request_.size;
 }
 
-Progress BinaryDialect::begin_large(Session& session) {
+DispatchResult BinaryDialect::begin_large(Session& session) {
   const session::CountedBytes value{request_.value_size};
   if (!session.authenticated) [[unlikely]] {
     session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
@@ -52,7 +52,7 @@ Progress BinaryDialect::begin_large(Session& session) {
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
-      const Progress refused = replies_.refuse(session, request_, backend);
+      const DispatchResult refused = replies_.refuse(session, request_, backend);
       session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
       return refused;
     }
@@ -62,15 +62,15 @@ Progress BinaryDialect::begin_large(Session& session) {
   text_.clear();
   wire::append_loud(request_, text_);
   relay_.uploads.begin(session, *link, text_, traits());
-  if (link->is_lent() && followers_.wants(false)) followers_.on_request(*link, request_);
+  if (link->is_lent() && replicas_.wants(false)) replicas_.on_request(*link, request_);
   return kDone;
 }
 
 void BinaryDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!followers_.wants(false)) return;
+  if (!replicas_.wants(false)) return;
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_binary_request(request.data(), request.data() + request.size(), limits, request_);
-  followers_.on_request(link, request_);
+  replicas_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char* begin,
@@ -85,7 +85,7 @@ relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char
 
 // --- dispatch ---
 
-Progress BinaryDialect::dispatch(Session& session, const char* frame) {
+DispatchResult BinaryDialect::dispatch(Session& session, const char* frame) {
   if (!session.authenticated && logins_.refuse_anonymous(session, request_)) [[unlikely]]
     return kDone;
   relay::PoolRuntime& pool = relay_.pools[session.pool];
@@ -98,8 +98,8 @@ Progress BinaryDialect::dispatch(Session& session, const char* frame) {
     case BinaryOpcode::kVersion: return to_one(session, relay_.backends.any(pool, session), frame);
     case BinaryOpcode::kStat:
     case BinaryOpcode::kFlush:
-      if (pool.plan->members.size() == 1) {
-        return to_one(session, relay_.backends[pool.plan->members.front()], frame);
+      if (pool.plan->nodes.size() == 1) {
+        return to_one(session, relay_.backends[pool.plan->nodes.front()], frame);
       }
       return broadcasts_.send(session, request_, forwarded_form(frame));
     case BinaryOpcode::kSaslList:
@@ -115,7 +115,7 @@ Progress BinaryDialect::dispatch(Session& session, const char* frame) {
   }
 }
 
-Progress BinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
+DispatchResult BinaryDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use =
       request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
@@ -128,9 +128,9 @@ Progress BinaryDialect::to_one(Session& session, link::Backend& backend, const c
   const std::string_view bytes = forwarded_form(frame);
   const relay::Fenced fenced(relay_.fences, *link, has_odd_topic(request_));
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits());
-  if (followers_.wants(request_.loud == BinaryOpcode::kGet || request_.loud == BinaryOpcode::kGetK))
+  if (replicas_.wants(request_.loud == BinaryOpcode::kGet || request_.loud == BinaryOpcode::kGetK))
       [[unlikely]]
-    followers_.on_request(*link, request_);
+    replicas_.on_request(*link, request_);
   return kDone;
 }
 

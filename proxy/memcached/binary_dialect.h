@@ -13,21 +13,21 @@
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 
 namespace quorate::memcached {
 
 class BinaryDialect final : public CommonDialect {
  public:
-  BinaryDialect(relay::Core& relay, Followers& followers)
-      : CommonDialect(relay), relay_(relay), followers_(followers) {}
+  BinaryDialect(relay::Core& relay, CacheReplicas& replicas)
+      : CommonDialect(relay), relay_(relay), replicas_(replicas) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t) const override {
     return facts_of_request(request_);
   }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  Progress step_held(Session&) override { return kDone; }
+  DispatchResult step_held(Session&) override { return kDone; }
   void on_gathered(link::Link& link, std::string_view request) override;
   void refuse_held(Session&, link::ClientLimit) override {}
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
@@ -41,21 +41,21 @@ class BinaryDialect final : public CommonDialect {
 
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session);
-  Progress begin_large(Session& session);
-  Progress dispatch(Session& session, const char* frame);
-  Progress to_one(Session& session, link::Backend& backend, const char* frame);
+  DispatchResult begin_large(Session& session);
+  DispatchResult dispatch(Session& session, const char* frame);
+  DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
   std::string_view forwarded_form(const char* frame);
   relay::RequestTraits traits() const;
 
   relay::Core& relay_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
   wire::BinaryRequest request_;  // the request being dispatched
   std::string text_;
   uint32_t last_opaque_ = 0;
   BinaryReplies replies_{relay_};
   SaslLogins logins_{relay_, replies_};
-  BinaryBroadcasts broadcasts_{relay_, replies_, followers_};
+  BinaryBroadcasts broadcasts_{relay_, replies_, replicas_};
 };
 
 }  // namespace quorate::memcached

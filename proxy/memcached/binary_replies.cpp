@@ -12,8 +12,8 @@ void BinaryReplies::send(Session& session, const wire::BinaryRequest& request,
   relay_.output.reply(session, text_);
 }
 
-Progress BinaryReplies::refuse(Session& session, const wire::BinaryRequest& request,
-                               const link::Backend& backend) {
+DispatchResult BinaryReplies::refuse(Session& session, const wire::BinaryRequest& request,
+                                     const link::Backend& backend) {
   text_.clear();
   wire::append_binary_unavailable(request.opcode, request.opaque, backend.label(), text_);
   relay_.output.reply_own_error(session, text_);

@@ -7,12 +7,12 @@
 
 #include "backends/wire/memcached/memcached_binary.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/progress.h"
+#include "proxy/relay/dispatch_result.h"
 
 namespace quorate::memcached {
 
+using relay::DispatchResult;
 using relay::kDone;
-using relay::Progress;
 using session::Session;
 
 class BinaryReplies {
@@ -28,8 +28,8 @@ class BinaryReplies {
     send(session, request, status, wire::binary_status_text(status));
   }
   /// Replies that the backend is unavailable. Returns kDone.
-  Progress refuse(Session& session, const wire::BinaryRequest& request,
-                  const link::Backend& backend);
+  DispatchResult refuse(Session& session, const wire::BinaryRequest& request,
+                        const link::Backend& backend);
   /// Appends the error for a request that ended without a reply.
   static void append_end(std::string& out, const link::Backend& backend,
                          const link::Pending& pending, relay::RequestEnd end);

@@ -6,10 +6,10 @@ namespace quorate::memcached {
 
 relay::OrWait<relay::Pick> Broadcast::pick(Session& session, bool is_write) {
   const relay::PoolPlan& plan = *relay_.pools[session.pool].plan;
-  for (const cluster::BackendId member : plan.members) {
-    const bool has_keys = plan.holders.contains(member);
+  for (const cluster::BackendId node : plan.nodes) {
+    const bool has_keys = plan.holders.contains(node);
     if (!has_keys && !is_write) continue;
-    Recipient one{.backend = relay_.backends.find(member), .link = nullptr};
+    Recipient one{.backend = relay_.backends.find(node), .link = nullptr};
     const auto pick = relay_.links.pick(session, *one.backend, relay::Use::kShared, one.link);
     if (pick.result == relay::Pick::kWait) return pick;
     if (pick.result == relay::Pick::kLink || has_keys) recipients_.push_back(one);

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/relay/clients/join.h"
 #include "proxy/relay/core.h"
 
@@ -28,10 +28,10 @@ class Broadcast {
   /// Returns a new join for the replies. REQUIRES: pick() returned kLink.
   relay::Join& open(Session& session, relay::JoinKind kind, bool is_write, bool is_silent);
   void send(Session& session, relay::Join& join, std::string_view bytes, bool needs_fences);
-  /// Tells the followers of every recipient, if the request is a write. REQUIRES: send() has run.
-  void tell_followers(Followers& followers, const auto& request) const {
+  /// Tells the replicas of every recipient, if the request is a write. REQUIRES: send() has run.
+  void notify_replicas(CacheReplicas& replicas, const auto& request) const {
     for (const Recipient& one : recipients_) {
-      if (one.link != nullptr && followers.wants(false)) followers.on_request(*one.link, request);
+      if (one.link != nullptr && replicas.wants(false)) replicas.on_request(*one.link, request);
     }
   }
 

@@ -8,7 +8,7 @@
 
 namespace quorate::memcached {
 
-Progress KeyDumps::begin(Session& session, const wire::TextRequest& request) {
+DispatchResult KeyDumps::begin(Session& session, const wire::TextRequest& request) {
   if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
   const bool is_raw = request.verb == wire::TextVerb::kRawDump;
   if (session.slots.in_flight() != 0) {
@@ -16,14 +16,14 @@ Progress KeyDumps::begin(Session& session, const wire::TextRequest& request) {
     // memcached gives this error too, because it hands the connection to its crawler thread.
     return replies_.finish(session, "ERROR cannot pipeline other commands before metadump");
   }
-  const auto& members = relay_.pools[session.pool].plan->members;
-  for (const cluster::BackendId member : members) {
-    const link::Backend& backend = relay_.backends[member];
+  const auto& nodes = relay_.pools[session.pool].plan->nodes;
+  for (const cluster::BackendId node : nodes) {
+    const link::Backend& backend = relay_.backends[node];
     if (!backend.available()) return replies_.refuse(session, backend, false);
   }
   auto dump = std::make_unique<session::Dump>();
   wire::append_canonical(request, dump->request);
-  dump->backends.assign(members.begin(), members.end());
+  dump->backends.assign(nodes.begin(), nodes.end());
   dump->is_raw = is_raw || request.words[0] == "mgdump";
   session.dump = std::move(dump);
   session.dump->slot = session.slots.open();

@@ -30,7 +30,7 @@ class KeyDumps final : public relay::Receiver {
   KeyDumps(relay::Core& relay, TextReplies& replies)
       : relay::Receiver(relay.receivers), relay_(relay), replies_(replies) {}
 
-  Progress begin(Session& session, const wire::TextRequest& request);
+  DispatchResult begin(Session& session, const wire::TextRequest& request);
   /// Requests the next backend's part of session.dump.
   void next_step(Session& session);
 

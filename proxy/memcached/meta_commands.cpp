@@ -29,7 +29,8 @@ char flag_to_add(const wire::TextRequest& request) {
 
 }  // namespace
 
-Progress MetaCommands::send(Session& session, const wire::TextRequest& request, const char* frame) {
+DispatchResult MetaCommands::send(Session& session, const wire::TextRequest& request,
+                                  const char* frame) {
   link::Backend& backend = relay_.backends.for_client_key(session, request.key());
   if (runs_value_as_commands(session, request, backend)) return replies_.finish(session, "ERROR");
   link::Link* link = nullptr;
@@ -55,8 +56,8 @@ Progress MetaCommands::send(Session& session, const wire::TextRequest& request, 
     checked.detail = static_cast<unsigned char>(flag);
   }
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), checked);
-  if (followers_.wants(false)) [[unlikely]]
-    followers_.on_request(*link, request);
+  if (replicas_.wants(false)) [[unlikely]]
+    replicas_.on_request(*link, request);
   return kDone;
 }
 

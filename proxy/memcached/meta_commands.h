@@ -8,23 +8,23 @@
 #include <string>
 
 #include "backends/wire/memcached/memcached_text.h"
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class MetaCommands {
  public:
-  MetaCommands(relay::Core& relay, TextReplies& replies, Followers& followers)
-      : relay_(relay), replies_(replies), followers_(followers) {}
+  MetaCommands(relay::Core& relay, TextReplies& replies, CacheReplicas& replicas)
+      : relay_(relay), replies_(replies), replicas_(replicas) {}
 
   /// Sends the command to the backend that owns its key. `frame` points to the client's bytes.
-  Progress send(Session& session, const wire::TextRequest& request, const char* frame);
+  DispatchResult send(Session& session, const wire::TextRequest& request, const char* frame);
 
  private:
   relay::Core& relay_;
   TextReplies& replies_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
   std::string text_;
   uint32_t last_opaque_ = 0;
 };

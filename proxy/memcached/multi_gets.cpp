@@ -16,9 +16,9 @@ size_t longest_line(std::string_view head) {
 
 }  // namespace
 
-Progress MultiGets::send(Session& session, std::string_view head,
-                         const std::vector<std::string_view>& keys) {
-  const Progress progress = split(session, head, keys);
+DispatchResult MultiGets::send(Session& session, std::string_view head,
+                               const std::vector<std::string_view>& keys) {
+  const DispatchResult progress = split(session, head, keys);
   if (part_count_ > part_of_.size()) [[unlikely]] {  // a backend had more than one full line
     base::release(parts_);
     base::release(part_of_key_);
@@ -26,8 +26,8 @@ Progress MultiGets::send(Session& session, std::string_view head,
   return progress;
 }
 
-[[gnu::always_inline]] inline Progress MultiGets::split(Session& session, std::string_view head,
-                                                        const std::vector<std::string_view>& keys) {
+[[gnu::always_inline]] inline DispatchResult MultiGets::split(
+    Session& session, std::string_view head, const std::vector<std::string_view>& keys) {
   part_of_.resize(relay_.pools.plan().backends.size(), kNoPart);
   part_of_key_.clear();
   part_count_ = 0;
@@ -62,8 +62,8 @@ Progress MultiGets::send(Session& session, std::string_view head,
   if (part_count_ == 1) {
     relay_.requests.forward(session, *parts_[0].link, parts_[0].line.data(), parts_[0].line.size(),
                             {});
-    if (followers_.are_used()) [[unlikely]]
-      tell_followers(head, keys);
+    if (replicas_.are_used()) [[unlikely]]
+      notify_replicas(head, keys);
     return kDone;
   }
   relay::Join& join = relay_.joins.open(session, relay::JoinKind::kTextValues,
@@ -79,16 +79,16 @@ Progress MultiGets::send(Session& session, std::string_view head,
     relay_.requests.append(*parts_[i].link, parts_[i].line);
     relay_.joins.forward_fragment(session, *parts_[i].link, join, i, false);
   }
-  if (followers_.are_used()) [[unlikely]]
-    tell_followers(head, keys);
+  if (replicas_.are_used()) [[unlikely]]
+    notify_replicas(head, keys);
   return kDone;
 }
 
-void MultiGets::tell_followers(std::string_view head, const std::vector<std::string_view>& keys) {
+void MultiGets::notify_replicas(std::string_view head, const std::vector<std::string_view>& keys) {
   const bool touches = head.starts_with("gat");
   for (size_t i = 0; i < keys.size(); ++i) {
-    if (followers_.wants(!touches))
-      followers_.on_retrieval(*parts_[part_of_key_[i]].link, keys[i], touches);
+    if (replicas_.wants(!touches))
+      replicas_.on_retrieval(*parts_[part_of_key_[i]].link, keys[i], touches);
   }
 }
 

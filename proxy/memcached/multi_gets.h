@@ -7,18 +7,19 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class MultiGets {
  public:
-  MultiGets(relay::Core& relay, TextReplies& replies, Followers& followers)
-      : relay_(relay), replies_(replies), followers_(followers) {}
+  MultiGets(relay::Core& relay, TextReplies& replies, CacheReplicas& replicas)
+      : relay_(relay), replies_(replies), replicas_(replicas) {}
 
   /// Splits and sends a retrieval. `head` is the command's line up to its keys.
-  Progress send(Session& session, std::string_view head, const std::vector<std::string_view>& keys);
+  DispatchResult send(Session& session, std::string_view head,
+                      const std::vector<std::string_view>& keys);
   /// Returns false if the backends' replies do not fit the keys. Writes the client's reply to
   /// `out`.
   static bool render(const relay::Join& join, std::string& out);
@@ -32,14 +33,14 @@ class MultiGets {
   };
   static constexpr uint32_t kNoPart = UINT32_MAX;
 
-  Progress split(Session& session, std::string_view head,
-                 const std::vector<std::string_view>& keys);
+  DispatchResult split(Session& session, std::string_view head,
+                       const std::vector<std::string_view>& keys);
   /// REQUIRES: split() has just sent the keys.
-  void tell_followers(std::string_view head, const std::vector<std::string_view>& keys);
+  void notify_replicas(std::string_view head, const std::vector<std::string_view>& keys);
 
   relay::Core& relay_;
   TextReplies& replies_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
   std::vector<Part> parts_;
   size_t part_count_ = 0;          // parts in use; the remaining parts keep their memory
   std::vector<uint32_t> part_of_;  // by backend: the part that takes its next key

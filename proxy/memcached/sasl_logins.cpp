@@ -21,8 +21,8 @@ bool SaslLogins::refuse_anonymous(Session& session, const wire::BinaryRequest& r
   return true;
 }
 
-Progress SaslLogins::log_in(Session& session, const wire::BinaryRequest& request,
-                            std::string_view data) {
+DispatchResult SaslLogins::log_in(Session& session, const wire::BinaryRequest& request,
+                                  std::string_view data) {
   constexpr size_t kLongestMechanism = 32;
   const auto& users = relay_.pools[session.pool].plan->users;
   const auto refuse = [&](BinaryStatusCode status) {

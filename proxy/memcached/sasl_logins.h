@@ -15,7 +15,8 @@ class SaslLogins {
   /// REQUIRES: the session is not authenticated.
   bool refuse_anonymous(Session& session, const wire::BinaryRequest& request);
   /// Answers a SASL request. `data` is the request's value.
-  Progress log_in(Session& session, const wire::BinaryRequest& request, std::string_view data);
+  DispatchResult log_in(Session& session, const wire::BinaryRequest& request,
+                        std::string_view data);
 
  private:
   relay::Core& relay_;

@@ -72,14 +72,14 @@ bool TextBroadcasts::needs_fences(const wire::TextRequest& request) {
   return !wire::is_plain_stats_topic(topic);
 }
 
-Progress TextBroadcasts::send(Session& session, const wire::TextRequest& request,
-                              const char* frame) {
-  const auto& members = relay_.pools[session.pool].plan->members;
+DispatchResult TextBroadcasts::send(Session& session, const wire::TextRequest& request,
+                                    const char* frame) {
+  const auto& nodes = relay_.pools[session.pool].plan->nodes;
   const bool is_fenced = needs_fences(request);
   // A lent connection would not hold the reply until the fence.
   if (is_fenced && session.side != nullptr) return session::Wait::kAnswered;
   const bool is_reset = !request.words.empty() && request.words[0] == "reset";
-  const bool adds_up = request.verb == TextVerb::kStats && !is_reset && members.size() != 1;
+  const bool adds_up = request.verb == TextVerb::kStats && !is_reset && nodes.size() != 1;
   const relay::JoinKind kind = adds_up ? relay::JoinKind::kTextStats : relay::JoinKind::kTextFirst;
   Broadcast broadcast(relay_);
   const auto pick = broadcast.pick(session, may_write(request));
@@ -92,7 +92,7 @@ Progress TextBroadcasts::send(Session& session, const wire::TextRequest& request
   relay::Join& join = broadcast.open(session, kind, may_write(request), request.noreply);
   if (!request.words.empty()) join.memory.keys = request.words[0];
   broadcast.send(session, join, forwarded_form(request, frame, text_), is_fenced);
-  broadcast.tell_followers(followers_, request);
+  broadcast.notify_replicas(replicas_, request);
   return kDone;
 }
 

@@ -6,20 +6,20 @@
 #include <string>
 
 #include "backends/wire/memcached/memcached_text.h"
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/memcached/text_replies.h"
 
 namespace quorate::memcached {
 
 class TextBroadcasts {
  public:
-  TextBroadcasts(relay::Core& relay, TextReplies& replies, Followers& followers)
-      : relay_(relay), replies_(replies), followers_(followers) {}
+  TextBroadcasts(relay::Core& relay, TextReplies& replies, CacheReplicas& replicas)
+      : relay_(relay), replies_(replies), replicas_(replicas) {}
 
   /// Returns true if the command has words that are passed on unchecked, or if its reply shows raw
   /// keys. Such a command must use send() even in a pool with one backend.
   static bool needs_fences(const wire::TextRequest& request);
-  Progress send(Session& session, const wire::TextRequest& request, const char* frame);
+  DispatchResult send(Session& session, const wire::TextRequest& request, const char* frame);
   /// Returns false if the backends' replies do not fit together. Writes the client's reply to
   /// `out`.
   bool render(const relay::Join& join, std::string& out) const;
@@ -27,7 +27,7 @@ class TextBroadcasts {
  private:
   relay::Core& relay_;
   TextReplies& replies_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
   std::string text_;
 };
 

@@ -78,7 +78,7 @@ size_t TextDialect::reject(Session& session, const char* frame) {
   return request_.size;
 }
 
-Progress TextDialect::begin_large(Session& session) {
+DispatchResult TextDialect::begin_large(Session& session) {
   if (wire::is_retrieval(request_.verb)) {
     session.large =
         std::make_unique<LargeInput>(wire::TextKeyScanner(request_), LargeInput::Sink::kHold);
@@ -105,7 +105,7 @@ Progress TextDialect::begin_large(Session& session) {
   switch (pick.result) {
     case relay::Pick::kWait: return pick.wait;
     case relay::Pick::kUnavailable: {
-      const Progress refused = replies_.refuse(session, backend, request_.noreply);
+      const DispatchResult refused = replies_.refuse(session, backend, request_.noreply);
       session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
       return refused;
     }
@@ -115,15 +115,15 @@ Progress TextDialect::begin_large(Session& session) {
   text_.clear();
   wire::append_canonical(request_, text_);
   relay_.uploads.begin(session, *link, text_, traits_of(request_));
-  if (link->is_lent() && followers_.wants(false)) followers_.on_request(*link, request_);
+  if (link->is_lent() && replicas_.wants(false)) replicas_.on_request(*link, request_);
   return kDone;
 }
 
 void TextDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!followers_.wants(false)) return;
+  if (!replicas_.wants(false)) return;
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_text_request(request.data(), request.data() + request.size(), limits, request_);
-  followers_.on_request(link, request_);
+  replicas_.on_request(link, request_);
 }
 
 relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* begin,
@@ -164,7 +164,7 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
   return {.consumed = progress.consumed, .done = progress.done};
 }
 
-Progress TextDialect::step_held(Session& session) {
+DispatchResult TextDialect::step_held(Session& session) {
   keys_.clear();
   keys_.reserve(session.large->key_sizes.size());
   const char* key = session.large->held.data();
@@ -173,7 +173,7 @@ Progress TextDialect::step_held(Session& session) {
     key += size;
   }
   const auto large = std::move(session.large);
-  const Progress progress = multi_gets_.send(session, large->head, keys_);
+  const DispatchResult progress = multi_gets_.send(session, large->head, keys_);
   base::release(keys_);
   if (!progress.is_done()) session.large = std::make_unique<LargeInput>(std::move(*large));
   return progress;
@@ -187,7 +187,7 @@ void TextDialect::refuse_held(Session& session, link::ClientLimit limit) {
           : "SERVER_ERROR line is larger than max_split");
 }
 
-std::string_view TextDialect::last_words(link::ClientLimit limit) const {
+std::string_view TextDialect::closing_error(link::ClientLimit limit) const {
   return limit == link::ClientLimit::kMaxMemory
              ? "SERVER_ERROR out of memory: the proxy closes the clients that hold most\r\n"
              : "CLIENT_ERROR the command was not complete within unfinished_timeout\r\n";
@@ -195,7 +195,7 @@ std::string_view TextDialect::last_words(link::ClientLimit limit) const {
 
 // --- dispatch ---
 
-Progress TextDialect::dispatch(Session& session, const char* frame) {
+DispatchResult TextDialect::dispatch(Session& session, const char* frame) {
   switch (request_.verb) {
     case TextVerb::kGet:
     case TextVerb::kGets:
@@ -230,22 +230,22 @@ Progress TextDialect::dispatch(Session& session, const char* frame) {
   }
 }
 
-Progress TextDialect::to_owner(Session& session, const char* frame) {
+DispatchResult TextDialect::to_owner(Session& session, const char* frame) {
   return to_one(session, relay_.backends.for_client_key(session, request_.key()), frame);
 }
 
-Progress TextDialect::to_any(Session& session, const char* frame) {
+DispatchResult TextDialect::to_any(Session& session, const char* frame) {
   return to_one(session, relay_.backends.any(relay_.pools[session.pool], session), frame);
 }
 
-Progress TextDialect::to_all(Session& session, const char* frame) {
+DispatchResult TextDialect::to_all(Session& session, const char* frame) {
   if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
-  const bool has_one_backend = relay_.pools[session.pool].plan->members.size() == 1;
+  const bool has_one_backend = relay_.pools[session.pool].plan->nodes.size() == 1;
   if (has_one_backend && !TextBroadcasts::needs_fences(request_)) return to_any(session, frame);
   return broadcasts_.send(session, request_, frame);
 }
 
-Progress TextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
+DispatchResult TextDialect::to_one(Session& session, link::Backend& backend, const char* frame) {
   link::Link* link = nullptr;
   const auto use =
       request_.size > limits::kReadBytes ? relay::use_for_large(request_.size) : relay::Use::kAny;
@@ -257,8 +257,8 @@ Progress TextDialect::to_one(Session& session, link::Backend& backend, const cha
   }
   const std::string_view bytes = forwarded_form(request_, frame, text_);
   relay_.requests.forward(session, *link, bytes.data(), bytes.size(), traits_of(request_));
-  if (followers_.wants(request_.verb <= TextVerb::kGets)) [[unlikely]]
-    followers_.on_request(*link, request_);
+  if (replicas_.wants(request_.verb <= TextVerb::kGets)) [[unlikely]]
+    replicas_.on_request(*link, request_);
   return kDone;
 }
 

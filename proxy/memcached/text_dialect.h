@@ -14,7 +14,7 @@
 #include "proxy/memcached/meta_commands.h"
 #include "proxy/memcached/multi_gets.h"
 #include "proxy/memcached/request_facts.h"
-#include "proxy/memcached/shards/followers.h"
+#include "proxy/memcached/shards/cache_replicas.h"
 #include "proxy/memcached/text_broadcasts.h"
 #include "proxy/memcached/text_replies.h"
 
@@ -22,18 +22,18 @@ namespace quorate::memcached {
 
 class TextDialect final : public CommonDialect {
  public:
-  TextDialect(relay::Core& relay, Followers& followers)
-      : CommonDialect(relay), relay_(relay), followers_(followers) {}
+  TextDialect(relay::Core& relay, CacheReplicas& replicas)
+      : CommonDialect(relay), relay_(relay), replicas_(replicas) {}
 
   relay::Consumed step(Session& session, const char* begin, const char* end) override;
   relay::CommandFacts describe(const Session&, uint64_t choice) const override {
     return facts_of_request(request_, choice);
   }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  Progress step_held(Session& session) override;
+  DispatchResult step_held(Session& session) override;
   void on_gathered(link::Link& link, std::string_view request) override;
   void refuse_held(Session& session, link::ClientLimit limit) override;
-  std::string_view last_words(link::ClientLimit limit) const override;
+  std::string_view closing_error(link::ClientLimit limit) const override;
   void next_step(Session& session) override { dumps_.next_step(session); }
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
@@ -45,23 +45,23 @@ class TextDialect final : public CommonDialect {
   relay::Consumed log_in(Session& session, const char* begin, const char* end);
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session, const char* frame);
-  Progress begin_large(Session& session);
-  Progress dispatch(Session& session, const char* frame);
-  Progress to_owner(Session& session, const char* frame);
-  Progress to_any(Session& session, const char* frame);
-  Progress to_all(Session& session, const char* frame);
-  Progress to_one(Session& session, link::Backend& backend, const char* frame);
+  DispatchResult begin_large(Session& session);
+  DispatchResult dispatch(Session& session, const char* frame);
+  DispatchResult to_owner(Session& session, const char* frame);
+  DispatchResult to_any(Session& session, const char* frame);
+  DispatchResult to_all(Session& session, const char* frame);
+  DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   bool may_operate(const Session& session);
 
   relay::Core& relay_;
-  Followers& followers_;
+  CacheReplicas& replicas_;
   wire::TextRequest request_;  // the command being dispatched
   std::string text_;
   std::vector<std::string_view> keys_;  // the keys of a large retrieval
   TextReplies replies_{relay_};
-  MultiGets multi_gets_{relay_, replies_, followers_};
-  MetaCommands meta_{relay_, replies_, followers_};
-  TextBroadcasts broadcasts_{relay_, replies_, followers_};
+  MultiGets multi_gets_{relay_, replies_, replicas_};
+  MetaCommands meta_{relay_, replies_, replicas_};
+  TextBroadcasts broadcasts_{relay_, replies_, replicas_};
   KeyDumps dumps_{relay_, replies_};
 };
 

@@ -9,7 +9,7 @@ void TextReplies::send(Session& session, std::string_view line) {
   relay_.output.reply(session, text_);
 }
 
-Progress TextReplies::refuse(Session& session, const link::Backend& backend, bool silently) {
+DispatchResult TextReplies::refuse(Session& session, const link::Backend& backend, bool silently) {
   if (silently) {
     relay_.meter.on_refused_silently(session);
     return kDone;

@@ -5,12 +5,12 @@
 #include <string_view>
 
 #include "proxy/relay/core.h"
-#include "proxy/relay/progress.h"
+#include "proxy/relay/dispatch_result.h"
 
 namespace quorate::memcached {
 
+using relay::DispatchResult;
 using relay::kDone;
-using relay::Progress;
 using session::Session;
 
 class TextReplies {
@@ -20,12 +20,12 @@ class TextReplies {
   /// Replies with `line` and a line end.
   void send(Session& session, std::string_view line);
   /// Like send(), and returns kDone.
-  Progress finish(Session& session, std::string_view line) {
+  DispatchResult finish(Session& session, std::string_view line) {
     send(session, line);
     return kDone;
   }
   /// Replies that the backend is unavailable, unless `silently` is set. Returns kDone.
-  Progress refuse(Session& session, const link::Backend& backend, bool silently);
+  DispatchResult refuse(Session& session, const link::Backend& backend, bool silently);
   /// Appends the error for a request that ended without a reply.
   static void append_end(std::string& out, const link::Backend& backend, relay::RequestEnd end);
 

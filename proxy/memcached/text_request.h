@@ -39,7 +39,8 @@ inline bool may_write(const wire::TextRequest& request) {
 inline bool runs_value_as_commands(const session::Session& session,
                                    const wire::TextRequest& request, const link::Backend& backend) {
   return session.routes_keys && request.verb == wire::TextVerb::kMetaSet &&
-         !backend.server_version.empty() && speech_of(backend.server_version) != Speech::kMeta;
+         !backend.server_version.empty() &&
+         command_set_of(backend.server_version) != CommandSet::kMeta;
 }
 
 inline relay::RequestTraits traits_of(const wire::TextRequest& request) {

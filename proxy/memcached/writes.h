@@ -1,12 +1,12 @@
-// What a client's request may change at a memcached server, as far as followers must know it. A new
-// lifetime is a change, too: a follower must not keep an item longer than the primary does.
+// What a client's request may change at a memcached server, as far as replicas must know it. A new
+// lifetime is a change, too: a replica must not keep an item longer than the primary does.
 #pragma once
 
 #include <optional>
 
 #include "backends/wire/memcached/memcached_binary.h"
 #include "backends/wire/memcached/memcached_text.h"
-#include "proxy/memcached/shards/shard_copies.h"
+#include "proxy/memcached/shards/shard_invalidator.h"
 
 namespace quorate::memcached {
 

@@ -50,8 +50,8 @@ void ClusterClock::on_reading(raft::MemberId from, const Reading& reading, base:
   is_running_ = reading.is_running;
   if (!is_running_) {
     offset_ = median_of_walls(now).least;
-  } else if (offset_ < cluster.least || offset_ > cluster.most) {
-    offset_ = cluster.most;  // an earlier time would pull a single other member back
+  } else if (offset_ < cluster.least || offset_ > cluster.max) {
+    offset_ = cluster.max;  // an earlier time would pull a single other member back
   }
 }
 
@@ -64,8 +64,8 @@ void ClusterClock::on_time(size_t members, Now now) {
   } else {
     offset_ = median_of_walls(now).least;
     if (is_member_ && members != 0) {
-      if (!in_touch_since_) in_touch_since_ = now.instant;
-      is_running_ = heard_.size() + 1 >= members || now.instant >= *in_touch_since_ + kClockStart;
+      if (!has_leader_since_) has_leader_since_ = now.instant;
+      is_running_ = heard_.size() + 1 >= members || now.instant >= *has_leader_since_ + kClockStart;
     }
   }
   last_time_ = now.instant;
@@ -82,7 +82,7 @@ ClusterClock::Range ClusterClock::median_of_walls(Now now) const {
   offsets.reserve(heard_.size() + 1);
   if (is_member_) offsets.push_back(offset_at(now.wall, now.instant));
   for (const auto& [member, one] : heard_) {
-    offsets.push_back(std::clamp(offset_, one.wall.least, one.wall.most));
+    offsets.push_back(std::clamp(offset_, one.wall.least, one.wall.max));
   }
   return median(std::move(offsets));
 }
@@ -93,7 +93,7 @@ void ClusterClock::follow_members() {
   std::vector<WallTime> offsets;
   if (is_member_) offsets.push_back(offset_);
   for (const auto& [member, one] : heard_) {
-    if (one.is_running) offsets.push_back(std::clamp(offset_, one.cluster.least, one.cluster.most));
+    if (one.is_running) offsets.push_back(std::clamp(offset_, one.cluster.least, one.cluster.max));
   }
   const WallTime agreed = median(std::move(offsets)).least;
   if (std::chrono::abs(agreed - offset_) > kClockTolerance) offset_ = agreed;
@@ -101,7 +101,7 @@ void ClusterClock::follow_members() {
 
 void ClusterClock::follow_walls(Now now) {
   const Range walls = median_of_walls(now);
-  const WallTime error = std::clamp(offset_, walls.least, walls.most) - offset_;
+  const WallTime error = std::clamp(offset_, walls.least, walls.max) - offset_;
   if (std::chrono::abs(error) < kFarAway) {
     far_since_.reset();
   } else if (!far_since_) {

@@ -52,7 +52,7 @@ class ClusterClock {
   /// The offsets that are consistent with a reading.
   struct Range {
     base::WallTime least;
-    base::WallTime most;
+    base::WallTime max;
   };
   struct Heard {
     base::Instant at;
@@ -71,7 +71,7 @@ class ClusterClock {
   bool is_running_ = false;
   base::WallTime offset_;
   base::Instant last_time_;
-  std::optional<base::Instant> in_touch_since_;
+  std::optional<base::Instant> has_leader_since_;
   std::optional<base::Instant> far_since_;
   std::map<raft::MemberId, Heard> heard_;  // the readings of the last few seconds
 };

@@ -87,7 +87,7 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
 std::optional<Frame> Connection::next_frame() {
   while (state_ == State::kEstablished) {
     auto frame = frames_.next();
-    if (frames_.broken()) end("sent a frame that is too long", Offence::kFrame);
+    if (frames_.broken()) end("sent a frame that is too long", Violation::kFrame);
     if (!frame) {
       if (over() || !open_record()) return std::nullopt;
       continue;
@@ -100,7 +100,7 @@ std::optional<Frame> Connection::next_frame() {
     if (frame->kind == FrameKind::kPiece) {
       const PieceReader::Step step = pieces_.add(frame->payload);
       if (step == PieceReader::Step::kWrong) {
-        end("sent pieces that do not fit together", Offence::kFrame);
+        end("sent pieces that do not fit together", Violation::kFrame);
       }
       if (step != PieceReader::Step::kWhole) continue;
       PieceReader::Message message = pieces_.take();
@@ -119,7 +119,7 @@ bool Connection::open_record() {
   if (!record && !decoder_.broken()) return false;
   const auto bytes = record ? receiving_->open(*record) : std::nullopt;
   if (!bytes) {
-    end("a frame is not authentic: bytes were changed on the way", Offence::kFrame);
+    end("a frame is not authentic: bytes were changed on the way", Violation::kFrame);
     return false;
   }
   heard_ = read_;
@@ -142,7 +142,7 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
   if (side_ == Side::kListener) restricted_ = (remote_.flags & kRestrictedFlag) != 0;
   if (std::string why = problem_with_name(); !why.empty()) {
     refuse(std::move(why), now);
-    offence_ = Offence::kName;
+    violation_ = Violation::kName;
     return;
   }
   if (std::string why = problem_with(remote_); !why.empty()) return refuse(std::move(why), now);
@@ -167,7 +167,7 @@ void Connection::on_proof(std::string_view payload, base::Instant now) {
   } else {
     end("has not proved the voter key: the peer is not a voter, or the voters have a new secret");
   }
-  offence_ = Offence::kSecret;
+  violation_ = Violation::kSecret;
 }
 
 /// Returns false if the proof is wrong. Otherwise replies with the listener's proof.
@@ -244,7 +244,7 @@ std::string Connection::problem_with(const Hello& remote) const {
   if (peer_is_restricted() && raft::number(remote.member) != 0) {
     return "claims to be a member, but offers only observer_secret";
   }
-  return local_.objection ? local_.objection(remote) : std::string();
+  return local_.refusal ? local_.refusal(remote) : std::string();
 }
 
 std::string Connection::proof_of(Side side) const {
@@ -361,8 +361,8 @@ void Connection::refuse(std::string why, base::Instant now) {
   end(std::move(why));
 }
 
-void Connection::end(std::string why, Offence offence) {
-  offence_ = offence;
+void Connection::end(std::string why, Violation violation) {
+  violation_ = violation;
   state_ = State::kOver;
   problem_ = std::move(why);
 }

@@ -61,7 +61,7 @@ struct Local {
   Key private_key{};      ///< voters_private_key(secret), for a listener with observer_secret
   std::string voter_key;  ///< the key_text() that a restricted dialer demands; empty accepts any
   /// An optional extra check of the peer. Returns the reason for refusing, or an empty string.
-  std::function<std::string(const Hello& remote)> objection;
+  std::function<std::string(const Hello& remote)> refusal;
   /// Only for TLS. Returns the name that the cluster has for a member, or an empty string.
   std::function<std::string(raft::MemberId)> agreed_name;
 };
@@ -79,7 +79,7 @@ enum class SendResult : uint8_t {
 };
 
 /// The peer's violation that closed the connection.
-enum class Offence : uint8_t {
+enum class Violation : uint8_t {
   kNone,
   kSecret,  ///< a wrong proof or voter key
   kFrame,   ///< a record that is not authentic, or frames beyond their bounds
@@ -132,7 +132,7 @@ class Connection {
   /// Returns the reason for closing, or an empty string while the connection is open. After
   /// closing, the caller may make one attempt to write the unsent bytes.
   const std::string& problem() const { return problem_; }
-  Offence offence() const { return offence_; }
+  Violation violation() const { return violation_; }
   bool over() const { return state_ == State::kOver; }
 
   /// Calls visit(bytes) for each unsent buffer, in order, until `visit` returns false.
@@ -164,7 +164,7 @@ class Connection {
   std::string problem_with(const Hello& remote) const;
   std::string proof_of(Side side) const;
   void refuse(std::string why, base::Instant now);
-  void end(std::string why, Offence offence = Offence::kNone);
+  void end(std::string why, Violation violation = Violation::kNone);
 
   const Side side_;
   const Local& local_;
@@ -179,7 +179,7 @@ class Connection {
   std::string listener_hello_;
   Hello remote_;
   std::string problem_;
-  Offence offence_ = Offence::kNone;
+  Violation violation_ = Violation::kNone;
   std::optional<Seal> sending_;  ///< both are empty with TLS
   std::optional<Seal> receiving_;
   FrameDecoder decoder_;  ///< decodes the socket's bytes: the handshake, then records

@@ -25,12 +25,12 @@ enum class FrameKind : uint8_t {
   kFollow = 17,        ///< group messages between an observer and its voter; never dropped
   kRequest = 18,       ///< JSON: a request to become a member (proxy/member/joining.h)
   kResponse = 19,      ///< JSON: the reply to kRequest
-  kForward = 20,       ///< commands of a replicated pool, for the owner of their slots
+  kForward = 20,       ///< commands of a quorum pool, for the owner of their slots
   kForwardReply = 21,  ///< the outcomes of kForward, on the same connection
   kPiece = 22,         ///< a piece of a large kForward or kForwardReply (pieces.h)
-  kAskTime = 23,       ///< asks a member for its clocks (proxy/member/timekeeper.h)
+  kAskTime = 23,       ///< asks a member for its clocks (proxy/member/clock_sync.h)
   kTime = 24,          ///< the reply to kAskTime
-  kDrillNote = 25,     ///< only on a drill line (proxy/member/peers/drill_lines.h)
+  kDrillMessage = 25,  ///< only on a drill link (proxy/member/peers/drill_links.h)
 };
 
 inline constexpr size_t kFrameHeaderBytes = 5;

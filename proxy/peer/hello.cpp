@@ -10,8 +10,8 @@ namespace {
 
 constexpr std::string_view kMagic = "QUORATE\n";
 
-bool is_plain(std::string_view text, size_t most) {
-  return text.size() <= most &&
+bool is_plain(std::string_view text, size_t max) {
+  return text.size() <= max &&
          std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7F; });
 }
 
@@ -19,7 +19,7 @@ bool is_plain(std::string_view text, size_t most) {
 
 std::string encode(const Hello& hello) {
   std::string bytes(kMagic);
-  base::put(bytes, hello.least_version);
+  base::put(bytes, hello.min_version);
   base::put(bytes, hello.version);
   base::put(bytes, hello.flags);
   base::put(bytes, hello.cluster_id);
@@ -28,7 +28,7 @@ std::string encode(const Hello& hello) {
   base::put_bytes(bytes, hello.cluster);
   base::put_bytes(bytes, hello.name);
   base::put_bytes(bytes, hello.address);
-  base::put(bytes, hello.program.rules);
+  base::put(bytes, hello.program.cluster_version);
   base::put_bytes(bytes, hello.program.release);
   return bytes;
 }
@@ -39,13 +39,13 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
     return base::Failure{std::string("is not a quorate peer port")};
   }
   Hello hello;
-  hello.least_version = reader.get<uint16_t>();
+  hello.min_version = reader.get<uint16_t>();
   hello.version = reader.get<uint16_t>();
   // The remaining fields may differ in an unsupported version.
-  if (reader.failed() || hello.least_version > kVersion || hello.version < kLeastVersion) {
-    return base::Failure{"speaks versions " + std::to_string(hello.least_version) + " to " +
+  if (reader.failed() || hello.min_version > kVersion || hello.version < kMinVersion) {
+    return base::Failure{"speaks versions " + std::to_string(hello.min_version) + " to " +
                          std::to_string(hello.version) + " of the peer protocol, expected " +
-                         std::to_string(kLeastVersion) + " to " + std::to_string(kVersion)};
+                         std::to_string(kMinVersion) + " to " + std::to_string(kVersion)};
   }
   hello.flags = reader.get<uint32_t>();
   hello.cluster_id = reader.get<ClusterId>();
@@ -56,14 +56,14 @@ base::Result<Hello, std::string> decode_hello(std::string_view bytes) {
   hello.address = reader.get_bytes();
   hello.program = cluster::Program::first();
   if (reader.left() > 0) {
-    hello.program.rules = reader.get<cluster::RulesVersion>();
+    hello.program.cluster_version = reader.get<cluster::ClusterVersion>();
     hello.program.release = reader.get_bytes();
   }
   // Names must be safe for logs. Extra bytes are allowed, because a later version may add fields.
   if (reader.failed() || !is_plain(hello.cluster, kMaxNameBytes) ||
       !is_plain(hello.name, kMaxNameBytes) || !is_plain(hello.address, kMaxAddressBytes) ||
       !is_plain(hello.program.release, cluster::kMaxReleaseBytes) ||
-      hello.program.rules < cluster::kFirstRules) {
+      hello.program.cluster_version < cluster::kFirstClusterVersion) {
     return base::Failure{std::string("sent an invalid hello")};
   }
   return hello;

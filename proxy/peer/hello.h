@@ -1,6 +1,6 @@
 // Hello: each side's first frame, with its identity, cluster, protocol versions and a nonce.
 //
-//   hello := "QUORATE\n" least_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
+//   hello := "QUORATE\n" min_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
 //            cluster name address (each length:4 bytes) rules:2 release (length:4 bytes)
 //
 // The hello of release 0.1.0 ends after the address. Every release ignores bytes that follow the
@@ -16,18 +16,18 @@
 #include <string_view>
 
 #include "consensus/base/result.h"
-#include "consensus/cluster/rules.h"
+#include "consensus/cluster/cluster_version.h"
 #include "consensus/raft/ids.h"
 
 namespace quorate::peer {
 
 /// Versions before 3 do not authenticate their frames.
-inline constexpr uint16_t kLeastVersion = 3;
+inline constexpr uint16_t kMinVersion = 3;
 inline constexpr uint16_t kVersion = 3;
 /// A flag: the dialer has only observer_secret. Its nonce is then its public key (voter_key.h).
 inline constexpr uint32_t kRestrictedFlag = 1;
-/// A flag: the dialer wants a line for drill notes (proxy/member/peers/drill_lines.h).
-inline constexpr uint32_t kDrillLineFlag = 2;
+/// A flag: the dialer wants a line for drill messages (proxy/member/peers/drill_links.h).
+inline constexpr uint32_t kDrillLinkFlag = 2;
 inline constexpr size_t kMaxNameBytes = 64;
 inline constexpr size_t kMaxAddressBytes = 512;
 
@@ -35,7 +35,7 @@ using ClusterId = std::array<uint8_t, 16>;
 using Nonce = std::array<uint8_t, 32>;
 
 struct Hello {
-  uint16_t least_version = kLeastVersion;
+  uint16_t min_version = kMinVersion;
   uint16_t version = kVersion;
   uint32_t flags = 0;
   ClusterId cluster_id{};   ///< zeros while the sender is founding or joining a cluster

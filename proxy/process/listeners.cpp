@@ -34,7 +34,7 @@ io::HandshakeLimits handshake_limits(const config::Settings& settings) {
   rlimit files{.rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY};
   ::getrlimit(RLIMIT_NOFILE, &files);
   return {
-      .most = static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
+      .max = static_cast<uint32_t>(std::min<rlim_t>(settings.max_handshakes, files.rlim_cur / 2)),
       .timeout = settings.handshake_timeout,
       .high_descriptor = static_cast<int>(std::min<rlim_t>(files.rlim_cur / 8 * 7, INT_MAX))};
 }
@@ -188,9 +188,9 @@ void Listeners::close(std::vector<Bound>& list, const std::vector<Bound>& kept) 
   list.clear();
 }
 
-std::vector<worker::ListenOrder> Listeners::take_orders(const relay::ServingPlan& plan,
-                                                        uint32_t worker) {
-  std::vector<worker::ListenOrder> orders;
+std::vector<worker::ListenerConfig> Listeners::take_orders(const relay::ServingPlan& plan,
+                                                           uint32_t worker) {
+  std::vector<worker::ListenerConfig> orders;
   if (is_held_back_) return orders;
   for (Bound& bound : bound_) {
     orders.push_back({.key = bound.key,

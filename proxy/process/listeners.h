@@ -64,7 +64,7 @@ class Listeners {
   void release();
 
   /// Returns all addresses for one worker, with the descriptors that the worker does not have yet.
-  std::vector<worker::ListenOrder> take_orders(const relay::ServingPlan& plan, uint32_t worker);
+  std::vector<worker::ListenerConfig> take_orders(const relay::ServingPlan& plan, uint32_t worker);
   const std::vector<Bound>& bound() const { return bound_; }
   std::map<cluster::PoolId, ListenTexts> by_pool(const relay::ServingPlan& plan) const;
 

@@ -100,10 +100,10 @@ void log_limits_reached(const std::vector<relay::LimitReport>& reports) {
   }
 }
 
-/// Returns an objection if the command removes a voter, and too few of the others run. The cluster
+/// Returns a refusal if the command removes a voter, and too few of the others run. The cluster
 /// could then not even undo the removal. The leader ends the session of a member that is down.
-std::string objection_to_voters(const control::OperatorCommand& command,
-                                const cluster::ClusterMap& map, const group::Connectivity& table) {
+std::string refusal_for_voters(const control::OperatorCommand& command,
+                               const cluster::ClusterMap& map, const group::Connectivity& table) {
   const auto* step =
       command.steps.empty() ? nullptr : std::get_if<raft::Change>(&command.steps.front());
   const auto* removal = step != nullptr ? std::get_if<raft::Remove>(&step->front()) : nullptr;
@@ -124,9 +124,9 @@ std::string objection_to_voters(const control::OperatorCommand& command,
          " is down: start or remove that member first";
 }
 
-/// Returns an objection if the command adds a server that would get none of its pool's passwords.
-std::string objection_to_logins(const control::OperatorCommand& command,
-                                const config::Settings& settings, const cluster::ClusterMap& map) {
+/// Returns a refusal if the command adds a server that would get none of its pool's passwords.
+std::string refusal_for_logins(const control::OperatorCommand& command,
+                               const config::Settings& settings, const cluster::ClusterMap& map) {
   const std::vector<std::string> before = control::withheld_passwords(settings, map);
   for (const std::string& warning :
        control::withheld_passwords(settings, control::map_after(command, map))) {
@@ -142,33 +142,36 @@ std::string objection_to_logins(const control::OperatorCommand& command,
 Process::Process(RunOptions options)
     : options_(std::move(options)),
       discoverer_(&loop_, buffer_, [this](const std::string& pool) { on_found(pool); }),
-      accountant_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
-                   upkeep_, faults_.active(), timeline_},
-                  [this](cluster::PoolSerial pool, uint64_t number) {
-                    return shard_watch_.losses().lost_keys(pool, number);
-                  }),
-      evidence_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_, accountant_),
-      upkeep_(&loop_, buffer_, phase_, settings_, topology_, evidence_.health(), queries_),
-      shard_watch_(
-          &loop_, buffer_, settings_, topology_, facts_,
-          [this](cluster::BackendSerial server) {
-            const cluster::ClusterMap& map = topology_.map();
-            const cluster::PoolRules& pool = map.pools.at(map.backends.at(server).pool).rules;
-            if (pool.versioned()) return upkeep_.admission().report_of(server);
-            return pool.protocol == cluster::Protocol::kRedis ? following_->report_of(server)
-                                                              : cache_following_.report_of(server);
-          }),
-      pages_({phase_, settings_, facts_, topology_, imitations_, evidence_.health(), discoverer_,
-              upkeep_.admission(), upkeep_.copy_alarms(), accountant_, shard_watch_.progress(),
-              admin_gate_, drills_, figures_},
+      incident_tracker_({settings_, options_.config_file, facts_, topology_, discoverer_, resolver_,
+                         quorum_controller_, faults_.active(), timeline_},
+                        [this](cluster::PoolSerial pool, uint64_t number) {
+                          return shard_watch_.losses().lost_keys(pool, number);
+                        }),
+      health_checker_(&loop_, buffer_, phase_, settings_, topology_, workers_, discoverer_,
+                      incident_tracker_),
+      quorum_controller_(&loop_, buffer_, phase_, settings_, topology_, health_checker_.health(),
+                         queries_),
+      shard_watch_(&loop_, buffer_, settings_, topology_, facts_,
+                   [this](cluster::BackendSerial server) {
+                     const cluster::ClusterMap& map = topology_.map();
+                     const cluster::PoolRules& pool =
+                         map.pools.at(map.backends.at(server).pool).rules;
+                     if (pool.is_quorum()) return quorum_controller_.admission().report_of(server);
+                     return pool.protocol == cluster::Protocol::kRedis
+                                ? failover_driver_->report_of(server)
+                                : cache_failover_driver_.report_of(server);
+                   }),
+      pages_({phase_, settings_, facts_, topology_, fault_distributor_, health_checker_.health(),
+              discoverer_, quorum_controller_.admission(), quorum_controller_.copy_alarms(),
+              incident_tracker_, shard_watch_.progress(), admin_access_, drills_, stats_},
              queries_) {
   ASSERT(uv_loop_init(&loop_) == 0);
   mailbox_.open(&loop_);
   uv_timer_init(&loop_, &facts_timer_);
   uv_timer_init(&loop_, &drain_timer_);
   facts_timer_.data = drain_timer_.data = this;
-  figures_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
-    if (phase_ == control::Phase::kServing) accountant_.on_reports(reports);
+  stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
+    if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
   });
 }
 
@@ -240,7 +243,7 @@ bool Process::load_configuration() {
   facts_.process_id = ::getpid();
   facts_.workers = worker_count_;
   facts_.started = common::wall_now();
-  memory_keeper_.set_limit(max_memory);
+  memory_monitor_.set_limit(max_memory);
   check_descriptor_limit(settings_, worker_count_);
   return true;
 }
@@ -283,7 +286,7 @@ int Process::serve_admin() {
   admin_token_ = created.ok() ? created.value() : random_hex(64);
   if (!admin_) {
     admin_.emplace(&loop_, buffer_,
-                   admin::make_admin_api(pages_, *this, admin_gate_, admin_token_));
+                   admin::make_admin_api(pages_, *this, admin_access_, admin_token_));
   }
   apply_admin_tls();
   return admin_->listen(admin_socket_->copy());
@@ -303,7 +306,7 @@ bool Process::bind_peer_port() {
 
 bool Process::start_membership() {
   if (settings_.cluster.grouped()) {
-    timekeeper_ = std::make_unique<member::Timekeeper>(
+    clock_sync_ = std::make_unique<member::ClockSync>(
         settings_.cluster.role != config::MemberRole::kObserver, facts_.cluster_offset_us);
   }
   const member::Upcalls upcalls{
@@ -311,15 +314,17 @@ bool Process::start_membership() {
           [this](std::shared_ptr<const cluster::ClusterMap> map) { on_agreed(std::move(map)); },
       .on_events =
           [this](const auto& events) {
-            accountant_.on_group_events(events);
+            incident_tracker_.on_group_events(events);
             forwarding_.on_group_events(events);
           },
-      .on_probe_order = [this](const group::ProbeOrder& order) { evidence_.on_probe_order(order); },
+      .on_probe_order =
+          [this](const group::ProbeOrder& order) { health_checker_.on_probe_order(order); },
       .on_forward =
-          [this](uint64_t way_back, std::string_view bytes, member::Pieces more) {
-            const bool is_trusted = !membership_->is_restricted(way_back);
-            if (is_trusted && upkeep_.copy_alarms().take_note(bytes, topology_.map())) return true;
-            return forwarding_.on_request(way_back, bytes, std::move(more));
+          [this](uint64_t reply_to, std::string_view bytes, member::Pieces more) {
+            const bool is_trusted = !membership_->is_restricted(reply_to);
+            if (is_trusted && quorum_controller_.copy_alarms().take_note(bytes, topology_.map()))
+              return true;
+            return forwarding_.on_request(reply_to, bytes, std::move(more));
           },
       .on_forward_reply =
           [this](raft::MemberId from, std::string_view bytes, member::Pieces more) {
@@ -329,29 +334,29 @@ bool Process::start_membership() {
       .on_member_lost =
           [this](raft::MemberId member) {
             forwarding_.on_member_lost(member);
-            changeover_->on_member_lost(member);
+            handover_->on_member_lost(member);
           },
       .on_stopped =
           [this](const std::string&) {
             publish_facts();
-            if (changeover_) changeover_->on_map();
+            if (handover_) handover_->on_map();
           },
-      .on_drill_note =
-          [this](const member::DrillNote& note) {
-            drills_.on_note(note);
-            drill_desk_->update();
-            drill_office_->on_note(note);
+      .on_drill_message =
+          [this](const member::DrillMessage& note) {
+            drills_.on_message(note);
+            drill_api_->update();
+            report_service_->on_message(note);
           },
-      .on_drill_line = [this](const std::string& proxy) { drills_.on_line(proxy); },
-      .objection_to_login =
+      .on_drill_link = [this](const std::string& proxy) { drills_.on_link(proxy); },
+      .refusal_for_login =
           [this](const member::NewServer& server) {
             return control::withheld_password(settings_, server.pool, server.name, server.address);
           },
-      .timekeeper = timekeeper_.get(),
+      .clock_sync = clock_sync_.get(),
       .max_memory = [this] { return facts_.memory.limit.load(); },
       .on_received =
           [this](size_t bytes) {
-            if (!memory_keeper_.on_received(bytes)) return;
+            if (!memory_monitor_.on_received(bytes)) return;
             for (auto& worker : workers_) worker->measure_memory();
           }};
   discoverer_.set_pools(settings_);
@@ -360,7 +365,7 @@ bool Process::start_membership() {
     if (auto map = last_map_->read()) on_map(std::move(map));
   }
   if (!settings_.cluster.grouped()) {
-    auto alone = std::make_unique<member::Alone>(member::random_nonce(), upcalls);
+    auto alone = std::make_unique<member::Standalone>(member::random_nonce(), upcalls);
     alone_ = alone.get();
     set_membership(std::move(alone));
     if (!inherit_map()) return false;
@@ -368,14 +373,14 @@ bool Process::start_membership() {
   } else if (settings_.cluster.role == config::MemberRole::kObserver) {
     set_membership(std::make_unique<member::Observer>(&loop_, buffer_, settings_.cluster, upcalls));
   } else {
-    auto seat = std::make_unique<member::Seat>(
+    auto local_member = std::make_unique<member::LocalMember>(
         &loop_, buffer_, mailbox_, settings_.cluster, [this] { return peer_socket_->copy(); },
         upcalls);
-    seat->define(pool_seeds(settings_));
-    if (const std::string why = seat->start(predecessor_.offer().has_log); !why.empty()) {
+    local_member->define(pool_seeds(settings_));
+    if (const std::string why = local_member->start(predecessor_.offer().has_log); !why.empty()) {
       return cannot_start("cannot take part in the cluster", {{"why", why}});
     }
-    set_membership(std::move(seat));
+    set_membership(std::move(local_member));
   }
   publish_facts();
   return true;
@@ -383,21 +388,21 @@ bool Process::start_membership() {
 
 void Process::set_membership(std::unique_ptr<member::Membership> membership) {
   membership_ = std::move(membership);
-  changeover_.emplace(&loop_, *membership_, topology_, workers_, settings_.cluster.election_timeout,
-                      [this] { publish_plan(); });
+  handover_.emplace(&loop_, *membership_, topology_, workers_, settings_.cluster.election_timeout,
+                    [this] { publish_plan(); });
   forwarding_.set_membership(membership_.get());
-  forwarding_.set_calls(changeover_->calls());
-  evidence_.set_membership(*membership_);
-  upkeep_.set_membership(*membership_);
-  accountant_.set_membership(*membership_, admin_socket_ ? admin_socket_->port() : 0);
-  following_.emplace(&loop_, buffer_, settings_, *membership_);
-  pages_.set_membership(*membership_, timekeeper_.get());
+  forwarding_.set_calls(handover_->calls());
+  health_checker_.set_membership(*membership_);
+  quorum_controller_.set_membership(*membership_);
+  incident_tracker_.set_membership(*membership_, admin_socket_ ? admin_socket_->port() : 0);
+  failover_driver_.emplace(&loop_, buffer_, settings_, *membership_);
+  pages_.set_membership(*membership_, clock_sync_.get());
   drills_.set_membership(*membership_);
-  drill_office_ = std::make_unique<drill::DrillOffice>(&loop_, settings_, topology_, timeline_,
-                                                       faults_, queries_, *membership_);
-  drill_desk_.emplace(
-      settings_, topology_, drills_, *membership_,
-      drill::DrillDesk::Upcalls{[this] { return drill_office_->highest_number() + 1; }});
+  report_service_ = std::make_unique<drill::ReportService>(&loop_, settings_, topology_, timeline_,
+                                                           faults_, queries_, *membership_);
+  drill_api_.emplace(settings_, topology_, drills_, *membership_, drill::DrillApi::Upcalls{[this] {
+                       return report_service_->highest_number() + 1;
+                     }});
   operator_steps_.emplace(&loop_, phase_, *membership_);
 }
 
@@ -407,8 +412,8 @@ bool Process::start_workers() {
           [this](uint32_t worker, std::vector<relay::LinkEvent> events) {
             mailbox_.post([this, worker, events = std::move(events)] {
               if (phase_ == control::Phase::kServing)
-                script_keeper_.share(*membership_, common::monotonic_now());
-              evidence_.on_link_events(worker, events);
+                busy_script_tracker_.share(*membership_, common::monotonic_now());
+              health_checker_.on_link_events(worker, events);
             });
           },
       .on_limit_reports =
@@ -426,14 +431,14 @@ bool Process::start_workers() {
           [this](std::vector<relay::Forward> forwards) {
             forwarding_.deliver(std::move(forwards));
           },
-      .on_notices =
-          [this](std::vector<relay::Notice> notices) {
-            forwarding_.deliver_notices(std::move(notices));
+      .on_invalidations =
+          [this](std::vector<relay::RemoteInvalidation> invalidations) {
+            forwarding_.deliver_invalidations(std::move(invalidations));
           },
-      .on_wishes =
-          [this](std::vector<relay::PoolWish> wishes) {
-            mailbox_.post([this, wishes = std::move(wishes)] {
-              upkeep_.wishes().add(wishes, common::monotonic_now());
+      .on_slot_requests =
+          [this](std::vector<relay::PoolSlotRequest> slot_requests) {
+            mailbox_.post([this, slot_requests = std::move(slot_requests)] {
+              quorum_controller_.slot_requests().add(slot_requests, common::monotonic_now());
             });
           },
       .on_tight_memory =
@@ -452,7 +457,7 @@ bool Process::start_workers() {
   }
   listeners_.commit();
   pages_.set_listen_addresses(listeners_.by_pool(topology_.plan()));
-  evidence_.update_targets();
+  health_checker_.update_targets();
   for (uint32_t number = 0; number < worker_count_; ++number) {
     workers_[number]->start(topology_.plan_for_workers(),
                             listeners_.take_orders(topology_.plan(), number));
@@ -508,11 +513,11 @@ void Process::announce() {
 // ---- The map and the plan.
 
 void Process::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
-  if (following_) following_->wake();
+  if (failover_driver_) failover_driver_->wake();
   if (last_map_ && !last_map_->is_news(*map)) return;
-  if (last_map_ && (!changeover_ || changeover_->owns_data_dir())) last_map_->keep(map);
+  if (last_map_ && (!handover_ || handover_->owns_data_dir())) last_map_->keep(map);
   on_map(std::move(map));
-  if (changeover_) changeover_->on_map();
+  if (handover_) handover_->on_map();
 }
 
 void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
@@ -520,9 +525,9 @@ void Process::on_map(std::shared_ptr<const cluster::ClusterMap> map) {
   // A member that has become outdated gives up its session, though its old map still has it.
   const bool gave_up = membership_ != nullptr && membership_->session() == cluster::SessionId{} &&
                        topology_.map().sessions.contains(topology_.plan().session);
-  script_keeper_.on_map();
+  busy_script_tracker_.on_map();
   if ((differs || gave_up) && phase_ != control::Phase::kStopping) publish_plan();
-  accountant_.on_topology();
+  incident_tracker_.on_topology();
   pages_.on_topology();
   update_drills();
 }
@@ -539,23 +544,23 @@ void Process::on_found(const std::string& name) {
 }
 
 void Process::publish_plan() {
-  const auto session = changeover_ ? changeover_->session() : cluster::SessionId{};
+  const auto session = handover_ ? handover_->session() : cluster::SessionId{};
   const auto former = topology_.shared_plan();
   topology_.build_plan(settings_, discoverer_.all_found(), session);
   forget_removed_pools(*former);
-  stray_job_.on_plan(topology_.plan());
+  orphan_job_.on_plan(topology_.plan());
   for (uint32_t number = 0; number < workers_.size(); ++number) {
     workers_[number]->adopt(topology_.plan_for_workers(),
                             listeners_.take_orders(topology_.plan(), number));
   }
   pages_.set_listen_addresses(listeners_.by_pool(topology_.plan()));
-  imitations_.update();
-  accountant_.on_topology();
-  evidence_.update_targets();
+  fault_distributor_.update();
+  incident_tracker_.on_topology();
+  health_checker_.update_targets();
 }
 
 void Process::on_tick() {
-  if (memory_keeper_.on_tick(common::monotonic_now())) {
+  if (memory_monitor_.on_tick(common::monotonic_now())) {
     for (auto& worker : workers_) worker->measure_memory();
   }
   publish_facts();
@@ -565,27 +570,28 @@ void Process::on_tick() {
                                                {"last_client", report.client},
                                                {"last_user", report.user}});
   }
-  if (timekeeper_ != nullptr) {
+  if (clock_sync_ != nullptr) {
     // The map of a new cluster may not have all founders yet.
     const size_t members =
         std::max(topology_.map().members.size(), settings_.cluster.bootstrap.size());
-    timekeeper_->on_tick(topology_.standing(*membership_).in_touch ? members : 0);
+    clock_sync_->on_tick(topology_.member_status(*membership_).has_leader ? members : 0);
   }
   update_drills();
-  if (phase_ != control::Phase::kStopping) figures_.on_tick(common::monotonic_now());
+  if (phase_ != control::Phase::kStopping) stats_.on_tick(common::monotonic_now());
   if (phase_ == control::Phase::kServing)
     file_pools_.on_tick(*membership_, settings_, common::monotonic_now());
-  upkeep_.on_tick();
+  quorum_controller_.on_tick();
   if (phase_ == control::Phase::kServing)
-    script_keeper_.share(*membership_, common::monotonic_now());
-  if (phase_ == control::Phase::kServing) accountant_.on_tick();
+    busy_script_tracker_.share(*membership_, common::monotonic_now());
+  if (phase_ == control::Phase::kServing) incident_tracker_.on_tick();
   if (phase_ != control::Phase::kStopping) {
-    shard_watch_.on_tick(*membership_, accountant_.backends(), accountant_.has_caught_up());
+    shard_watch_.on_tick(*membership_, incident_tracker_.backends(),
+                         incident_tracker_.has_caught_up());
   }
-  following_->on_tick();
+  failover_driver_->on_tick();
   if (phase_ == control::Phase::kServing) resolver_.on_tick(*membership_, common::monotonic_now());
-  service_.on_tick(common::monotonic_now(), workers_, accountant_);
-  if (phase_ == control::Phase::kServing) cache_following_.step(*membership_);
+  service_.on_tick(common::monotonic_now(), workers_, incident_tracker_);
+  if (phase_ == control::Phase::kServing) cache_failover_driver_.step(*membership_);
   refuse_blocked_reloads();
   step_upgrade();
 }
@@ -593,16 +599,16 @@ void Process::on_tick() {
 void Process::update_drills() {
   if (topology_.renew_canary_pass(common::wall_now()) && phase_ != control::Phase::kStopping)
     publish_plan();
-  if (!drill_desk_ || phase_ == control::Phase::kStopping) return;
+  if (!drill_api_ || phase_ == control::Phase::kStopping) return;
   drills_.update();
-  if (!workers_.empty()) drill_office_->update(drills_.docket().running());
-  drill_desk_->update();
+  if (!workers_.empty()) report_service_->update(drills_.drill_state().running());
+  drill_api_->update();
 }
 
 /// Shares the state of the group with the workers.
 void Process::publish_facts() {
   if (membership_ == nullptr) return;
-  const member::Standing now = topology_.standing(*membership_);
+  const member::MemberStatus now = topology_.member_status(*membership_);
   const relay::GroupFacts facts{.role = now.role,
                                 .member = now.member,
                                 .cluster = now.cluster,
@@ -610,9 +616,9 @@ void Process::publish_facts() {
                                 .term = now.term,
                                 .applied = now.applied,
                                 .behind = now.behind.value_or(0),
-                                .in_touch = now.in_touch,
-                                .incidents = accountant_.account().by_pool()};
-  facts_.in_touch = now.in_touch;
+                                .has_leader = now.has_leader,
+                                .incidents = incident_tracker_.incidents().by_pool()};
+  facts_.has_leader = now.has_leader;
   if (facts != *facts_.group.load()) {
     facts_.group.store(std::make_shared<const relay::GroupFacts>(facts));
   }
@@ -630,29 +636,29 @@ bool Process::unpause(const std::string& name) {
   return is_known;
 }
 
-std::pair<int, std::string> Process::strays(const std::string& body) {
-  if (const std::string why = objection_to_changes(); !why.empty()) {
+std::pair<int, std::string> Process::orphans(const std::string& body) {
+  if (const std::string why = refusal_for_changes(); !why.empty()) {
     return {409, control::outcome_json({}, "busy", why)};
   }
-  return stray_job_.answer(
+  return orphan_job_.answer(
       body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
-             topology_.standing(*membership_).in_touch});
+             topology_.member_status(*membership_).has_leader});
 }
 
 void Process::change(const std::string& body, std::function<void(int, std::string)> answer) {
-  if (const std::string why = objection_to_changes(); !why.empty()) {
+  if (const std::string why = refusal_for_changes(); !why.empty()) {
     return answer(409, control::outcome_json({}, "invalid", why));
   }
   if (alone_ != nullptr && control::needs_cluster(body)) {
     return answer(
         409, control::outcome_json({}, "invalid",
                                    "this proxy is in no cluster: edit its configuration file and "
-                                   "run quorate reload. Followers need a [cluster] and a restart"));
+                                   "run quorate reload. Replicas need a [cluster] and a restart"));
   }
-  if (const std::string why = membership_->standing().outdated; !why.empty()) {
+  if (const std::string why = membership_->member_status().outdated; !why.empty()) {
     return answer(409, control::outcome_json({}, "invalid", why));
   }
-  if (script_keeper_.allows_locally(body)) {
+  if (busy_script_tracker_.allows_locally(body)) {
     control::OperatorCommand allowed;
     allowed.text = "allow the script at this proxy";
     return operator_steps_->carry_out(std::move(allowed), std::move(answer));
@@ -686,25 +692,25 @@ void Process::change(const std::string& body, std::function<void(int, std::strin
 }
 
 base::Result<control::OperatorCommand, std::string> Process::command_of(const std::string& body) {
-  if (std::string why = objection_to_changes(); !why.empty()) return base::Failure{std::move(why)};
-  auto parsed = control::parse_operator_command(body, topology_.map(),
-                                                upkeep_.admission().returned(topology_.map()));
+  if (std::string why = refusal_for_changes(); !why.empty()) return base::Failure{std::move(why)};
+  auto parsed = control::parse_operator_command(
+      body, topology_.map(), quorum_controller_.admission().returned(topology_.map()));
   if (!parsed.ok()) return parsed;
   const control::OperatorCommand& command = parsed.value();
   for (const std::string& why :
-       {resolver_.objection_to(command), objection_to_removal(command),
-        objection_to_voters(command, topology_.map(), *membership_->connectivity()),
-        objection_to_logins(command, settings_, topology_.map())}) {
+       {resolver_.refusal_for(command), refusal_for_removal(command),
+        refusal_for_voters(command, topology_.map(), *membership_->connectivity()),
+        refusal_for_logins(command, settings_, topology_.map())}) {
     if (!why.empty()) return base::Failure{why};
   }
   return parsed;
 }
 
 void Process::order_drill(const std::string& body, std::function<void(int, std::string)> answer) {
-  if (const std::string why = objection_to_changes(); !why.empty()) {
+  if (const std::string why = refusal_for_changes(); !why.empty()) {
     return answer(409, control::outcome_json({}, "invalid", why));
   }
-  drill_desk_->take(body, std::move(answer));
+  drill_api_->take(body, std::move(answer));
 }
 
 void Process::apply_settings(config::Settings next) {
@@ -715,13 +721,13 @@ void Process::apply_settings(config::Settings next) {
     common::log_error("cannot open log file", {{"file", settings_.log.file}});
     settings_.log = old_log;
   }
-  memory_keeper_.set_limit(max_memory_of(settings_));
+  memory_monitor_.set_limit(max_memory_of(settings_));
   for (auto& worker : workers_) worker->measure_memory();  // the allowances follow the limit
   discoverer_.set_pools(settings_);
   membership_->define(pool_seeds(settings_));
   membership_->renew_tls(settings_.cluster.tls);
   publish_plan();
-  evidence_.on_reload();
+  health_checker_.on_reload();
 }
 
 // ---- Shutdown.
@@ -731,7 +737,7 @@ void Process::on_signal(int number) {
   if (number == SIGHUP) return reload_on_signal();
   if (phase_ != control::Phase::kServing) return stop("second signal");
   if (predecessor_.is_taking_over()) return stop("signal");
-  if (exodus_) return leave();
+  if (client_transfer_) return leave();
   begin_drain();
 }
 
@@ -742,7 +748,7 @@ void Process::begin_drain() {
   successor_.give_up("the proxy is shutting down");
   service_.stopping();
   common::log_info("draining", {{"clients", connected_clients(facts_)}});
-  changeover_->leave([this] { drain_workers(); });
+  handover_->leave([this] { drain_workers(); });
 }
 
 void Process::drain_workers() {
@@ -768,20 +774,20 @@ void Process::stop(std::string_view why) {
     common::log_info("stopping", {{"why", why}, {"clients_cut_off", connected_clients(facts_)}});
   for (auto& worker : workers_) worker->stop();
   for (auto& worker : workers_) worker->join();
-  if (changeover_) changeover_->close();
+  if (handover_) handover_->close();
   if (membership_) membership_->close();
   if (last_map_) last_map_->close();
-  evidence_.close();
+  health_checker_.close();
   server_check_.close();
-  upkeep_.close();
+  quorum_controller_.close();
   shard_watch_.close();
-  if (following_) following_->close();
-  cache_following_.close();
+  if (failover_driver_) failover_driver_->close();
+  cache_failover_driver_.close();
   discoverer_.close();
   resolver_.close();
   reload_reader_.close();
   faults_.close();
-  if (drill_office_) drill_office_->close();
+  if (report_service_) report_service_->close();
   if (admin_) admin_->close();
   const bool is_lent_token = predecessor_.is_taking_over() && admin_socket_ &&
                              admin_socket_->port() == predecessor_.offer().admin_port;

@@ -2,8 +2,8 @@
 //
 //   Membership ── map ──► Topology ── plan ──► workers
 //       ▲ ▲ ▲                                   │ │
-//       │ │ └── Evidence ◄────── link events ───┘ │
-//       │ └──── ReplicaUpkeep ◄──────── wishes ───┘
+//       │ │ └── HealthChecker ◄────── link events ───┘ │
+//       │ └──── QuorumController ◄──────── wishes ───┘
 //       └────── OperatorSteps ◄── admin port ──► AdminPages
 //
 //   SIGTERM, SIGINT   drain: stop accepting, finish accepted commands, exit 0; sent twice: stop now
@@ -26,40 +26,40 @@
 #include "proxy/common/log.h"
 #include "proxy/config/load.h"
 #include "proxy/control/changes/io/operator_steps.h"
+#include "proxy/control/changes/io/orphan_job.h"
 #include "proxy/control/changes/io/server_check.h"
-#include "proxy/control/changes/io/stray_job.h"
 #include "proxy/control/changes/operator_command.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/discovery/io/resolver.h"
-#include "proxy/control/faults/io/fault_keeper.h"
-#include "proxy/control/faults/io/imitations.h"
-#include "proxy/control/health/io/evidence.h"
-#include "proxy/control/incidents/io/accountant.h"
+#include "proxy/control/faults/io/fault_distributor.h"
+#include "proxy/control/faults/io/fault_tracker.h"
+#include "proxy/control/health/io/health_checker.h"
+#include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/incidents/timeline.h"
 #include "proxy/control/io/worker_queries.h"
-#include "proxy/control/metrics/io/figure_keeper.h"
+#include "proxy/control/metrics/io/stats_collector.h"
+#include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/plan/io/file_pools.h"
-#include "proxy/control/plan/io/script_keeper.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/io/forwarding.h"
-#include "proxy/control/quorum/io/replica_upkeep.h"
-#include "proxy/control/shards/io/cache_following.h"
-#include "proxy/control/shards/io/following.h"
+#include "proxy/control/quorum/io/quorum_controller.h"
+#include "proxy/control/shards/io/cache_failover_driver.h"
+#include "proxy/control/shards/io/failover_driver.h"
 #include "proxy/control/shards/io/shard_watch.h"
-#include "proxy/drill/api/io/drill_desk.h"
-#include "proxy/drill/record/io/drill_office.h"
-#include "proxy/member/alone.h"
+#include "proxy/drill/api/io/drill_api.h"
+#include "proxy/drill/record/io/report_service.h"
+#include "proxy/member/clock_sync.h"
 #include "proxy/member/last_map.h"
-#include "proxy/member/timekeeper.h"
+#include "proxy/member/standalone.h"
 #include "proxy/process/listeners.h"
-#include "proxy/process/memory_keeper.h"
+#include "proxy/process/memory_monitor.h"
 #include "proxy/process/reload_reader.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/status/admin_pages.h"
-#include "proxy/process/upgrade/changeover.h"
-#include "proxy/process/upgrade/exodus.h"
+#include "proxy/process/upgrade/client_transfer.h"
+#include "proxy/process/upgrade/handover.h"
 #include "proxy/process/upgrade/predecessor.h"
-#include "proxy/process/upgrade/script_copies.h"
+#include "proxy/process/upgrade/script_transfer.h"
 #include "proxy/process/upgrade/successor.h"
 
 namespace quorate::process {
@@ -110,19 +110,19 @@ class Process final : private admin::Commands {
   void publish_facts();
 
   // Commands of the admin port.
-  std::pair<int, std::string> strays(const std::string& body) override;
+  std::pair<int, std::string> orphans(const std::string& body) override;
   void change(const std::string& body, std::function<void(int, std::string)> answer) override;
   /// Returns the command that `body` asks for, or why this proxy refuses it.
   base::Result<control::OperatorCommand, std::string> command_of(const std::string& body);
   void order_drill(const std::string& body, std::function<void(int, std::string)> answer) override;
-  admin::Drills& drills() override { return *drill_office_; }
+  admin::Drills& drills() override { return *report_service_; }
   void reload(bool is_dry_run, std::function<void(admin::ReloadOutcome)> answer) override;
   void begin_upgrade(const std::string& body,
                      std::function<void(int, std::string)> answer) override;
   bool unpause(const std::string& name) override;
 
   // Reload (reloading.cpp). A step that returns a text returns why the reload is refused, or "".
-  struct ReloadOrder {
+  struct ReloadRequest {
     bool is_dry_run = false;
     std::function<void(admin::ReloadOutcome)> answer;
   };
@@ -130,11 +130,11 @@ class Process final : private admin::Commands {
   void reload_on_signal();
   bool postpones_reload();  ///< returns true if a signal's reload must wait for an upgrade
   void read_for_reloads();
-  void answer_reload(const ReloadFiles& files, const ReloadOrder& order);
+  void answer_reload(const ReloadFiles& files, const ReloadRequest& order);
   admin::ReloadOutcome try_reload(const ReloadFiles& files, bool is_dry_run);
   std::string open_admin(const config::AdminSettings& next, bool is_dry_run,
                          const common::ListeningSocket*& socket);
-  std::string objection_to_removal(const control::OperatorCommand& command) const;
+  std::string refusal_for_removal(const control::OperatorCommand& command) const;
   void move_admin(const config::AdminSettings& former, const common::ListeningSocket* socket);
   std::string cluster_warnings(const config::Settings& next) const;
   void forget_removed_pools(const relay::ServingPlan& former);
@@ -146,14 +146,14 @@ class Process final : private admin::Commands {
   bool inherit_map();
   void warn_of_inherited_map();
   void take_over();
-  std::string obstacle_to_taking_over();
+  std::string blocker_to_taking_over();
   bool on_commit(const upgrade::Commit& commit);
   void on_taken_over();
 
   // Upgrade, as the old process. A step that returns a text returns why it refuses, or "".
   upgrade::Successor::Upcalls successor_upcalls();
-  std::string objection_to_changes() const;
-  std::string objection_to_upgrade() const;
+  std::string refusal_for_changes() const;
+  std::string refusal_for_upgrade() const;
   std::string send_offer();
   void send_commit();
   void on_upgrade_failed();
@@ -172,7 +172,7 @@ class Process final : private admin::Commands {
   const RunOptions options_;
   config::Settings settings_;
   relay::ProcessFacts facts_;
-  MemoryKeeper memory_keeper_{facts_};
+  MemoryMonitor memory_monitor_{facts_};
   uint32_t worker_count_ = 1;
   control::Phase phase_ = control::Phase::kServing;
   int exit_code_ = 0;
@@ -187,9 +187,9 @@ class Process final : private admin::Commands {
 
   control::Topology topology_;
   control::Timeline timeline_;
-  std::unique_ptr<member::Timekeeper> timekeeper_;  ///< only in a cluster
+  std::unique_ptr<member::ClockSync> clock_sync_;  ///< only in a cluster
   std::unique_ptr<member::Membership> membership_;
-  member::Alone* alone_ = nullptr;           ///< membership_, if there is no cluster
+  member::Standalone* alone_ = nullptr;      ///< membership_, if there is no cluster
   std::optional<member::LastMap> last_map_;  ///< only with a data directory
 
   common::ListeningSockets sockets_;
@@ -201,45 +201,45 @@ class Process final : private admin::Commands {
   bool workers_drain_ = false;
 
   control::WorkerQueries queries_{workers_, mailbox_};
-  control::FigureKeeper figures_{topology_, queries_};
-  std::optional<Changeover> changeover_;  ///< set with membership_
+  control::StatsCollector stats_{topology_, queries_};
+  std::optional<Handover> handover_;  ///< set with membership_
   control::Forwarding forwarding_{workers_, mailbox_, facts_.memory};
   // These parts are constructed before loop_ is initialized and before settings_ is loaded.
-  control::FaultKeeper faults_{&loop_, settings_, facts_};
+  control::FaultTracker faults_{&loop_, settings_, facts_};
   control::Discoverer discoverer_;
   control::Resolver resolver_{&loop_, settings_, topology_};
-  control::Accountant accountant_;
-  control::ScriptKeeper script_keeper_{topology_, facts_.busy_scripts};
-  control::Evidence evidence_;
-  control::ReplicaUpkeep upkeep_;
+  control::IncidentTracker incident_tracker_;
+  control::BusyScriptTracker busy_script_tracker_{topology_, facts_.busy_scripts};
+  control::HealthChecker health_checker_;
+  control::QuorumController quorum_controller_;
   control::FilePools file_pools_;
   control::ShardWatch shard_watch_;
-  std::optional<control::Following> following_;
-  control::CacheFollowing cache_following_{&loop_, buffer_, topology_};
-  control::Imitations imitations_{&loop_, faults_, topology_, workers_};
-  drill::DrillWatch drills_{topology_, faults_, timeline_};
-  std::optional<drill::DrillDesk> drill_desk_;
-  std::unique_ptr<drill::DrillOffice> drill_office_;
+  std::optional<control::FailoverDriver> failover_driver_;
+  control::CacheFailoverDriver cache_failover_driver_{&loop_, buffer_, topology_};
+  control::FaultDistributor fault_distributor_{&loop_, faults_, topology_, workers_};
+  drill::DrillAgent drills_{topology_, faults_, timeline_};
+  std::optional<drill::DrillApi> drill_api_;
+  std::unique_ptr<drill::ReportService> report_service_;
 
   std::string admin_token_;
-  admin::Gate admin_gate_{settings_.admin};
+  admin::AccessControl admin_access_{settings_.admin};
   AdminPages pages_;
   std::optional<control::OperatorSteps> operator_steps_;
   control::ServerCheck server_check_{&loop_};
-  control::StrayJob stray_job_;
+  control::OrphanJob orphan_job_;
   std::optional<admin::HttpServer> admin_;
 
   ReloadReader reload_reader_{mailbox_};
   base::Instant reload_began_{};
   std::optional<ServiceManager::Reloading> reloading_;
-  std::vector<ReloadOrder> waiting_reloads_;  ///< these need the next read
-  bool has_reload_signal_ = false;            ///< so does a SIGHUP
+  std::vector<ReloadRequest> waiting_reloads_;  ///< these need the next read
+  bool has_reload_signal_ = false;              ///< so does a SIGHUP
 
   upgrade::Predecessor predecessor_{&loop_, predecessor_upcalls()};
   upgrade::Channel upgrade_channel_{&loop_};  ///< to the new process
   upgrade::Successor successor_{upgrade_channel_, successor_upcalls()};
-  std::optional<upgrade::Exodus> exodus_;  ///< once the new process serves
-  upgrade::ScriptCopies script_copies_;
+  std::optional<upgrade::ClientTransfer> client_transfer_;  ///< once the new process serves
+  upgrade::ScriptTransfer script_transfer_;
   upgrade::Outcome upgrade_outcome_;
   std::function<void(int, std::string)> upgrade_answer_;
   base::Instant replaced_at_{};

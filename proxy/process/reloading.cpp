@@ -1,5 +1,5 @@
 // The reload of the configuration, a part of Process. Everything that can fail comes first: the
-// file, the objections, the new sockets. After that the reload cannot be refused any more.
+// file, the refusals, the new sockets. After that the reload cannot be refused any more.
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
@@ -48,7 +48,7 @@ void Process::refuse_blocked_reloads() {
   admin::ReloadOutcome refusal;
   refusal.diagnostics = "error: an earlier reload still waits for " + options_.config_file +
                         ", or for a file or a host that it names\n";
-  for (const ReloadOrder& order : std::exchange(waiting_reloads_, {})) order.answer(refusal);
+  for (const ReloadRequest& order : std::exchange(waiting_reloads_, {})) order.answer(refusal);
 }
 
 void Process::reload_on_signal() {
@@ -71,7 +71,7 @@ bool Process::postpones_reload() {
 void Process::read_for_reloads() {
   if (reload_reader_.is_reading() || (waiting_reloads_.empty() && !has_reload_signal_)) return;
   const bool has_signal = std::exchange(has_reload_signal_, false);
-  if (has_signal || !std::ranges::all_of(waiting_reloads_, &ReloadOrder::is_dry_run)) {
+  if (has_signal || !std::ranges::all_of(waiting_reloads_, &ReloadRequest::is_dry_run)) {
     reloading_.emplace(service_);
   }
   reload_began_ = common::monotonic_now();
@@ -81,13 +81,13 @@ void Process::read_for_reloads() {
         if (has_signal && !postpones_reload()) {
           common::print_error_output(try_reload(files, false).diagnostics);
         }
-        for (const ReloadOrder& order : orders) answer_reload(files, order);
+        for (const ReloadRequest& order : orders) answer_reload(files, order);
         reloading_.reset();
         read_for_reloads();
       });
 }
 
-void Process::answer_reload(const ReloadFiles& files, const ReloadOrder& order) {
+void Process::answer_reload(const ReloadFiles& files, const ReloadRequest& order) {
   admin::ReloadOutcome outcome = try_reload(files, order.is_dry_run);
   if (!outcome.ok || order.is_dry_run) return order.answer(std::move(outcome));
   queries_.gather_counters(
@@ -118,11 +118,10 @@ admin::ReloadOutcome Process::try_reload(const ReloadFiles& files, bool is_dry_r
       config::text_of(next.admin.listen) != config::text_of(former_admin.listen);
   const common::ListeningSocket* admin_socket = nullptr;
 
-  std::string why = control::objection_to_reload(settings_, wanted, topology_.map());
-  if (std::string upgrading = objection_to_changes(); !upgrading.empty())
-    why = std::move(upgrading);
+  std::string why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  if (std::string upgrading = refusal_for_changes(); !upgrading.empty()) why = std::move(upgrading);
   if (phase_ != control::Phase::kServing) why = "this process is stopping";
-  if (!topology_.roster().has_room_for(next)) {
+  if (!topology_.registry().has_room_for(next)) {
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
   if (why.empty()) why = files.log_problem;
@@ -192,7 +191,7 @@ void Process::move_admin(const config::AdminSettings& former,
     sockets_.close(admin_spec(former).key);
   }
   admin_socket_ = socket;
-  accountant_.set_admin_port(socket != nullptr ? socket->port() : 0);
+  incident_tracker_.set_admin_port(socket != nullptr ? socket->port() : 0);
   if (socket == nullptr) return;
   if (const int status = serve_admin(); status != 0) {
     common::log_error("cannot listen", {{"address", admin_spec(settings_.admin).text},
@@ -210,7 +209,7 @@ std::string Process::cluster_warnings(const config::Settings& next) const {
     const bool proposes = alone_ == nullptr && next.cluster.role != config::MemberRole::kObserver &&
                           pool.discovery == config::Discovery::kNone &&
                           map.find_pool(pool.name) == nullptr &&
-                          control::wait_for_rules(next, pool.name, map).empty();
+                          control::wait_for_version(next, pool.name, map).empty();
     if (proposes)
       text += "note: pool " + pool.name +
               " serves when the cluster has created it; see quorate status\n";
@@ -231,14 +230,14 @@ std::string Process::cluster_warnings(const config::Settings& next) const {
 
 /// Returns why `command` must not remove a pool, or an empty text. A pool that is created anew
 /// cannot use the keys of its servers if they have versions.
-std::string Process::objection_to_removal(const control::OperatorCommand& command) const {
+std::string Process::refusal_for_removal(const control::OperatorCommand& command) const {
   const std::string& name = command.removed_pool;
   if (name.empty()) return {};
   if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
     return "this proxy still serves pool " + name +
            ": delete the pool from the file of each proxy, and run quorate reload first";
   }
-  if (!topology_.map().find_pool(name)->rules.versioned()) return {};
+  if (!topology_.map().find_pool(name)->rules.is_quorum()) return {};
   const auto plan = topology_.plan_for_workers();
   const bool has_clients = std::ranges::any_of(plan->pools, [&](const auto& pool) {
     return pool != nullptr && pool->name == name && facts_.pool_clients[pool->id].load() != 0;
@@ -251,8 +250,8 @@ void Process::forget_removed_pools(const relay::ServingPlan& former) {
   const auto& served = topology_.plan().pools;
   for (const auto& pool : former.pools) {
     if (pool == nullptr || (pool->id < served.size() && served[pool->id] != nullptr)) continue;
-    evidence_.forget(pool->id);
-    figures_.forget(*pool);
+    health_checker_.forget(pool->id);
+    stats_.forget(*pool);
     common::log_info("pool closes",
                      {{"pool", pool->name}, {"clients", facts_.pool_clients[pool->id].load()}});
   }
@@ -260,7 +259,7 @@ void Process::forget_removed_pools(const relay::ServingPlan& former) {
 
 void Process::on_exit_finished(relay::FinishedExit exit) {
   if (phase_ == control::Phase::kStopping ||
-      !topology_.roster().on_exit_finished(exit.pool, exit.exit, worker_count_))
+      !topology_.registry().on_exit_finished(exit.pool, exit.exit, worker_count_))
     return;
   common::log_info("pool removed",
                    {{"pool", topology_.plan_for_workers()->pools[exit.pool]->name}});

@@ -10,7 +10,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/limits.h"
-#include "proxy/quorum/ownership/duty.h"
+#include "proxy/quorum/ownership/drain_stage.h"
 
 namespace quorate::quorum {
 
@@ -22,8 +22,8 @@ struct Options {
   cluster::PoolSerial pool{};
   uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep checks per second
   base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
-  uint64_t part_size = limits::kPartSize;  ///< approximate bytes per part of a large state
-  uint16_t lanes = limits::kLanes;         ///< the record keys that the home uses
+  uint64_t part_size = limits::kPartSize;      ///< approximate bytes per part of a large state
+  uint16_t record_keys = limits::kRecordKeys;  ///< the record keys that the home uses
   /// The bound of each table that only saves work: known keys, spare buffers, a sweep's notes.
   size_t cache_bytes = SIZE_MAX;
   /// The approximate bound of the values that reads keep until a quorum has confirmed them.
@@ -55,7 +55,7 @@ class Context {
   }
   /// Returns the timeout of a forwarded command at the owner. The sender waits longer, so that it
   /// still receives a definite outcome.
-  base::Duration guest_timeout() const { return options_.request_timeout * 3 / 4; }
+  base::Duration forwarded_timeout() const { return options_.request_timeout * 3 / 4; }
 
   void set_time(Now now) { now_ = now; }
   base::Instant now() const { return now_.instant; }
@@ -77,20 +77,20 @@ class Context {
   cluster::SessionId self() const { return self_; }
   bool has_session() const { return self_ != cluster::SessionId{}; }
 
-  void set_duty(Duty duty) { duty_ = duty; }
-  bool is_leaving() const { return duty_ == Duty::kNone; }
-  bool may_be_home() const { return duty_ == Duty::kFull; }
-  void set_in_touch(bool is_in_touch) { is_in_touch_ = is_in_touch; }
+  void set_drain_stage(DrainStage drain_stage) { drain_stage_ = drain_stage; }
+  bool is_leaving() const { return drain_stage_ == DrainStage::kNoOperations; }
+  bool may_coordinate() const { return drain_stage_ == DrainStage::kServing; }
+  void set_has_leader(bool has_leader) { has_leader_ = has_leader; }
   /// Returns true if this process has contact with its group, so that the table is current.
-  bool is_in_touch() const { return is_in_touch_; }
+  bool has_leader() const { return has_leader_; }
 
  private:
   Options options_;
   Now now_;
   std::shared_ptr<const cluster::ReplicaTable> table_;
   cluster::SessionId self_{};
-  Duty duty_ = Duty::kFull;
-  bool is_in_touch_ = true;
+  DrainStage drain_stage_ = DrainStage::kServing;
+  bool has_leader_ = true;
 };
 
 }  // namespace quorate::quorum

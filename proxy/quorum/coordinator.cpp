@@ -19,32 +19,33 @@ Coordinator::Coordinator(const Options& options)
       router_(context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this),
       transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
       schedule_(context_),
-      ledger_(context_, slots_, schedule_),
-      copy_watch_(context_, counters_, operations_, servers_, ledger_),
-      screener_(context_, output_, slots_, ledger_, suspects_),
-      scanner_(context_, counters_, operations_, requests_, slots_, schedule_, ledger_),
-      tombstones_(context_, counters_, operations_, requests_, slots_, schedule_, ledger_),
+      sweep_state_(context_, slots_, schedule_),
+      copy_errors_(context_, counters_, operations_, servers_, sweep_state_),
+      validator_(context_, output_, slots_, sweep_state_, suspects_),
+      scanner_(context_, counters_, operations_, requests_, slots_, schedule_, sweep_state_),
+      tombstones_(context_, counters_, operations_, requests_, slots_, schedule_, sweep_state_),
       direct_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                      router_),
       copier_(context_, counters_, operations_, requests_, slots_, scanner_, proposer_),
       sender_(context_, counters_, requests_, servers_, copier_),
-      repairer_(operations_, slots_, ledger_, scanner_, copier_, sender_, proposer_, owner_reader_),
+      repairer_(operations_, slots_, sweep_state_, scanner_, copier_, sender_, proposer_,
+                owner_reader_),
       proposer_(context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_),
-      reconciler_(context_, counters_, operations_, timers_, servers_, copy_watch_, suspects_,
+      reconciler_(context_, counters_, operations_, timers_, servers_, copy_errors_, suspects_,
                   proposer_),
       checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, schedule_,
-               ledger_, scanner_, tombstones_, copier_, proposer_, reconciler_,
-               transactions_.lock_waits(), copy_watch_),
+               sweep_state_, scanner_, tombstones_, copier_, proposer_, reconciler_,
+               transactions_.lock_waits(), copy_errors_),
       owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                     proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
-      executor_(context_, output_, counters_, operations_, servers_, slots_, router_, ledger_,
-                copy_watch_, repairer_, proposer_, owner_reader_, transactions_.lock_waits()),
-      sweeper_(context_, output_, counters_, operations_, slots_, schedule_, ledger_, copy_watch_,
-               scanner_, tombstones_, copier_),
+      executor_(context_, output_, counters_, operations_, servers_, slots_, router_, sweep_state_,
+                copy_errors_, repairer_, proposer_, owner_reader_, transactions_.lock_waits()),
+      sweeper_(context_, output_, counters_, operations_, slots_, schedule_, sweep_state_,
+               copy_errors_, scanner_, tombstones_, copier_),
       scheduler_(counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
                  proposer_, checker_, owner_reader_, transactions_),
-      dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, ledger_,
-                  copy_watch_, screener_, direct_reader_, copier_, sender_, proposer_,
+      dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, sweep_state_,
+                  copy_errors_, validator_, direct_reader_, copier_, sender_, proposer_,
                   owner_reader_, sweeper_) {
   ASSERT(options.workers > 0 && options.worker < options.workers);
 }
@@ -62,7 +63,7 @@ void Coordinator::adopt(std::shared_ptr<const cluster::ReplicaTable> table, clus
   finish_event();
 }
 
-void Coordinator::submit(OperationId id, const redis::ReplicatedCommand& command, Now now) {
+void Coordinator::submit(OperationId id, const redis::QuorumCommand& command, Now now) {
   begin_event(now);
   ASSERT(context_.has_table() && has_room() && !command.empty());
   const Operation& operation = operations_.add(Origin::kClient, static_cast<uint64_t>(id), command);
@@ -70,8 +71,8 @@ void Coordinator::submit(OperationId id, const redis::ReplicatedCommand& command
   finish_event();
 }
 
-void Coordinator::on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen,
-                             Now now) {
+void Coordinator::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
+                             base::Term seen, Now now) {
   begin_event(now);
   router_.on_forward(id, command, seen);
   finish_event();
@@ -122,10 +123,10 @@ base::Instant Coordinator::next_deadline() const {
                    schedule_.next_deadline(), transactions_.next_deadline()});
 }
 
-void Coordinator::set_duty(Duty duty, Now now) {
+void Coordinator::set_drain_stage(DrainStage drain_stage, Now now) {
   begin_event(now);
-  context_.set_duty(duty);
-  handover_.on_duty();
+  context_.set_drain_stage(drain_stage);
+  handover_.on_drain_stage();
   finish_event();
 }
 
@@ -158,13 +159,13 @@ void Coordinator::finish_event() {
 }
 
 void Coordinator::on_slot_owned(uint16_t slot) {
-  ledger_.on_slot_owned(slot);
+  sweep_state_.on_slot_owned(slot);
   handover_.on_slot_owned(slot);
   router_.release_waiting(slot);
 }
 
 void Coordinator::on_slot_lost(uint16_t slot) {
-  copy_watch_.on_slot_lost(slot);
+  copy_errors_.on_slot_lost(slot);
   // If the higher term belongs to a session that has ended, no other proxy repairs the slot.
   if (slots_.is_left_to_us(slot)) schedule_.want_pass_soon();
   router_.release_waiting(slot);

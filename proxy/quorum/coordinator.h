@@ -21,49 +21,49 @@
 #include <memory>
 #include <string_view>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/answer_dispatcher.h"
 #include "proxy/quorum/context.h"
-#include "proxy/quorum/dispatcher.h"
 #include "proxy/quorum/executor.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/output.h"
-#include "proxy/quorum/ownership/duty.h"
-#include "proxy/quorum/ownership/handover.h"
+#include "proxy/quorum/ownership/drain_stage.h"
+#include "proxy/quorum/ownership/owner_router.h"
 #include "proxy/quorum/ownership/peers.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/slot_handover.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposal_sender.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/direct_reader.h"
 #include "proxy/quorum/reads/owner_reader.h"
-#include "proxy/quorum/repair/copier.h"
-#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/key_checker.h"
+#include "proxy/quorum/repair/large_value_copier.h"
 #include "proxy/quorum/repair/reconciler.h"
 #include "proxy/quorum/repair/repairer.h"
-#include "proxy/quorum/repair/scanner.h"
-#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/sweep_scanner.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/repair/sweeper.h"
 #include "proxy/quorum/repair/tombstones.h"
-#include "proxy/quorum/requests.h"
+#include "proxy/quorum/reply_validator.h"
 #include "proxy/quorum/scheduler.h"
-#include "proxy/quorum/screener.h"
 #include "proxy/quorum/servers.h"
-#include "proxy/quorum/suspects.h"
+#include "proxy/quorum/suspect_servers.h"
 #include "proxy/quorum/timers.h"
-#include "proxy/quorum/transactions/transactions.h"
+#include "proxy/quorum/transactions/two_phase_commit.h"
 
 namespace quorate::quorum {
 
 class Coordinator final : private Operations::Listener,
-                          private Slots::Listener,
-                          private Router::Listener {
+                          private SlotOwnership::Listener,
+                          private OwnerRouter::Listener {
  public:
   explicit Coordinator(const Options& options);
   ~Coordinator();
@@ -77,10 +77,12 @@ class Coordinator final : private Operations::Listener,
   bool has_room() const { return operations_.count(Origin::kClient) < limits::kOperations; }
   /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
   /// table, and a command that is not empty. A command of several keys keeps no order with others.
-  void submit(OperationId id, const redis::ReplicatedCommand& command, Now now);
+  void submit(OperationId id, const redis::QuorumCommand& command, Now now);
   /// Starts a guest: a command that was forwarded to this worker as the slot's owner. The command
-  /// ends exactly once, in Output::guests_ended. `seen` is the sender's Output::Forwarded::seen.
-  void on_forward(GuestId id, const redis::ReplicatedCommand& command, base::Term seen, Now now);
+  /// ends exactly once, in Output::forwarded_commands_ended. `seen` is the sender's
+  /// Output::Forwarded::seen.
+  void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
+                  Now now);
 
   /// Handles the outcome of a forward. Ignores an unknown id.
   void on_forward_reply(ForwardId id, End end, std::string_view reply, Now now);
@@ -99,7 +101,7 @@ class Coordinator final : private Operations::Listener,
     servers_.note_release(backend, release);
   }
   /// Records whether this process has contact with its group. Produces no output.
-  void note_in_touch(bool is_in_touch) { context_.set_in_touch(is_in_touch); }
+  void note_has_leader(bool has_leader) { context_.set_has_leader(has_leader); }
   /// Changes Options::sweep_rate. Produces no output.
   void set_sweep_rate(uint32_t rate) { context_.set_sweep_rate(rate); }
 
@@ -107,10 +109,10 @@ class Coordinator final : private Operations::Listener,
   /// Returns the time at which on_time() is due, or kNever.
   base::Instant next_deadline() const;
 
-  void set_duty(Duty duty, Now now);
+  void set_drain_stage(DrainStage drain_stage, Now now);
   /// Returns true if this work has ended wherever this worker gives it up: in the released slots
   /// (Slot::is_released), and as far as the duty demands. The next owner may then begin.
-  bool is_at_rest(Work work) const { return handover_.is_at_rest(work); }
+  bool is_quiescent(OwnerWork work) const { return handover_.is_quiescent(work); }
   /// Returns true if this worker owns no slot and has no operation in progress.
   bool is_idle() const;
 
@@ -140,28 +142,28 @@ class Coordinator final : private Operations::Listener,
   // Ownership and routing. These parts reach the parts below only through their listeners.
   Operations operations_;
   Timers timers_;
-  Requests requests_;
+  AcceptorRequests requests_;
   Servers servers_;
   Peers peers_;
-  Slots slots_;
-  Handover handover_;
-  Router router_;
+  SlotOwnership slots_;
+  SlotHandover handover_;
+  OwnerRouter router_;
 
   // Commands of several keys. Their steps are operations like all others.
-  Transactions transactions_;
+  TwoPhaseCommit transactions_;
 
   // The condition of the replicas.
   SweepSchedule schedule_;
-  SweepLedger ledger_;
-  CopyWatch copy_watch_;
-  Suspects suspects_;
-  Screener screener_;
-  Scanner scanner_;
+  SweepState sweep_state_;
+  CopyErrorTracker copy_errors_;
+  SuspectServers suspects_;
+  ReplyValidator validator_;
+  SweepScanner scanner_;
   Tombstones tombstones_;
 
   // The steps of an operation. They pass the operation to each other (executor.h).
   DirectReader direct_reader_;
-  Copier copier_;
+  LargeValueCopier copier_;
   ProposalSender sender_;
   Repairer repairer_;
   Proposer proposer_;
@@ -173,7 +175,7 @@ class Coordinator final : private Operations::Listener,
   // The parts that turn time and answers into steps.
   Sweeper sweeper_;
   Scheduler scheduler_;
-  Dispatcher dispatcher_;
+  AnswerDispatcher dispatcher_;
 };
 
 }  // namespace quorate::quorum

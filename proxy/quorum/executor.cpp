@@ -7,13 +7,13 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/owner_reader.h"
-#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/repairer.h"
-#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/replica_set.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/transactions/lock_waits.h"
@@ -22,9 +22,10 @@
 namespace quorate::quorum {
 
 Executor::Executor(const Context& context, Output& output, Counters& counters,
-                   Operations& operations, const Servers& servers, Slots& slots, Router& router,
-                   SweepLedger& ledger, CopyWatch& copy_watch, Repairer& repairer,
-                   Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits)
+                   Operations& operations, const Servers& servers, SlotOwnership& slots,
+                   OwnerRouter& router, SweepState& sweep_state, CopyErrorTracker& copy_errors,
+                   Repairer& repairer, Proposer& proposer, OwnerReader& owner_reader,
+                   LockWaits& lock_waits)
     : context_(context),
       output_(output),
       counters_(counters),
@@ -32,8 +33,8 @@ Executor::Executor(const Context& context, Output& output, Counters& counters,
       servers_(servers),
       slots_(slots),
       router_(router),
-      ledger_(ledger),
-      copy_watch_(copy_watch),
+      sweep_state_(sweep_state),
+      copy_errors_(copy_errors),
       repairer_(repairer),
       proposer_(proposer),
       owner_reader_(owner_reader),
@@ -42,14 +43,14 @@ Executor::Executor(const Context& context, Output& output, Counters& counters,
 void Executor::start(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   operation.attempt = {.term = slots_[slot].term};
-  if (operation.command.is_read()) return owner_reader_.touch(operation);
+  if (operation.command.is_read()) return owner_reader_.start(operation);
   if (!is_base_cached(operation) &&
       (operation.command.needs_base() || may_be_locked(*operation.key))) {
-    return owner_reader_.touch(operation);
+    return owner_reader_.start(operation);
   }
   // Read first if the quorum seems lost: the write then fails for certain instead of ending
   // unknown.
-  if (servers_.seems_without_quorum(slot)) return owner_reader_.touch(operation);
+  if (servers_.seems_without_quorum(slot)) return owner_reader_.start(operation);
   make_plan(operation);
 }
 
@@ -87,15 +88,15 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
   operation.attempt.is_plan_made = true;
   switch (operation.plan.kind) {
     case redis::Plan::Kind::kReply:
-      if (!operation.attempt.has_touched && !mutated(Mutation::kReplyWithoutConfirmation)) {
+      if (!operation.attempt.has_owner_read && !mutated(Mutation::kReplyWithoutConfirmation)) {
         operation.attempt.is_plan_made = false;
-        return owner_reader_.touch(operation);
+        return owner_reader_.start(operation);
       }
       if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
       operation.reply.assign(operation.plan.reply);
       if (!operation.caller.is_answered) operations_.succeed(operation);
       return operations_.finish(operation);
-    case redis::Plan::Kind::kRead: return owner_reader_.touch(operation);
+    case redis::Plan::Kind::kRead: return owner_reader_.start(operation);
     case redis::Plan::Kind::kFull:
       operation.state.form = operation.plan.form;
       operation.state.type = operation.plan.type;
@@ -111,7 +112,7 @@ void Executor::make_plan(Operation& operation, std::string_view read_reply) {
 void Executor::on_chosen(Operation& operation) {
   const Proposal& proposal = operation.proposal;
   Key& key = *operation.key;
-  if (operation.attempt.damage.is_loss) copy_watch_.note_lost_key(key.name);
+  if (operation.attempt.damage.is_loss) copy_errors_.note_lost_key(key.name);
   operation.attempt.damage = {};
   operation.result.version = proposal.version;
   if (operation.result.present()) absent_keys_.note_made(key.hash);
@@ -124,16 +125,16 @@ void Executor::on_chosen(Operation& operation) {
   } else {
     key.is_known = false;
   }
-  const PlaceMask lagging = operation.behind();
+  const ReplicaMask lagging = operation.behind();
   if (operation.is_sweep()) return repairer_.start(operation, lagging);
   if (proposal.purpose != Purpose::kClient) {
     if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
     if (operation.caller.is_answered) return operations_.finish(operation);
     if (slots_.is_term_over(operation)) return give_up(operation);
-    operation.attempt.has_touched = true;
+    operation.attempt.has_owner_read = true;
     if (operation.command.is_read()) {
-      ledger_.note_missed(key.slot, lagging);
-      return owner_reader_.touch(operation);
+      sweep_state_.note_missed(key.slot, lagging);
+      return owner_reader_.start(operation);
     }
     operation.attempt.is_plan_made = false;
     return make_plan(operation);
@@ -141,7 +142,7 @@ void Executor::on_chosen(Operation& operation) {
   ++counters_.writes;
   if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
   if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
-  if (!slots_.is_term_over(operation)) ledger_.note_write(operation);
+  if (!slots_.is_term_over(operation)) sweep_state_.note_write(operation);
   if (!operation.caller.is_answered) {
     if (proposal.has_reply) {
       operations_.succeed(operation);
@@ -156,7 +157,7 @@ void Executor::on_chosen(Operation& operation) {
 void Executor::restart(Operation& operation) {
   abandon_withdrawal(operation);
   const bool is_wanted = !operation.caller.is_answered || operation.is_sweep();
-  if (operation.attempt.damage.torn != 0 && is_wanted) return touch_torn(operation);
+  if (operation.attempt.damage.torn != 0 && is_wanted) return read_torn_key(operation);
   operation.key->is_known = false;
   if (operation.caller.is_answered) return operations_.finish(operation);
   operation.proposal.has_reply = false;
@@ -175,9 +176,9 @@ void Executor::give_up(Operation& operation) {
   operations_.finish(operation);
 }
 
-void Executor::withdraw(Operation& operation, PlaceMask full) {
+void Executor::withdraw(Operation& operation, ReplicaMask full) {
   operation.key->is_known = false;
-  ledger_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
+  sweep_state_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
   // A replica may have the command's result, so the command must not run again.
   if (operation.proposal.purpose == Purpose::kClient) {
     operation.attempt.is_withdrawing_command = true;
@@ -190,7 +191,7 @@ void Executor::withdraw(Operation& operation, PlaceMask full) {
 
 void Executor::on_withdrawn(Operation& operation) {
   if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
-  ledger_.note_missed(operation.key->slot, operation.behind());
+  sweep_state_.note_missed(operation.key->slot, operation.behind());
   operations_.finish(operation);
 }
 
@@ -221,11 +222,11 @@ bool Executor::may_be_locked(const Key& key) const {
          !mutated(Mutation::kBlindWriteIgnoresLocks);
 }
 
-void Executor::touch_torn(Operation& operation) {
+void Executor::read_torn_key(Operation& operation) {
   operation.key->is_known = false;
   operation.proposal.has_reply = operation.attempt.is_plan_made = false;
   operation.attempt.damage.is_suspected = true;
-  owner_reader_.touch(operation);
+  owner_reader_.start(operation);
 }
 
 }  // namespace quorate::quorum

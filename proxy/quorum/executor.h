@@ -14,23 +14,23 @@
 
 namespace quorate::quorum {
 
-class CopyWatch;
+class CopyErrorTracker;
 class LockWaits;
 class Operations;
 class OwnerReader;
 class Proposer;
 class Repairer;
-class Router;
+class OwnerRouter;
 class Servers;
-class Slots;
-class SweepLedger;
+class SlotOwnership;
+class SweepState;
 
 class Executor {
  public:
   Executor(const Context& context, Output& output, Counters& counters, Operations& operations,
-           const Servers& servers, Slots& slots, Router& router, SweepLedger& ledger,
-           CopyWatch& copy_watch, Repairer& repairer, Proposer& proposer, OwnerReader& owner_reader,
-           LockWaits& lock_waits);
+           const Servers& servers, SlotOwnership& slots, OwnerRouter& router,
+           SweepState& sweep_state, CopyErrorTracker& copy_errors, Repairer& repairer,
+           Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits);
 
   /// REQUIRES: the operation is first in its key's queue, and this worker owns the slot.
   void start(Operation& operation);
@@ -46,7 +46,7 @@ class Executor {
   /// Ends a proposal whose term is over. Retries the command only if it was certainly not applied.
   void give_up(Operation& operation);
   /// Withdraws a proposal that the replicas `full`, a quorum, can never accept.
-  void withdraw(Operation& operation, PlaceMask full);
+  void withdraw(Operation& operation, ReplicaMask full);
   /// Routes the operation again after its term has ended, or after a read without a result.
   void reroute(Operation& operation);
 
@@ -56,17 +56,17 @@ class Executor {
   /// Answers the caller if the withdrawal of its write has begun, but will not succeed.
   void abandon_withdrawal(Operation& operation);
   bool may_be_locked(const Key& key) const;
-  void touch_torn(Operation& operation);
+  void read_torn_key(Operation& operation);
 
   const Context& context_;
   Output& output_;
   Counters& counters_;
   Operations& operations_;
   const Servers& servers_;
-  Slots& slots_;
-  Router& router_;
-  SweepLedger& ledger_;
-  CopyWatch& copy_watch_;
+  SlotOwnership& slots_;
+  OwnerRouter& router_;
+  SweepState& sweep_state_;
+  CopyErrorTracker& copy_errors_;
   Repairer& repairer_;
   Proposer& proposer_;
   OwnerReader& owner_reader_;

@@ -68,7 +68,7 @@ void KeyTable::rest(Key& key) {
   if (oldest_ == nullptr) oldest_ = &key;
   ++idle_;
   idle_bytes_ += bytes_of(key);
-  while (idle_ > remembered_ || idle_bytes_ > most_bytes_) {
+  while (idle_ > remembered_ || idle_bytes_ > max_bytes_) {
     Key& victim = *oldest_;
     unlink_idle(victim);
     remove(victim);

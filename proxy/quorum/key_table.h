@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/operation.h"
 
 namespace quorate::quorum {
@@ -43,8 +43,8 @@ struct Key {
 class KeyTable {
  public:
   /// The table keeps at most `remembered` idle keys, which take at most `most_bytes`.
-  explicit KeyTable(uint32_t remembered, size_t most_bytes = SIZE_MAX)
-      : remembered_(remembered), most_bytes_(most_bytes), buckets_(1024) {}
+  explicit KeyTable(uint32_t remembered, size_t max_bytes = SIZE_MAX)
+      : remembered_(remembered), max_bytes_(max_bytes), buckets_(1024) {}
 
   /// Returns the key, which is created or taken out of the LRU list if necessary.
   Key& use(std::string_view name, uint64_t hash, uint16_t slot);
@@ -62,7 +62,7 @@ class KeyTable {
   void grow();
 
   const uint32_t remembered_;
-  const size_t most_bytes_;
+  const size_t max_bytes_;
   std::vector<Key*> buckets_;
   std::vector<std::unique_ptr<Key>> memory_;
   Key* free_ = nullptr;

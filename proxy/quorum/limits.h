@@ -30,7 +30,7 @@ inline constexpr uint32_t kLargestBackoffShift = 5;
 /// clients' commands would otherwise wait behind thousands of installs, on every server.
 inline constexpr size_t kInstallsAtOnce = 32;
 /// After this time the next installs begin, even if the running ones are stuck.
-inline constexpr base::Duration kInstallPatience = std::chrono::milliseconds(100);
+inline constexpr base::Duration kInstallTimeout = std::chrono::milliseconds(100);
 /// From this bump on, the owner asks for a new configuration, so that bumps never overflow.
 inline constexpr uint16_t kBumpsUsedUp = 65'000;
 
@@ -44,11 +44,11 @@ inline constexpr base::Duration kRetryDelay = std::chrono::milliseconds(20);
 /// The pause before a forward, which may be large, is retried on a connection that was full.
 inline constexpr base::Duration kNoRoomDelay = std::chrono::milliseconds(100);
 /// An owner that the group has not recorded repeats its wish after this time.
-inline constexpr base::Duration kWishAgain = std::chrono::seconds(2);
+inline constexpr base::Duration kSlotRequestRetry = std::chrono::seconds(2);
 /// The shortest pause between two offers of a slot whose owner reaches no quorum. The pause doubles
-/// after each failed offer, at most kLargestWishShift times.
-inline constexpr base::Duration kWishAwayPause = std::chrono::seconds(30);
-inline constexpr uint32_t kLargestWishShift = 2;
+/// after each failed offer, at most kLargestOfferShift times.
+inline constexpr base::Duration kOfferPause = std::chrono::seconds(30);
+inline constexpr uint32_t kLargestOfferShift = 2;
 /// The longest time for which an owner keeps a released slot, to finish its operations there.
 inline constexpr base::Duration kReleaseTime = std::chrono::seconds(2);
 /// A replica that lost a request is asked last for this time.
@@ -57,7 +57,7 @@ inline constexpr base::Duration kAvoidDelay = std::chrono::milliseconds(500);
 inline constexpr base::Duration kUnreachableDelay = std::chrono::milliseconds(1000);
 /// The retries of a stuck proposal before the owner raises its own term. The owner does so only if
 /// no client waits for the proposal and a quorum answers.
-inline constexpr uint32_t kAttemptsBeforeSelfBump = 2;
+inline constexpr uint32_t kAttemptsBeforeTermBump = 2;
 
 /// The approximate size of one part of a large value, in bytes of server memory. A part blocks
 /// a server for a few milliseconds at most.
@@ -74,7 +74,7 @@ inline constexpr uint32_t kCopiesGivenUp = 3;
 
 /// The number of record keys, and so the most transactions that run at a time. It is part of the
 /// format: an id names its lane modulo this number.
-inline constexpr uint16_t kLanes = 256;
+inline constexpr uint16_t kRecordKeys = 256;
 /// No further transaction begins once the running ones have this many arguments together.
 inline constexpr size_t kTransactionWeight = 32'768;
 /// The most bytes of replies that one transaction collects; less if memory is limited.
@@ -82,12 +82,12 @@ inline constexpr size_t kTransactionReplyBytes = size_t{512} << 20;
 /// A value that RENAME has read is held about so many times on its way to the record.
 inline constexpr size_t kCopiesOfMovedValue = 8;
 /// An attempt is given up if none of its steps ends for this time. The time doubles with each
-/// attempt, at most kLargestPatienceShift times.
-inline constexpr base::Duration kLockPatience = std::chrono::milliseconds(200);
-inline constexpr uint32_t kLargestPatienceShift = 3;
+/// attempt, at most kLargestTimeoutShift times.
+inline constexpr base::Duration kLockTimeout = std::chrono::milliseconds(200);
+inline constexpr uint32_t kLargestTimeoutShift = 3;
 /// Steps that end locks have this many further places among the guests, whose commands may be
 /// waiting for these very steps.
-inline constexpr uint32_t kGuestsThatEndLocks = 32'768;
+inline constexpr uint32_t kForwardedLockSteps = 32'768;
 /// The operator is told of a confirm that has been failing for this long.
 inline constexpr base::Duration kConfirmAlarmDelay = std::chrono::seconds(2);
 /// The longest pause between two questions about one lock.
@@ -122,7 +122,7 @@ inline constexpr uint8_t kFailedCopies = 2;
 /// A server is left out of the pass after this many failed scans in a row.
 inline constexpr uint8_t kScanFailures = 3;
 /// A check waits this long for a replica's answer.
-inline constexpr base::Duration kSweepPatience = std::chrono::milliseconds(250);
+inline constexpr base::Duration kSweepTimeout = std::chrono::milliseconds(250);
 /// The first pause between passes while slots move or have never been swept.
 inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
 /// The default pause before other passes. The pause grows while a replica stays incomplete.

@@ -18,24 +18,24 @@ enum class Mutation : uint8_t {
   kFailedThoughAccepted,
   kReplyWithoutConfirmation,
   kErrorFromOne,
-  kReplyFromAnyMember,
+  kReplyFromAnyReplica,
   kWithdrawThoughMissing,
   kResultOfLostAnswer,
   // Owners.
-  kKeepCache,      // M8
-  kFirstTouchAny,  // M11
-  kFirstTouchWithoutTerm,
-  kSelfBumpWithoutTerm,
-  kSkipInstallOfNewMembers,
-  kForgetSettlement,
+  kKeepCache,     // M8
+  kOwnerReadAny,  // M11
+  kOwnerReadWithoutTerm,
+  kBumpWithoutTerm,
+  kSkipInstallOfNewReplicas,
+  kSkipReconciliation,
   kServeExpired,
   kExpireWithoutCommit,
-  kLeaveVacant,
-  kSkipPatrol,
+  kLeaveUnheld,
+  kSkipOwnershipCheck,
   // One bad server.
   kBelieveAnyFence,
   kBelieveAnyVersion,
-  kDeleteOnOneWord,
+  kTrustOneReplica,
   // Reads.
   kMaximumOfMajority,  // M4
   kReadOne,
@@ -50,35 +50,35 @@ enum class Mutation : uint8_t {
   // Joint phases.
   kSkipJoint,  // M24
   // Sweeps.
-  kSkipSweep,           // M20
-  kFloorThoughLacking,  // M5
-  kForgetWithoutFloor,  // M10
-  kFloorBeforeDrained,  // M12: an open proposal may be below the floor
+  kSkipSweep,               // M20
+  kWatermarkThoughLacking,  // M5
+  kDropWithoutWatermark,    // M10
+  kWatermarkBeforeDrained,  // M12: an open proposal may be below the floor
   kEndMoveBeforeComplete,
   // Transactions.
   kCommitUnderAnyTerm,
-  kSettleWithoutWriting,
-  kSettleWithoutRenewal,
-  kOutcomeBeforeSettling,
-  kOutcomeByDeposedHome,
+  kRecoverWithoutWriting,
+  kRecoverWithoutRenewal,
+  kOutcomeBeforeRecovery,
+  kOutcomeByFormerCoordinator,
   kEndAnyLock,
   kReconcileDropsLock,
   kLockTakenForGranted,
   kUnknownCommitIsFailed,
   kReleaseBeforeConfirmed,
   kReadIgnoresLock,
-  kLookIgnoresLock,
+  kReadStepIgnoresLock,
   kBreakLockWithoutAsking,
   kBlindWriteIgnoresLocks,
   kLockedNamesNotKept,
   kInstallIgnoresLockedNames,
-  kNoSecondLook,
-  kSecondLookNotCompared,
+  kNoSecondRead,
+  kSecondReadNotCompared,
   kExpireLockedKey,
   kStepsWaitInQueue,
   kPublishBeforeCommit,
   // The acceptor (in the simulator's model).
-  kNoFloorCheck,        // M2
+  kNoFenceCheck,        // M2
   kNoBaseCheck,         // M3
   kNoHighWater,         // M6
   kNoIncarnationCheck,  // M22

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <string>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/assert.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/proposal.h"
@@ -29,14 +29,14 @@ struct OperationRef {
 
 enum class Origin : uint8_t {
   kClient,
-  kGuest,  ///< another worker or proxy has forwarded the command
-  kSweep,  ///< a sweep checks the key; no client waits for a reply
-  kStep,   ///< a transaction of this worker needs the step (transactions/steps.h)
+  kForwarded,  ///< another worker or proxy has forwarded the command
+  kSweep,      ///< a sweep checks the key; no client waits for a reply
+  kStep,       ///< a transaction of this worker needs the step (transactions/steps.h)
 };
 
 struct Operation {
   struct Caller {
-    uint64_t id = 0;  ///< an OperationId, a GuestId or a Ticket
+    uint64_t id = 0;  ///< an OperationId, a ForwardedCommandId or a StepTag
     Origin origin = Origin::kClient;
     bool is_answered = false;
   };
@@ -48,14 +48,14 @@ struct Operation {
   };
   /// Findings about torn copies of the key (reconciler.h).
   struct Damage {
-    PlaceMask torn = 0;         ///< replicas that have answered TORN to a proposal
+    ReplicaMask torn = 0;       ///< replicas that have answered TORN to a proposal
     bool is_suspected = false;  ///< the key is reconciled even if the metas agree
     bool is_loss = false;       ///< the proposal gives up the newest value
   };
   /// The owner's attempt to execute the command under one term.
   struct Attempt {
     base::Term term;
-    bool has_touched = false;             ///< a quorum has confirmed the key's state
+    bool has_owner_read = false;          ///< a quorum has confirmed the key's state
     bool is_plan_made = false;            ///< `plan` fits the current base state
     bool has_withdrawn = false;           ///< a withdrawal has begun (proposer.h)
     bool is_withdrawing_command = false;  ///< so a minority may hold the command's own write
@@ -65,7 +65,7 @@ struct Operation {
   struct Check {
     uint8_t rounds = 0;         ///< attempts to write the state again
     uint8_t failed_copies = 0;  ///< errors that servers have returned
-    PlaceMask in_sync = 0;      ///< the result: replicas that have the newest state
+    ReplicaMask in_sync = 0;    ///< the result: replicas that have the newest state
   };
 
   // Operations maintains these fields.
@@ -92,9 +92,9 @@ struct Operation {
 
   // These buffers keep their memory. A stage fills a buffer before it reads the buffer.
   ReplicaSet set;
-  std::array<Vote, kMaxPlaces> votes;
-  std::array<redis::Mark, kMaxPlaces> marks;  ///< see Vote::has_mark
-  redis::ReplicatedCommand command;
+  std::array<Vote, kMaxSetSize> votes;
+  std::array<redis::Mark, kMaxSetSize> marks;  ///< see Vote::has_mark
+  redis::QuorumCommand command;
   redis::Plan plan;
   StateCopy state;
   EffectsCopy effects;
@@ -103,7 +103,7 @@ struct Operation {
   std::string refusal;  ///< a server's error, without the leading '-'
   std::string reply;
 
-  void begin(Origin origin, uint64_t id, const redis::ReplicatedCommand& new_command) {
+  void begin(Origin origin, uint64_t id, const redis::QuorumCommand& new_command) {
     enter<Queued>();
     caller = {id, origin};
     direct = {};
@@ -130,38 +130,38 @@ struct Operation {
     ASSERT(is<Stage>());
     return std::get<Stage>(stage);
   }
-  ReadRound& round() { return is<Reading>() ? as<Reading>().round : as<Touching>().round; }
+  ReadRound& round() { return is<Reading>() ? as<Reading>().round : as<OwnerReading>().round; }
   Fetch& fetch() { return is<Proposing>() ? as<Proposing>().fetch : as<Repairing>().fetch; }
 
   OperationRef ref() const { return {index, generation}; }
   bool is_sweep() const { return caller.origin == Origin::kSweep; }
 
   /// Returns the transaction whose lock the replica has reported, or nullptr.
-  const redis::TransactionId* holder_at(uint8_t place) const {
-    return votes[place].has_mark && marks[place].is_lock() ? &marks[place].holder : nullptr;
+  const redis::TransactionId* holder_at(uint8_t replica) const {
+    return votes[replica].has_mark && marks[replica].is_lock() ? &marks[replica].holder : nullptr;
   }
 
-  PlaceMask voted(Vote::Kind kind) const {
+  ReplicaMask voted(Vote::Kind kind) const {
     unsigned mask = 0;
     for (uint8_t i = 0; i < set.count; ++i) {
       if (votes[i].kind == kind) mask |= 1u << i;
     }
-    return static_cast<PlaceMask>(mask);
+    return static_cast<ReplicaMask>(mask);
   }
-  PlaceMask outstanding() const {
+  ReplicaMask outstanding() const {
     unsigned mask = 0;
     for (uint8_t i = 0; i < set.count; ++i) {
       if (votes[i].is_outstanding) mask |= 1u << i;
     }
-    return static_cast<PlaceMask>(mask);
+    return static_cast<ReplicaMask>(mask);
   }
   /// Returns the replicas that need the whole state or a new version before they can accept.
-  PlaceMask behind() const {
-    return static_cast<PlaceMask>(voted(Vote::Kind::kLagging) | voted(Vote::Kind::kOutran));
+  ReplicaMask behind() const {
+    return static_cast<ReplicaMask>(voted(Vote::Kind::kLagging) | voted(Vote::Kind::kOutran));
   }
   /// Returns the replicas that have the proposed state and may still be asked for it.
-  PlaceMask untried_sources() {
-    return static_cast<PlaceMask>(voted(Vote::Kind::kAccepted) & ~fetch().tried);
+  ReplicaMask untried_sources() {
+    return static_cast<ReplicaMask>(voted(Vote::Kind::kAccepted) & ~fetch().tried);
   }
 };
 

@@ -40,7 +40,7 @@ Operations::Operations(const Context& context, Output& output, Counters& counter
       listener_(listener),
       executing_(cluster::kSlots) {}
 
-Operation& Operations::add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command) {
+Operation& Operations::add(Origin origin, uint64_t id, const redis::QuorumCommand& command) {
   if (free_.empty()) {
     pool_.push_back(std::make_unique<Operation>());
     pool_.back()->index = static_cast<uint32_t>(pool_.size() - 1);
@@ -97,7 +97,8 @@ void Operations::answer(Operation& operation, End end) {
   if (operation.caller.origin == Origin::kClient) {
     output_.ended.push_back({OperationId{operation.caller.id}, end, reply});
   } else {
-    output_.guests_ended.push_back({GuestId{operation.caller.id}, end, reply});
+    output_.forwarded_commands_ended.push_back(
+        {ForwardedCommandId{operation.caller.id}, end, reply});
   }
 }
 
@@ -140,9 +141,9 @@ void Operations::recycle() {
   for (const uint32_t index : ended_) {
     Operation& operation = *pool_[index];
     value_bytes_ -= std::exchange(operation.value_bytes, 0);
-    const size_t most_spare = std::min(limits::kSpareBytes, context_.options().cache_bytes);
-    const size_t most = spare_bytes_ < most_spare ? limits::kWarmBytes : limits::kSmallBufferBytes;
-    if (operation.command_room > most) {
+    const size_t max_spare = std::min(limits::kSpareBytes, context_.options().cache_bytes);
+    const size_t max = spare_bytes_ < max_spare ? limits::kWarmBytes : limits::kSmallBufferBytes;
+    if (operation.command_room > max) {
       base::release(operation.command);
       operation.command_room = 0;
     }
@@ -151,7 +152,7 @@ void Operations::recycle() {
          {&operation.state.payload, &operation.read_reply, &operation.reply,
           &operation.plan.payload, &operation.plan.arguments, &operation.plan.reply,
           &operation.plan.messages, &operation.effects.bulks}) {
-      if (text->capacity() > most) base::release(*text);
+      if (text->capacity() > max) base::release(*text);
       operation.spare_bytes += text->capacity();
     }
     spare_bytes_ += operation.spare_bytes;
@@ -179,8 +180,8 @@ void Operations::join_queue(Operation& step) {
   step.enter<Inconclusive>();
   step.key = &key;
   key.may_have_steps = true;
-  Operation*& place = key.first == key.unstarted ? key.first : key.first->next;
-  step.next = std::exchange(place, &step);
+  Operation*& replica = key.first == key.unstarted ? key.first : key.first->next;
+  step.next = std::exchange(replica, &step);
   if (step.next == nullptr) key.last = &step;
   wake(key);
 }

@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
@@ -43,7 +43,7 @@ class Operations {
   Operations(const Context& context, Output& output, Counters& counters, Listener& listener);
 
   /// Returns a new operation, which is last in the queue of its key.
-  Operation& add(Origin origin, uint64_t id, const redis::ReplicatedCommand& command);
+  Operation& add(Origin origin, uint64_t id, const redis::QuorumCommand& command);
   /// Returns nullptr if the operation has ended.
   Operation* find(OperationRef ref);
   /// Returns false if an answer with a value of `bytes` must count as lost, so that the read is

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "backends/redis/quorum/acceptor.h"
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/repair/copy_problems.h"
@@ -20,8 +20,8 @@
 namespace quorate::quorum {
 
 /// The caller chooses these ids. The coordinator only returns them with the outcome.
-enum class OperationId : uint64_t {};  ///< a client's command
-enum class GuestId : uint64_t {};      ///< a command that another worker or proxy forwarded
+enum class OperationId : uint64_t {};         ///< a client's command
+enum class ForwardedCommandId : uint64_t {};  ///< a command that another worker or proxy forwarded
 /// The coordinator chooses these ids, and never uses an id twice.
 enum class RequestId : uint64_t {};
 enum class ForwardId : uint64_t {};
@@ -64,15 +64,15 @@ struct Output {
     uint16_t slot = 0;
     /// The highest term that the sender has seen in the slot's fences. The owner must know it, too.
     base::Term seen;
-    const redis::ReplicatedCommand* command = nullptr;
+    const redis::QuorumCommand* command = nullptr;
   };
-  struct GuestEnded {
-    GuestId id{};
+  struct ForwardedCommandEnded {
+    ForwardedCommandId id{};
     End end{};
     std::string_view reply;
   };
   /// A request to the group. The only response is a new table. Repeating a wish is harmless.
-  struct Wish {
+  struct SlotRequest {
     enum class Kind : uint8_t {
       kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
       kRaiseConfiguration,  ///< bumps are used up: RaiseSlotConfiguration
@@ -87,21 +87,21 @@ struct Output {
   std::vector<Asked> asked;
   std::vector<Ended> ended;
   std::vector<Forwarded> forwarded;
-  std::vector<GuestEnded> guests_ended;
-  std::vector<Wish> wishes;
+  std::vector<ForwardedCommandEnded> forwarded_commands_ended;
+  std::vector<SlotRequest> slot_requests;
   /// The messages of chosen writes, for redis::take_message(). Each message appears once.
   std::vector<std::string> published;
 
   bool empty() const {
-    return asked.empty() && ended.empty() && forwarded.empty() && guests_ended.empty() &&
-           wishes.empty() && published.empty();
+    return asked.empty() && ended.empty() && forwarded.empty() &&
+           forwarded_commands_ended.empty() && slot_requests.empty() && published.empty();
   }
   void clear() {
     asked.clear();
     ended.clear();
     forwarded.clear();
-    guests_ended.clear();
-    wishes.clear();
+    forwarded_commands_ended.clear();
+    slot_requests.clear();
     published.clear();
   }
 };
@@ -113,18 +113,18 @@ struct Counters {
   uint64_t hedged_reads = 0;        ///< extra requests because a replica was slow
   uint64_t writes = 0;              ///< clients' writes that were chosen
   uint64_t forwards = 0;
-  uint64_t takeovers = 0;      ///< slots activated under a term of this session
-  uint64_t emergencies = 0;    ///< takeovers begun without waiting for the group
-  uint64_t self_bumps = 0;     ///< slots whose term was raised to give up a proposal
-  uint64_t depositions = 0;    ///< slots lost to a higher term
-  uint64_t first_touches = 0;  ///< states read from a majority
-  uint64_t settlements = 0;    ///< states written again because the replicas disagreed
-  uint64_t need_state = 0;     ///< NEEDSTATE or TORN answers to proposals
-  uint64_t old_sequence = 0;   ///< OLD or OLDSEQ answers to proposals
-  uint64_t transfers = 0;      ///< states sent to lagging replicas
-  uint64_t copies = 0;         ///< transfers of large states, in parts
-  uint64_t expiries = 0;       ///< tombstones proposed for expired keys
-  uint64_t lazy_installs = 0;  ///< lagging fences raised after a takeover
+  uint64_t takeovers = 0;        ///< slots activated under a term of this session
+  uint64_t emergencies = 0;      ///< takeovers begun without waiting for the group
+  uint64_t term_bumps = 0;       ///< slots whose term was raised to give up a proposal
+  uint64_t ownership_lost = 0;   ///< slots lost to a higher term
+  uint64_t owner_reads = 0;      ///< states read from a majority
+  uint64_t reconciliations = 0;  ///< states written again because the replicas disagreed
+  uint64_t need_state = 0;       ///< NEEDSTATE or TORN answers to proposals
+  uint64_t old_sequence = 0;     ///< OLD or OLDSEQ answers to proposals
+  uint64_t transfers = 0;        ///< states sent to lagging replicas
+  uint64_t copies = 0;           ///< transfers of large states, in parts
+  uint64_t expiries = 0;         ///< tombstones proposed for expired keys
+  uint64_t lazy_installs = 0;    ///< lagging fences raised after a takeover
   uint64_t unknown_ends = 0;
   uint64_t failed_ends = 0;
   uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
@@ -133,11 +133,11 @@ struct Counters {
   uint64_t recovered_transactions = 0;  ///< records that an earlier term had left
   uint64_t lock_waits = 0;              ///< operations that have met a transaction's lock
   uint64_t sweeps = 0;                  ///< completed passes
-  uint64_t keys_looked_at = 0;          ///< keys that sweeps have checked
-  uint64_t keys_mended = 0;             ///< checked keys written again because a replica differed
+  uint64_t keys_checked = 0;            ///< keys that sweeps have checked
+  uint64_t keys_repaired = 0;           ///< checked keys written again because a replica differed
   uint64_t failed_copies = 0;           ///< errors from servers while a sweep repaired a key
   uint64_t lost_keys = 0;               ///< keys whose newest value had no whole copy
-  uint64_t forgotten = 0;               ///< tombstones dropped, counted per replica
+  uint64_t tombstones_dropped = 0;      ///< tombstones dropped, counted per replica
   uint64_t purged = 0;  ///< keys dropped from servers that no longer hold their slot
 };
 

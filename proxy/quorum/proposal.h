@@ -30,17 +30,17 @@ struct Proposal {
   Kind kind = Kind::kCommand;
   Effects effects = Effects::kNone;
   Purpose purpose = Purpose::kClient;
-  bool is_state_known = false;  ///< Operation::state holds the proposed state
-  bool has_reply = false;       ///< Operation::reply holds the command's result
-  bool is_repeated = false;     ///< replicas may accept the state under an earlier version, too
-  uint8_t attempts = 0;         ///< the number of retries; a repair sets UINT8_MAX
-  PlaceMask run_on = 0;         ///< Plan::kState: replicas that were asked to run the command
-  PlaceMask tried_runners = 0;  ///< the first runner of this and of each earlier proposal
-  PlaceMask copied_to = 0;      ///< replicas that receive the state in parts
-  PlaceMask staged = 0;         ///< replicas that have all parts
-  PlaceMask refused_by = 0;     ///< replicas that refuse all writes; see Operation::refusal
-  uint64_t copy = 0;            ///< the number of the copy that `staged` refers to
-  uint64_t pieces = 0;          ///< the pieces of a dump that this copy has staged, or 0
+  bool is_state_known = false;    ///< Operation::state holds the proposed state
+  bool has_reply = false;         ///< Operation::reply holds the command's result
+  bool is_repeated = false;       ///< replicas may accept the state under an earlier version, too
+  uint8_t attempts = 0;           ///< the number of retries; a repair sets UINT8_MAX
+  ReplicaMask run_on = 0;         ///< Plan::kState: replicas that were asked to run the command
+  ReplicaMask tried_runners = 0;  ///< the first runner of this and of each earlier proposal
+  ReplicaMask copied_to = 0;      ///< replicas that receive the state in parts
+  ReplicaMask staged = 0;         ///< replicas that have all parts
+  ReplicaMask refused_by = 0;     ///< replicas that refuse all writes; see Operation::refusal
+  uint64_t copy = 0;              ///< the number of the copy that `staged` refers to
+  uint64_t pieces = 0;            ///< the pieces of a dump that this copy has staged, or 0
   base::Version version;
   base::Version base;
 };
@@ -58,9 +58,10 @@ struct StateCopy {
   int64_t expires_at_ms = 0;
   std::string recorded;
   std::string payload;
-  uint64_t elements = 0;      ///< kParts: the elements, which stay on the server; 0 for pieces
-  uint64_t memory = 0;        ///< kParts: the approximate size in bytes
-  std::string_view obstacle;  ///< kDump: why the oldest replica cannot read it; a literal, or empty
+  uint64_t elements = 0;  ///< kParts: the elements, which stay on the server; 0 for pieces
+  uint64_t memory = 0;    ///< kParts: the approximate size in bytes
+  std::string_view
+      incompatibility;  ///< kDump: why the oldest replica cannot read it; a literal, or empty
 };
 
 }  // namespace quorate::quorum

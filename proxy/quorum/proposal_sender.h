@@ -18,18 +18,18 @@
 
 namespace quorate::quorum {
 
-class Copier;
-class Requests;
+class LargeValueCopier;
+class AcceptorRequests;
 class Servers;
 
 class ProposalSender {
  public:
-  ProposalSender(const Context& context, Counters& counters, Requests& requests, Servers& servers,
-                 Copier& copier);
+  ProposalSender(const Context& context, Counters& counters, AcceptorRequests& requests,
+                 Servers& servers, LargeValueCopier& copier);
 
-  void send(Operation& operation, uint8_t place);
+  void send(Operation& operation, uint8_t replica);
   /// Sends the whole state to lagging replicas. REQUIRES: the state is known.
-  void transfer(Operation& operation, PlaceMask lagging);
+  void transfer(Operation& operation, ReplicaMask lagging);
 
   /// Returns true if the planned command gives the same result on every replica.
   bool may_run_on_all(const Operation& operation) const;
@@ -37,7 +37,7 @@ class ProposalSender {
   void run_on_one(Operation& operation);
   /// Stores the state or the effects, if the runner's answer has brought them. Replicas on which
   /// the command has failed now lag.
-  void store_result(Operation& operation, uint8_t place, const acceptor::Answer& answer);
+  void store_result(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
   /// Sends the stored effects to the replicas that wait for the runner.
   void spread_effects(Operation& operation);
   /// Returns true if the command, which no replica has run so far, was sent to one more replica. A
@@ -46,27 +46,27 @@ class ProposalSender {
   bool run_elsewhere(Operation& operation);
 
   /// Asks one of the replicas in `from` for the proposed state.
-  void fetch(Operation& operation, PlaceMask from);
+  void fetch(Operation& operation, ReplicaMask from);
   /// Returns false if the answer to fetch() has no state. Otherwise stores the state.
-  bool store_fetched(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  bool store_fetched(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
 
  private:
-  void send_effects(Operation& operation, uint8_t place);
+  void send_effects(Operation& operation, uint8_t replica);
   void store_state(Operation& operation, uint8_t source, const acceptor::Answer& answer);
   /// Returns the size of the largest state that is not split into parts.
   uint64_t largest_whole() const;
   /// Returns the replica that runs a command for all, or -1 if the set is empty. Prefers replicas
   /// that answer, then untried replicas, then old releases, which cannot read newer dumps.
   int runner_of(const Operation& operation);
-  uint8_t source_of(const Operation& operation, PlaceMask holders) const;
+  uint8_t source_of(const Operation& operation, ReplicaMask holders) const;
   /// Rewrites the dump that came from `source` if another replica runs an older release.
   void fit_state_to_replicas(Operation& operation, uint8_t source) const;
 
   const Context& context_;
   Counters& counters_;
-  Requests& requests_;
+  AcceptorRequests& requests_;
   Servers& servers_;
-  Copier& copier_;
+  LargeValueCopier& copier_;
 };
 
 }  // namespace quorate::quorum

@@ -12,7 +12,7 @@
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposal_sender.h"
 #include "proxy/quorum/repair/repairer.h"
 #include "proxy/quorum/timers.h"
@@ -28,13 +28,13 @@ bool is_lasting(acceptor::Nack nack) {
 }
 
 /// Returns the replicas that have refused the proposal for lack of memory.
-PlaceMask full_replicas(const Operation& operation) {
+ReplicaMask full_replicas(const Operation& operation) {
   if (!operation.refusal.starts_with("OOM")) return 0;
   return operation.proposal.refused_by & operation.voted(Vote::Kind::kRefused);
 }
 
 /// Returns a quorum of full replicas that no request of this proposal can still reach, or 0.
-PlaceMask full_quorum(const Operation& operation) {
+ReplicaMask full_quorum(const Operation& operation) {
   const Proposal& proposal = operation.proposal;
   if (proposal.is_repeated || proposal.copied_to != 0 || operation.attempt.damage.torn != 0)
     return 0;
@@ -44,8 +44,9 @@ PlaceMask full_quorum(const Operation& operation) {
       full &= ~(1u << i);
     }
   }
-  return operation.set.is_read_quorum(static_cast<PlaceMask>(full)) ? static_cast<PlaceMask>(full)
-                                                                    : 0;
+  return operation.set.is_read_quorum(static_cast<ReplicaMask>(full))
+             ? static_cast<ReplicaMask>(full)
+             : 0;
 }
 
 /// Returns false if the proposal only repeats an earlier state under a new version. The answers
@@ -85,7 +86,7 @@ std::string as_one_line(std::string_view error) {
 }  // namespace
 
 Proposer::Proposer(const Context& context, Counters& counters, Operations& operations,
-                   Timers& timers, Slots& slots, ProposalSender& sender, Repairer& repairer,
+                   Timers& timers, SlotOwnership& slots, ProposalSender& sender, Repairer& repairer,
                    Executor& executor)
     : context_(context),
       counters_(counters),
@@ -116,7 +117,7 @@ void Proposer::propose_full(Operation& operation, Purpose purpose) {
   judge(operation);
 }
 
-void Proposer::propose_renewal(Operation& operation, const base::Version& base, PlaceMask behind,
+void Proposer::propose_renewal(Operation& operation, const base::Version& base, ReplicaMask behind,
                                Purpose purpose) {
   Proposal& proposal = operation.proposal;
   proposal.kind = Proposal::Kind::kRenewal;
@@ -155,16 +156,16 @@ void Proposer::propose_delta(Operation& operation) {
 void Proposer::propose_state(Operation& operation, Purpose purpose) {
   Proposal& proposal = operation.proposal;
   if (operation.state.form != acceptor::Form::kParts) return propose_full(operation, purpose);
-  const PlaceMask behind = operation.behind();
-  const PlaceMask staged = proposal.staged;
+  const ReplicaMask behind = operation.behind();
+  const ReplicaMask staged = proposal.staged;
   propose_renewal(operation, proposal.version, behind, purpose);
   proposal.staged = staged;  // the state is unchanged, so the staged parts stay valid
 }
 
-void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer,
+void Proposer::on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer,
                          bool certainly_not_sent) {
   Proposal& proposal = operation.proposal;
-  Vote& vote = operation.votes[place];
+  Vote& vote = operation.votes[replica];
   vote.is_outstanding = false;
   if (answer == nullptr) {
     vote.kind = certainly_not_sent ? Vote::Kind::kUnsent : Vote::Kind::kMissing;
@@ -173,16 +174,16 @@ void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::An
   } else {
     switch (answer->kind) {
       case acceptor::AnswerKind::kOk:
-      case acceptor::AnswerKind::kDuplicate: on_accepted(operation, place, *answer); break;
+      case acceptor::AnswerKind::kDuplicate: on_accepted(operation, replica, *answer); break;
       case acceptor::AnswerKind::kNeedState:
       case acceptor::AnswerKind::kTorn: {
         ++counters_.need_state;
         // An incomplete copy counts as refused, so that it restarts only after the retry delay.
-        const bool was_staged = (proposal.staged & 1u << place) != 0;
-        proposal.staged = static_cast<PlaceMask>(proposal.staged & ~(1u << place));
+        const bool was_staged = (proposal.staged & 1u << replica) != 0;
+        proposal.staged = static_cast<ReplicaMask>(proposal.staged & ~(1u << replica));
         vote.kind = was_staged ? Vote::Kind::kRefused : Vote::Kind::kLagging;
         if (answer->kind == acceptor::AnswerKind::kTorn && !was_staged) {
-          operation.attempt.damage.torn |= bit_of(place);
+          operation.attempt.damage.torn |= bit_of(replica);
         }
         break;
       }
@@ -198,12 +199,12 @@ void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::An
         }
         break;
       case acceptor::AnswerKind::kStale:
-        if (slots_.on_stale(operation, place, answer->floor)) return;
+        if (slots_.on_stale(operation, replica, answer->fence_term)) return;
         break;
       case acceptor::AnswerKind::kNack:
         vote.kind = Vote::Kind::kRefused;
         if (!is_lasting(answer->nack)) break;
-        proposal.refused_by |= bit_of(place);
+        proposal.refused_by |= bit_of(replica);
         operation.refusal = as_one_line(answer->reply);
         break;
       default: vote.kind = Vote::Kind::kRefused; break;
@@ -212,9 +213,9 @@ void Proposer::on_answer(Operation& operation, uint8_t place, const acceptor::An
   judge(operation);
 }
 
-void Proposer::on_fetch_answer(Operation& operation, uint8_t place,
+void Proposer::on_fetch_answer(Operation& operation, uint8_t replica,
                                const acceptor::Answer* answer) {
-  const bool has_state = sender_.store_fetched(operation, place, answer);
+  const bool has_state = sender_.store_fetched(operation, replica, answer);
   if (!has_state && operation.is<Repairing>()) return repairer_.on_fetch_failed(operation);
   judge(operation);
 }
@@ -222,12 +223,12 @@ void Proposer::on_fetch_answer(Operation& operation, uint8_t place,
 void Proposer::judge(Operation& operation) {
   const Proposal& proposal = operation.proposal;
   if (operation.is<Repairing>()) return repairer_.judge(operation);
-  const PlaceMask accepted = operation.voted(Vote::Kind::kAccepted);
+  const ReplicaMask accepted = operation.voted(Vote::Kind::kAccepted);
   if (operation.set.is_write_quorum(accepted) ||
       (accepted != 0 && mutated(Mutation::kAckBeforeMajority))) {
     return executor_.on_chosen(operation);
   }
-  const PlaceMask errored = operation.voted(Vote::Kind::kErrored);
+  const ReplicaMask errored = operation.voted(Vote::Kind::kErrored);
   if (proposes_the_command(operation) && accepted == 0 &&
       (operation.set.is_read_quorum(errored) ||
        (errored != 0 && mutated(Mutation::kErrorFromOne)))) {
@@ -247,7 +248,7 @@ void Proposer::judge(Operation& operation) {
     if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
     return operations_.finish(operation);
   }
-  const PlaceMask outstanding = operation.outstanding();
+  const ReplicaMask outstanding = operation.outstanding();
   if (slots_.is_term_over(operation)) {
     if (outstanding == 0) executor_.give_up(operation);
     return;
@@ -258,17 +259,17 @@ void Proposer::judge(Operation& operation) {
       runs_on_one(operation) && ((errored | operation.behind()) & proposal.run_on) != 0;
   if (has_run_in_vain && outstanding == 0 && sender_.run_elsewhere(operation)) return;
   const auto lagging =
-      static_cast<PlaceMask>(operation.voted(Vote::Kind::kLagging) & ~proposal.copied_to);
-  const PlaceMask outran = operation.voted(Vote::Kind::kOutran);
+      static_cast<ReplicaMask>(operation.voted(Vote::Kind::kLagging) & ~proposal.copied_to);
+  const ReplicaMask outran = operation.voted(Vote::Kind::kOutran);
   if (proposal.is_state_known && outran != 0) return propose_again(operation);
   if (proposal.is_state_known && lagging != 0) return sender_.transfer(operation, lagging);
   if ((lagging | outran) != 0 && accepted != 0) {
-    const PlaceMask holders = operation.untried_sources();
+    const ReplicaMask holders = operation.untried_sources();
     if (operation.fetch().is_outstanding) return;
     if (holders != 0) return sender_.fetch(operation, holders);
   }
   if (outstanding != 0) return;
-  if (const PlaceMask full = full_quorum(operation)) return executor_.withdraw(operation, full);
+  if (const ReplicaMask full = full_quorum(operation)) return executor_.withdraw(operation, full);
   timers_.retry_later(operation);
 }
 
@@ -279,20 +280,21 @@ void Proposer::retry(Operation& operation) {
     return;
   }
   if (proposal.attempts < UINT8_MAX) ++proposal.attempts;
-  const PlaceMask accepted = operation.voted(Vote::Kind::kAccepted);
+  const ReplicaMask accepted = operation.voted(Vote::Kind::kAccepted);
   const auto behind =
-      static_cast<PlaceMask>(operation.behind() | operation.voted(Vote::Kind::kErrored));
+      static_cast<ReplicaMask>(operation.behind() | operation.voted(Vote::Kind::kErrored));
   if (behind != 0 && is_certainly_unapplied(operation)) return executor_.restart(operation);
   // The proposal is stuck if a quorum answers but no replica delivers the state, or if a full
   // quorum may still get a lost request. Only a read under a new term can then determine the key's
   // state.
   const bool is_waited_for = !operation.caller.is_answered && proposal.purpose == Purpose::kClient;
-  const bool is_stuck = !is_waited_for && proposal.copied_to == 0 &&
-                        (operation.set.is_read_quorum(static_cast<PlaceMask>(accepted | behind)) ||
-                         operation.set.is_read_quorum(full_replicas(operation))) &&
-                        proposal.attempts >= limits::kAttemptsBeforeSelfBump;
+  const bool is_stuck =
+      !is_waited_for && proposal.copied_to == 0 &&
+      (operation.set.is_read_quorum(static_cast<ReplicaMask>(accepted | behind)) ||
+       operation.set.is_read_quorum(full_replicas(operation))) &&
+      proposal.attempts >= limits::kAttemptsBeforeTermBump;
   if (is_stuck) {
-    slots_.self_bump(operation.key->slot);
+    slots_.bump_term(operation.key->slot);
     return executor_.give_up(operation);
   }
   operation.fetch().tried = 0;
@@ -326,11 +328,11 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   }
 }
 
-void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::Answer& answer) {
+void Proposer::on_accepted(Operation& operation, uint8_t replica, const acceptor::Answer& answer) {
   Proposal& proposal = operation.proposal;
   const bool is_runner = runs_on_one(operation) && operation.voted(Vote::Kind::kAccepted) == 0;
-  if (is_runner) sender_.store_result(operation, place, answer);
-  operation.votes[place].kind = Vote::Kind::kAccepted;
+  if (is_runner) sender_.store_result(operation, replica, answer);
+  operation.votes[replica].kind = Vote::Kind::kAccepted;
   if (runs_on_one(operation) && operation.plan.body == acceptor::Body::kScript) {
     const redis::ScriptEffects effects = redis::effects_of(answer.meta.reply);
     if (!effects.messages.empty()) operation.plan.messages = effects.messages;
@@ -349,7 +351,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t place, const acceptor::
   proposal.has_reply =
       operation.command.finish_write(operation.plan, answer, operation.reply) &&
       (operation.plan.kind == redis::Plan::Kind::kFull || is_one_reply(operation.reply));
-  proposal.has_reply |= mutated(Mutation::kReplyFromAnyMember);
+  proposal.has_reply |= mutated(Mutation::kReplyFromAnyReplica);
 }
 
 void Proposer::propose_again(Operation& operation) {

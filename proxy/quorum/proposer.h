@@ -29,43 +29,43 @@ class Executor;
 class Operations;
 class ProposalSender;
 class Repairer;
-class Slots;
+class SlotOwnership;
 class Timers;
 
 class Proposer {
  public:
   Proposer(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-           Slots& slots, ProposalSender& sender, Repairer& repairer, Executor& executor);
+           SlotOwnership& slots, ProposalSender& sender, Repairer& repairer, Executor& executor);
 
   /// `mark` is what the tombstone records (backends/redis/quorum/lock_mark.h).
   void propose_deleted(Operation& operation, Purpose purpose, std::string_view mark = {});
   /// Proposes `operation.state`.
   void propose_full(Operation& operation, Purpose purpose);
   /// Proposes the state of `base` under a new version. `behind`: replicas known to lack that state.
-  void propose_renewal(Operation& operation, const base::Version& base, PlaceMask behind,
+  void propose_renewal(Operation& operation, const base::Version& base, ReplicaMask behind,
                        Purpose purpose);
   /// Proposes to run the planned command on the key's cached version.
   void propose_delta(Operation& operation);
   /// Proposes the state of the current proposal under a new version.
   void propose_state(Operation& operation, Purpose purpose);
 
-  void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer,
+  void on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer,
                  bool certainly_not_sent);
-  void on_fetch_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  void on_fetch_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
   /// Decides the next step after a vote has changed.
   void judge(Operation& operation);
   void retry(Operation& operation);
 
  private:
   void begin_proposal(Operation& operation, Purpose purpose);
-  void on_accepted(Operation& operation, uint8_t place, const acceptor::Answer& answer);
+  void on_accepted(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
   void propose_again(Operation& operation);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
-  Slots& slots_;
+  SlotOwnership& slots_;
   ProposalSender& sender_;
   Repairer& repairer_;
   Executor& executor_;

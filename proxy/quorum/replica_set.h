@@ -14,56 +14,56 @@
 
 namespace quorate::quorum {
 
-inline constexpr size_t kMaxPlaces = size_t{2} * cluster::kMaxReplicas;
+inline constexpr size_t kMaxSetSize = size_t{2} * cluster::kMaxReplicas;
 /// One bit for each place of a ReplicaSet.
-using PlaceMask = uint16_t;
+using ReplicaMask = uint16_t;
 
-constexpr PlaceMask bit_of(uint8_t place) { return static_cast<PlaceMask>(1u << place); }
+constexpr ReplicaMask bit_of(uint8_t replica) { return static_cast<ReplicaMask>(1u << replica); }
 
 struct ReplicaSet {
-  struct Place {
+  struct Replica {
     cluster::BackendSerial serial{};
     cluster::BackendIndex index = cluster::kNobody;  ///< in the table that the set was built from
     cluster::Nonce incarnation;
     uint32_t joined = 0;
   };
-  std::array<Place, kMaxPlaces> places;
+  std::array<Replica, kMaxSetSize> replicas;
   uint8_t count = 0;
-  uint8_t needed = 0;       ///< the majority of `members`
+  uint8_t needed = 0;       ///< the majority of `current`
   uint8_t needed_next = 0;  ///< the majority of `next`; 0 outside a joint phase
-  PlaceMask members = 0;
-  PlaceMask next = 0;
+  ReplicaMask current = 0;
+  ReplicaMask next = 0;
   uint32_t configuration = 0;
 
   ReplicaSet() = default;
   ReplicaSet(const cluster::ReplicaTable& table, uint16_t slot) { assign(table, slot); }
 
-  PlaceMask all() const { return static_cast<PlaceMask>((1u << count) - 1); }
+  ReplicaMask all() const { return static_cast<ReplicaMask>((1u << count) - 1); }
   /// Returns the bit of the backend's place, or 0 if the backend is not in the set.
-  PlaceMask mask_of(cluster::BackendSerial backend) const {
+  ReplicaMask mask_of(cluster::BackendSerial backend) const {
     for (uint8_t i = 0; i < count; ++i) {
-      if (places[i].serial == backend) return bit_of(i);
+      if (replicas[i].serial == backend) return bit_of(i);
     }
     return 0;
   }
 
   /// Returns true if a state that these replicas hold is chosen.
-  bool is_write_quorum(PlaceMask mask) const { return is_majority(mask); }
+  bool is_write_quorum(ReplicaMask mask) const { return is_majority(mask); }
   /// Returns true if at least one of these replicas has seen each chosen state.
-  bool is_read_quorum(PlaceMask mask) const { return is_majority(mask); }
+  bool is_read_quorum(ReplicaMask mask) const { return is_majority(mask); }
   /// Returns true if a term in these replicas' fences shuts out all earlier owners.
-  bool is_fence_quorum(PlaceMask mask) const { return is_majority(mask); }
+  bool is_fence_quorum(ReplicaMask mask) const { return is_majority(mask); }
   /// Returns true if these replicas are enough to serve reads and writes.
-  bool can_serve(PlaceMask mask) const { return is_majority(mask); }
+  bool can_serve(ReplicaMask mask) const { return is_majority(mask); }
   /// Returns true if a write fails at once when these replicas refuse it.
-  bool blocks_writes(PlaceMask mask) const { return is_majority(mask); }
+  bool blocks_writes(ReplicaMask mask) const { return is_majority(mask); }
 
   void assign(const cluster::ReplicaTable& table, uint16_t slot) {
     const cluster::SlotView& view = table.slot(slot);
     count = needed = needed_next = 0;
-    members = next = 0;
+    current = next = 0;
     configuration = view.configuration;
-    add(table, view.members, members);
+    add(table, view.members, current);
     needed = static_cast<uint8_t>(view.members.majority());
     if (view.phase == cluster::SlotPhase::kJoint && !mutated(Mutation::kSkipJoint)) {
       add(table, view.next, next);
@@ -72,22 +72,23 @@ struct ReplicaSet {
   }
 
  private:
-  bool is_majority(PlaceMask mask) const {
-    return std::popcount(static_cast<PlaceMask>(mask & members)) >= needed &&
-           (needed_next == 0 || std::popcount(static_cast<PlaceMask>(mask & next)) >= needed_next);
+  bool is_majority(ReplicaMask mask) const {
+    return std::popcount(static_cast<ReplicaMask>(mask & current)) >= needed &&
+           (needed_next == 0 ||
+            std::popcount(static_cast<ReplicaMask>(mask & next)) >= needed_next);
   }
 
-  void add(const cluster::ReplicaTable& table, const cluster::Members& from, PlaceMask& mask) {
-    for (const cluster::Members::Place& member : from.all()) {
-      if (member.backend == cluster::kNobody) continue;
-      const cluster::ReplicaBackend& backend = table.backends()[member.backend];
+  void add(const cluster::ReplicaTable& table, const cluster::Members& from, ReplicaMask& mask) {
+    for (const cluster::Members::Place& entry : from.all()) {
+      if (entry.backend == cluster::kNobody) continue;
+      const cluster::ReplicaBackend& backend = table.backends()[entry.backend];
       if (!backend.admitted()) continue;
-      uint8_t place = 0;
-      while (place < count && places[place].index != member.backend) ++place;
-      if (place == count) {
-        places[count++] = {backend.serial, member.backend, backend.incarnation, member.joined};
+      uint8_t replica = 0;
+      while (replica < count && replicas[replica].index != entry.backend) ++replica;
+      if (replica == count) {
+        replicas[count++] = {backend.serial, entry.backend, backend.incarnation, entry.joined};
       }
-      mask |= bit_of(place);
+      mask |= bit_of(replica);
     }
   }
 };

@@ -5,22 +5,22 @@
 #include "consensus/base/version.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/handover.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/slot_handover.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/direct_reader.h"
 #include "proxy/quorum/reads/owner_reader.h"
 #include "proxy/quorum/repair/key_checker.h"
 #include "proxy/quorum/timers.h"
-#include "proxy/quorum/transactions/transactions.h"
+#include "proxy/quorum/transactions/two_phase_commit.h"
 
 namespace quorate::quorum {
 
-Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
-                     Handover& handover, Router& router, DirectReader& direct_reader,
-                     Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader,
-                     Transactions& transactions)
+Scheduler::Scheduler(Counters& counters, Operations& operations, Timers& timers,
+                     const SlotOwnership& slots, SlotHandover& handover, OwnerRouter& router,
+                     DirectReader& direct_reader, Proposer& proposer, KeyChecker& checker,
+                     OwnerReader& owner_reader, TwoPhaseCommit& transactions)
     : counters_(counters),
       operations_(operations),
       timers_(timers),
@@ -45,11 +45,11 @@ void Scheduler::run_queues() {
 void Scheduler::on_time() {
   // Deadlines run first: a retry of an overdue operation could make its outcome unknown.
   const auto deadline = [this](Operation& operation) { on_deadline(operation); };
-  timers_.run(Timer::kGuestDeadline, deadline);
+  timers_.run(Timer::kForwardedDeadline, deadline);
   timers_.run(Timer::kClientDeadline, deadline);
   const auto hedge = [this](Operation& operation) { on_hedge(operation); };
   timers_.run(Timer::kHedge, hedge);
-  timers_.run(Timer::kSweepPatience, hedge);
+  timers_.run(Timer::kSweepTimeout, hedge);
   timers_.run(Timer::kRetry, [this](Operation& operation) { on_retry(operation); });
   timers_.run(Timer::kNoRoom, [this](Operation& operation) { router_.route(operation); });
 }
@@ -116,21 +116,21 @@ bool Scheduler::serve_waiting_steps(Key& key) {
 
 void Scheduler::start_exclusive(Operation& operation) {
   if (operation.is_sweep()) return checker_.start(operation);
-  if (operation.command.has_several_keys()) return transactions_.home().start(operation);
+  if (operation.command.has_several_keys()) return transactions_.coordinator().start(operation);
   router_.route(operation);
 }
 
 void Scheduler::on_hedge(Operation& operation) {
   if (operation.is<Reading>()) return direct_reader_.on_hedge(operation);
-  if (operation.is<Touching>()) owner_reader_.on_hedge(operation);
+  if (operation.is<OwnerReading>()) owner_reader_.on_hedge(operation);
 }
 
 void Scheduler::on_retry(Operation& operation) {
   operation.is_retry_armed = false;
   if (operation.is<Proposing>()) return proposer_.retry(operation);
   if (operation.is<Blocked>()) return transactions_.lock_waits().on_retry(operation);
-  if (operation.is<Touching>() && !operation.is_sweep()) return router_.run_here(operation);
-  if (operation.is<Touching>() || operation.is<Routing>()) start_exclusive(operation);
+  if (operation.is<OwnerReading>() && !operation.is_sweep()) return router_.run_here(operation);
+  if (operation.is<OwnerReading>() || operation.is<Routing>()) start_exclusive(operation);
 }
 
 void Scheduler::on_deadline(Operation& operation) {
@@ -138,7 +138,7 @@ void Scheduler::on_deadline(Operation& operation) {
   if (operation.attempt.is_withdrawing_command) return operations_.answer_unknown(operation);
   if (operation.is<Forwarded>()) return router_.on_forward_timeout(operation);
   if (operation.is<Proposing>()) return on_proposal_deadline(operation);
-  if (operation.is<Transacting>()) return transactions_.home().on_deadline(operation);
+  if (operation.is<Transacting>()) return transactions_.coordinator().on_deadline(operation);
   const Operation& front = *operation.key->first;
   if (front.is<Blocked>()) {
     operations_.fail(operation, "TRYAGAIN a transaction on this key is not finished");

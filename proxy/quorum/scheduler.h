@@ -11,21 +11,22 @@
 namespace quorate::quorum {
 
 class DirectReader;
-class Handover;
+class SlotHandover;
 class KeyChecker;
 class Operations;
 class OwnerReader;
 class Proposer;
-class Router;
-class Slots;
+class OwnerRouter;
+class SlotOwnership;
 class Timers;
-class Transactions;
+class TwoPhaseCommit;
 
 class Scheduler {
  public:
-  Scheduler(Counters& counters, Operations& operations, Timers& timers, const Slots& slots,
-            Handover& handover, Router& router, DirectReader& direct_reader, Proposer& proposer,
-            KeyChecker& checker, OwnerReader& owner_reader, Transactions& transactions);
+  Scheduler(Counters& counters, Operations& operations, Timers& timers, const SlotOwnership& slots,
+            SlotHandover& handover, OwnerRouter& router, DirectReader& direct_reader,
+            Proposer& proposer, KeyChecker& checker, OwnerReader& owner_reader,
+            TwoPhaseCommit& transactions);
 
   /// Advances the queues that have changed. Called after every event.
   void run_queues();
@@ -44,14 +45,14 @@ class Scheduler {
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
-  const Slots& slots_;
-  Handover& handover_;
-  Router& router_;
+  const SlotOwnership& slots_;
+  SlotHandover& handover_;
+  OwnerRouter& router_;
   DirectReader& direct_reader_;
   Proposer& proposer_;
   KeyChecker& checker_;
   OwnerReader& owner_reader_;
-  Transactions& transactions_;
+  TwoPhaseCommit& transactions_;
 };
 
 }  // namespace quorate::quorum

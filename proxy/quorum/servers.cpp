@@ -32,8 +32,8 @@ void Servers::note_lost_request(cluster::BackendSerial backend) {
   }
 }
 
-bool Servers::is_avoided(const ReplicaSet::Place& place) const {
-  return place.index < avoided_until_.size() && avoided_until_[place.index] > context_.now();
+bool Servers::is_avoided(const ReplicaSet::Replica& replica) const {
+  return replica.index < avoided_until_.size() && avoided_until_[replica.index] > context_.now();
 }
 
 bool Servers::is_gone(cluster::BackendSerial serial) const {
@@ -49,13 +49,13 @@ bool Servers::seems_without_quorum(uint16_t slot) const {
   const ReplicaSet set(context_.table(), slot);
   unsigned answering = 0;
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (!silent_since_.contains(set.places[i].serial)) answering |= 1u << i;
+    if (!silent_since_.contains(set.replicas[i].serial)) answering |= 1u << i;
   }
-  return !set.can_serve(static_cast<PlaceMask>(answering));
+  return !set.can_serve(static_cast<ReplicaMask>(answering));
 }
 
-uint32_t Servers::release_of(const ReplicaSet::Place& place) const {
-  const auto known = releases_.find(place.serial);
+uint32_t Servers::release_of(const ReplicaSet::Replica& replica) const {
+  const auto known = releases_.find(replica.serial);
   return known == releases_.end() ? UINT32_MAX : known->second;
 }
 
@@ -75,12 +75,12 @@ std::optional<uint32_t> Servers::oldest_of_mixed_releases() const {
   return oldest < newest ? std::optional(oldest) : std::nullopt;
 }
 
-uint8_t Servers::oldest_of(const ReplicaSet& set, PlaceMask places) const {
-  ASSERT(places != 0);
-  auto oldest = static_cast<uint8_t>(std::countr_zero(places));
+uint8_t Servers::oldest_of(const ReplicaSet& set, ReplicaMask replicas) const {
+  ASSERT(replicas != 0);
+  auto oldest = static_cast<uint8_t>(std::countr_zero(replicas));
   for (uint8_t i = oldest; i < set.count; ++i) {
-    if ((places & 1u << i) == 0) continue;
-    if (release_of(set.places[i]) < release_of(set.places[oldest])) oldest = i;
+    if ((replicas & 1u << i) == 0) continue;
+    if (release_of(set.replicas[i]) < release_of(set.replicas[oldest])) oldest = i;
   }
   return oldest;
 }

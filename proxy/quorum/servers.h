@@ -25,7 +25,7 @@ class Servers {
   }
   void note_lost_request(cluster::BackendSerial backend);
   /// Returns true if the server has lost a request recently.
-  bool is_avoided(const ReplicaSet::Place& place) const;
+  bool is_avoided(const ReplicaSet::Replica& replica) const;
   /// Returns true if the server loses all requests, and is ejected or has done so for a whole
   /// request timeout. A short silence may only mean a slow server or a reconnect.
   bool is_gone(cluster::BackendSerial serial) const;
@@ -36,16 +36,16 @@ class Servers {
     releases_[backend] = release;
   }
   /// Returns UINT32_MAX if the release is not known.
-  uint32_t release_of(const ReplicaSet::Place& place) const;
-  /// Returns the place with the oldest release. REQUIRES: `places` is not empty.
-  uint8_t oldest_of(const ReplicaSet& set, PlaceMask places) const;
+  uint32_t release_of(const ReplicaSet::Replica& replica) const;
+  /// Returns the place with the oldest release. REQUIRES: `replicas` is not empty.
+  uint8_t oldest_of(const ReplicaSet& set, ReplicaMask replicas) const;
 
   /// Returns the oldest release of all servers, or nullopt if no server is known to be newer.
   std::optional<uint32_t> oldest_of_mixed_releases() const;
 
   /// Returns the replica to try first, modulo the size of the set. Rotating it spreads the load.
   uint32_t next_turn() { return turn_++; }
-  void set_next_turn(uint8_t place) { turn_ = place; }
+  void set_next_turn(uint8_t replica) { turn_ = replica; }
 
  private:
   const Context& context_;

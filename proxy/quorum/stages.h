@@ -4,7 +4,7 @@
 //     │          └─► Inconclusive
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
-//            └─► WaitingForSlot ─► Touching ─► Proposing ─► Repairing ─► Ready
+//            └─► WaitingForSlot ─► OwnerReading ─► Proposing ─► Repairing ─► Ready
 //                    │                │  └──◄─────┘ after a reconciliation or expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
@@ -24,8 +24,8 @@ namespace quorate::quorum {
 /// One round of reads. Every replica that is asked reports its version; few send the value.
 struct ReadRound {
   base::Instant asked_at{};
-  PlaceMask value_from = 0;      ///< replicas that were asked for the value
-  uint8_t value_place = 0;       ///< the replica whose value Operation::read_reply holds or awaits
+  ReplicaMask value_from = 0;    ///< replicas that were asked for the value
+  uint8_t value_replica = 0;     ///< the replica whose value Operation::read_reply holds or awaits
   bool has_value = false;        ///< Operation::read_reply is valid
   bool is_judged_later = false;  ///< Timers::judge_later() is pending
 };
@@ -33,7 +33,7 @@ struct ReadRound {
 /// The search for the proposed state, which lagging replicas need.
 struct Fetch {
   bool is_outstanding = false;
-  PlaceMask tried = 0;  ///< replicas that were asked and have not delivered the state
+  ReplicaMask tried = 0;  ///< replicas that were asked and have not delivered the state
 };
 
 /// The operation has ended, or was never started.
@@ -57,9 +57,9 @@ struct Forwarded {
 /// This worker is installing a term for the slot.
 struct WaitingForSlot {};
 /// The owner reads a quorum under its term.
-struct Touching {
+struct OwnerReading {
   ReadRound round;
-  bool is_patient = true;          ///< the owner waits for slow replicas before it reconciles
+  bool waits_for_slow = true;      ///< the owner waits for slow replicas before it reconciles
   bool is_for_withdrawal = false;  ///< see OwnerReader::withdraw()
 };
 /// The owner has proposed a version.
@@ -76,7 +76,7 @@ struct Blocked {
   base::Instant since{};
   base::Instant asks_at{};  ///< when to ask the home next
 };
-/// This worker coordinates the command of several keys (transactions/home.h).
+/// This worker coordinates the command of several keys (transactions/transaction_coordinator.h).
 struct Transacting {};
 /// The operation is complete, and leaves the queue after the operations before it.
 struct Ready {
@@ -85,6 +85,6 @@ struct Ready {
 
 using OperationStage =
     std::variant<Unused, Queued, Reading, Inconclusive, Routing, Forwarded, WaitingForSlot,
-                 Touching, Proposing, Repairing, Blocked, Transacting, Ready>;
+                 OwnerReading, Proposing, Repairing, Blocked, Transacting, Ready>;
 
 }  // namespace quorate::quorum

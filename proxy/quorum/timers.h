@@ -17,10 +17,10 @@
 namespace quorate::quorum {
 
 enum class Timer : uint8_t {
-  kGuestDeadline,
+  kForwardedDeadline,
   kClientDeadline,
-  kHedge,          ///< a read stops waiting for slow replicas
-  kSweepPatience,  ///< a sweep's read stops waiting for slow replicas
+  kHedge,         ///< a read stops waiting for slow replicas
+  kSweepTimeout,  ///< a sweep's read stops waiting for slow replicas
   kRetry,
   kNoRoom,  ///< a forward found the connection to the owner full, and tries again
   kEnd,
@@ -42,7 +42,7 @@ class Timers {
   /// Calls `visit(operation)` for each timer of this kind that is due.
   template <class Visit>
   void run(Timer timer, Visit visit) {
-    const bool is_deadline = timer == Timer::kGuestDeadline || timer == Timer::kClientDeadline;
+    const bool is_deadline = timer == Timer::kForwardedDeadline || timer == Timer::kClientDeadline;
     base::RingBuffer<Entry>& queue = queue_of(timer);
     while (!queue.empty()) {
       const Entry entry = queue.front();

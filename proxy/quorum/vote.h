@@ -30,11 +30,11 @@ struct Vote {
   bool has_mark = false;           ///< Operation::marks holds the mark of the replica's meta
   acceptor::Type type = acceptor::Type::kNone;
   int64_t expires_at_ms = 0;
-  base::Version version;   ///< zero if the replica is blank
-  base::Version gc_floor;  ///< set if the replica is blank
+  base::Version version;       ///< zero if the replica is blank
+  base::Version gc_watermark;  ///< set if the replica is blank
 
   /// Returns the version for comparisons: a blank replica counts as deleted at its floor.
-  base::Version effective_version() const { return is_blank ? gc_floor : version; }
+  base::Version effective_version() const { return is_blank ? gc_watermark : version; }
 };
 
 }  // namespace quorate::quorum

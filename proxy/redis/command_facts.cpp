@@ -7,7 +7,7 @@ namespace quorate::redis {
 
 namespace {
 
-link::CommandClass class_for_figures(const wire::CommandSpec& spec) {
+link::CommandClass class_for_stats(const wire::CommandSpec& spec) {
   using link::CommandClass;
   if (spec.id == wire::RedisCommand::kExec) return CommandClass::kTransaction;
   // SCRIPT and FUNCTION only manage scripts, and have no keys.
@@ -29,7 +29,7 @@ relay::CommandFacts facts_of_command(std::span<const std::string_view> arguments
     return {};
   }
   relay::CommandFacts facts{.name = lookup.spec->name,
-                            .command_class = class_for_figures(*lookup.spec)};
+                            .command_class = class_for_stats(*lookup.spec)};
   const wire::KeyWalk keys(*lookup.spec, arguments);
   if (keys.empty()) return facts;
   facts.key_count = static_cast<uint32_t>(keys.size());
@@ -42,11 +42,11 @@ relay::CommandFacts facts_of_command(std::span<const std::string_view> arguments
 link::CommandClass guess_command_class(const session::Session& session, uint32_t slot) {
   if (session.last_command >= wire::kRedisCommandCount) return link::CommandClass::kOther;
   const bool is_last = slot + 1 == session.slots.next() && !session.timing.is_held;
-  if (!is_last && !session.versioned() && !session.has_write_after(slot)) {
+  if (!is_last && !session.is_quorum() && !session.has_write_after(slot)) {
     const bool has_written = session.has_written && session.last_write_slot == slot;
     return has_written ? link::CommandClass::kWrite : link::CommandClass::kRead;
   }
-  return class_for_figures(wire::redis_command_table()[session.last_command]);
+  return class_for_stats(wire::redis_command_table()[session.last_command]);
 }
 
 }  // namespace quorate::redis

@@ -13,7 +13,7 @@
 #include "consensus/base/release.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
-#include "proxy/redis/quorum/versioned_links.h"
+#include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {
 
@@ -24,16 +24,17 @@ RedisDialect::RedisDialect(Core& relay)
     : relay_(relay),
       tracked_keys_({.of_reader = limits::kTrackedBytesOfClient, .in_sum = limits::kTrackedBytes},
                     std::bind_front(&InvalidationQueue::add_read, &invalidation_queue_)),
-      replication_(relay, script_gate_, key_waiters_, invalidation_queue_, tracked_keys_,
-                   std::bind_front(&VersionedBlocking::on_tried, &versioned_blocking_),
-                   std::bind_front(&KeyChecks::on_answer, &key_checks_)),
+      quorum_driver_(relay, script_gate_, key_waiters_, invalidation_queue_, tracked_keys_,
+                     std::bind_front(&QuorumBlocking::on_tried, &quorum_blocking_),
+                     std::bind_front(&KeyChecks::on_answer, &key_checks_)),
       rounds_(relay, key_waiters_, std::bind_front(&BlockingSteps::on_reply, &steps_)) {}
 
-[[gnu::always_inline]] inline Progress RedisDialect::dispatch(Session& session,
-                                                              std::string_view raw) {
+[[gnu::always_inline]] inline DispatchResult RedisDialect::dispatch(Session& session,
+                                                                    std::string_view raw) {
   const auto lookup = wire::look_up_command(request_.arguments);
-  const bool is_ordinary = lookup.error == wire::CommandError::kNone && !session.any_detour() &&
-                           !relay_.pauses.any() && raw.size() <= limits::kReadBytes;
+  const bool is_ordinary = lookup.error == wire::CommandError::kNone &&
+                           !session.needs_slow_path() && !relay_.pauses.any() &&
+                           raw.size() <= limits::kReadBytes;
   if (is_ordinary) [[likely]] {
     const CommandSpec& spec = *lookup.spec;
     const uint8_t key = wire::lone_key_of(spec.id);
@@ -54,7 +55,7 @@ RedisDialect::RedisDialect(Core& relay)
       }
     }
   }
-  return dispatch_with_care(session, lookup, raw);
+  return dispatch_slow_path(session, lookup, raw);
 }
 
 [[gnu::always_inline]] inline void RedisDialect::drop_answers(const Session& session) {
@@ -110,7 +111,7 @@ relay::Dialect::LargePart RedisDialect::feed_large(Session& session, const char*
   return part;
 }
 
-Progress RedisDialect::step_held(Session& session) {
+DispatchResult RedisDialect::step_held(Session& session) {
   if (!session.large->complete) return large_.stream_held(session);
   auto large = std::move(session.large);  // a finished command must not stay in the session
   Stop progress = large_.try_to_split(session, *large);
@@ -134,7 +135,7 @@ void RedisDialect::refuse_held(Session& session, link::ClientLimit limit) {
                           : "ERR command is larger than max_split, and has to be held or split");
 }
 
-std::string_view RedisDialect::last_words(link::ClientLimit limit) const {
+std::string_view RedisDialect::closing_error(link::ClientLimit limit) const {
   return limit == link::ClientLimit::kMaxMemory
              ? "-OOM the proxy is near its max_memory, and closes the clients that hold most\r\n"
              : "-ERR the command was not complete within unfinished_timeout\r\n";
@@ -143,7 +144,7 @@ std::string_view RedisDialect::last_words(link::ClientLimit limit) const {
 void RedisDialect::next_step(Session& session) {
   if (session.has_topics_left()) return pubsub_.next_step(session);
   if (session.blocked->pops.empty()) return steps_.next(session);
-  versioned_blocking_.try_to_pop(session);
+  quorum_blocking_.try_to_pop(session);
 }
 
 void RedisDialect::forget(Session& session) {
@@ -165,18 +166,19 @@ link::Greeting RedisDialect::greeting(const link::Link& link,
     return redis::greeting(link.flavor(),
                            {.user = credentials.user, .password = credentials.password});
   }
-  if (is_versioned(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
+  if (is_quorum_link(relay_, link)) return replica_greeting(credentials, acceptor::kScripts);
   link::Greeting result = redis::greeting(link.flavor(), credentials);
-  if (relay_.backends.pool_of(link).plan->has_followers()) ask_for_run_id(result);
+  if (relay_.backends.pool_of(link).plan->has_shard_replicas()) ask_for_run_id(result);
   return result;
 }
 
 link::GreetingVerdict RedisDialect::judge_greeting(const link::Link& link, std::string_view reply) {
-  if (!is_versioned(relay_, link)) {
+  if (!is_quorum_link(relay_, link)) {
     return judge_greeting_reply(link.flavor(), reply,
                                 relay_.backends.plan_of(link.backend()).run_id);
   }
-  return replication_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link, reply);
+  return quorum_driver_.pools().judge_greeting(relay_.backends.plan_of(link.backend()), link,
+                                               reply);
 }
 
 OrWait<Pick> RedisDialect::pick_tracked(Session& session, link::Backend& backend,
@@ -203,13 +205,13 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   const auto spec = lookup.error == wire::CommandError::kNone
                         ? *lookup.spec
                         : learned_.recall(lookup, forwarded_.arguments);
-  return spec && is_exempt_from_echo(plan, *spec, forwarded_.arguments);
+  return spec && is_exempt_from_acks(plan, *spec, forwarded_.arguments);
 }
 
-[[gnu::noinline]] Progress RedisDialect::dispatch_with_care(Session& session,
-                                                            const wire::CommandLookup& lookup,
-                                                            std::string_view raw) {
-  const Progress progress =
+[[gnu::noinline]] DispatchResult RedisDialect::dispatch_slow_path(Session& session,
+                                                                  const wire::CommandLookup& lookup,
+                                                                  std::string_view raw) {
+  const DispatchResult progress =
       lookup.error == wire::CommandError::kNone
           ? dispatcher_.dispatch({session, *lookup.spec, request_.arguments, raw})
           : dispatcher_.dispatch_unlisted(session, lookup, request_.arguments, raw);
@@ -220,14 +222,14 @@ bool RedisDialect::has_only_async_keys(const relay::PoolPlan& plan, std::string_
   return kDone;
 }
 
-[[gnu::noinline]] Progress RedisDialect::dispatch_inline(Session& session) {
+[[gnu::noinline]] DispatchResult RedisDialect::dispatch_inline(Session& session) {
   encoded_.clear();
   wire::append_command(encoded_, request_.arguments);
   const size_t inline_size = request_.size;
   const auto status =
       wire::frame_request(encoded_.data(), encoded_.data() + encoded_.size(), {}, request_);
   ASSERT(status == wire::RequestStatus::kComplete);
-  const Progress progress = dispatch(session, encoded_);
+  const DispatchResult progress = dispatch(session, encoded_);
   request_.size = inline_size;
   return progress;
 }

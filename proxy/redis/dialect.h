@@ -5,17 +5,17 @@
 //                     +--> Dispatcher (may it run now?) --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
-// Only Replication, Rounds, GuardedScripts and TrackedKeys call back, through function objects.
-// Each folder uses only the folders that are listed above it:
+// Only Replication, BlockingRounds, GuardedScripts and TrackedKeys call back, through function
+// objects. Each folder uses only the folders that are listed above it:
 //
 //   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
 //   busy/          scripts that keep a server busy: how they are found, refused and killed
 //   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
-//   replication/   the way from commands of versioned pools to their coordinators and replicas
+//   replication/   the way from commands of quorum pools to their coordinators and replicas
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
-//   versioned/     the command families of versioned pools
+//   versioned/     the command families of quorum pools
 //   prefixes/      commands whose keys a rule puts in other pools
 #pragma once
 
@@ -25,11 +25,11 @@
 
 #include "backends/wire/resp_request.h"
 #include "proxy/redis/blocking/blocking.h"
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/blocking_steps.h"
 #include "proxy/redis/blocking/key_checks.h"
+#include "proxy/redis/blocking/key_poller.h"
 #include "proxy/redis/blocking/key_search.h"
-#include "proxy/redis/blocking/lookout.h"
-#include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/busy/script_gate.h"
@@ -73,17 +73,17 @@
 #include "proxy/redis/dispatcher.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
-#include "proxy/redis/prefixes/visits.h"
+#include "proxy/redis/prefixes/prefix_router.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
 #include "proxy/redis/pushes/subscriptions.h"
-#include "proxy/redis/quorum/replication.h"
-#include "proxy/redis/quorum/versioned_blocking.h"
-#include "proxy/redis/quorum/versioned_commands.h"
-#include "proxy/redis/quorum/versioned_router.h"
-#include "proxy/redis/quorum/versioned_scripts.h"
-#include "proxy/redis/quorum/versioned_transactions.h"
+#include "proxy/redis/quorum/quorum_blocking.h"
+#include "proxy/redis/quorum/quorum_data_commands.h"
+#include "proxy/redis/quorum/quorum_driver.h"
+#include "proxy/redis/quorum/quorum_router.h"
+#include "proxy/redis/quorum/quorum_scripts.h"
+#include "proxy/redis/quorum/quorum_transactions.h"
 #include "proxy/redis/redirects.h"
 #include "proxy/redis/router.h"
 #include "proxy/redis/shard_retries.h"
@@ -102,14 +102,14 @@ class RedisDialect final : public relay::Dialect {
     return guess_command_class(session, slot);
   }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  Progress step_held(Session& session) override;
+  DispatchResult step_held(Session& session) override;
   void next_step(Session& session) override;
 
   void refuse_held(Session& session, link::ClientLimit limit) override;
   void abort_transaction(Session& session, link::ClientLimit limit) override {
     drop_queued_commands(relay_, session, limit);
   }
-  std::string_view last_words(link::ClientLimit limit) const override;
+  std::string_view closing_error(link::ClientLimit limit) const override;
 
   void begin(Session& session) override { users_.begin(session); }
   bool renew_user(Session& session) override { return users_.renew(session); }
@@ -134,23 +134,25 @@ class RedisDialect final : public relay::Dialect {
   void unblock_for_shutdown(Session& session) override { unblocker_.unblock_for_shutdown(session); }
 
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
-    if (relay_.leads.is_in_shard(relay_.backends.of(link))) return retries_.on_error(link, error);
+    if (relay_.primaries.is_in_shard(relay_.backends.of(link)))
+      return retries_.on_error(link, error);
     return redirects_.follow(link, error);
   }
   void prepare_retry(Session& session, link::Link& link, link::Pending& pending,
                      std::string_view request, bool asking) override {
-    if (relay_.leads.is_in_shard(relay_.backends.of(link))) {
+    if (relay_.primaries.is_in_shard(relay_.backends.of(link))) {
       retries_.prepare(session, link, pending, request);
     } else {
       redirects_.prepare(link, pending, request, asking);
     }
     script_gate_.note_next(link, request);
   }
-  relay::Admission admit_retry(const PoolPlan& pool, std::string_view request) override {
+  relay::SendDecision admit_retry(const PoolPlan& pool, std::string_view request) override {
     return script_gate_.admit(pool, request);
   }
-  std::string_view stand_in(const Session& session, const link::Pending& pending) const override {
-    return Transactions::stand_in(session, pending);
+  std::string_view substitute_reply(const Session& session,
+                                    const link::Pending& pending) const override {
+    return Transactions::substitute_reply(session, pending);
   }
   void on_untracked(Session& session, uint32_t slot, std::string_view request) override {
     invalidations_.on_untracked(session, slot, request);
@@ -162,19 +164,19 @@ class RedisDialect final : public relay::Dialect {
   }
 
   // The parts that take messages from other workers and proxies.
-  Replication& replication() { return replication_; }
+  QuorumDriver& quorum_driver() { return quorum_driver_; }
   InvalidationQueue& invalidation_queue() { return invalidation_queue_; }
   ClientQuestions& client_questions() { return client_questions_; }
 
  private:
   /// Dispatches request_. Most commands have one key at a fixed position and an ordinary session:
   /// this function is their whole path.
-  Progress dispatch(Session& session, std::string_view raw);
-  Progress dispatch_with_care(Session& session, const wire::CommandLookup& lookup,
-                              std::string_view raw);
+  DispatchResult dispatch(Session& session, std::string_view raw);
+  DispatchResult dispatch_slow_path(Session& session, const wire::CommandLookup& lookup,
+                                    std::string_view raw);
   /// Encodes an inline command as an array and dispatches that, so that the families see only
   /// arrays.
-  Progress dispatch_inline(Session& session);
+  DispatchResult dispatch_inline(Session& session);
   /// Drops the answers that the session's command has waited for, so that the next command does not
   /// use them.
   void drop_answers(const Session& session);
@@ -198,13 +200,13 @@ class RedisDialect final : public relay::Dialect {
 
   // Events reach these receivers in this order.
   KeyWaiters key_waiters_{relay_};
-  Replication replication_;
+  QuorumDriver quorum_driver_;
   Subscriptions subscriptions_{relay_};
   Invalidations invalidations_{relay_, invalidation_queue_, tracked_keys_, replica_broadcasts_};
   Monitors monitors_{relay_};
 
   // Shared by the families.
-  Rounds rounds_;
+  BlockingRounds rounds_;
   ScriptGuards guards_{relay_};
   FailedQuestions failed_;
   OwnReplies replies_{relay_, failed_};
@@ -229,9 +231,9 @@ class RedisDialect final : public relay::Dialect {
   InfoCommand info_{relay_, replies_, server_};
   PubSub pubsub_{relay_, subscriptions_, replies_, databases_, forwarder_};
   TrackingCommands tracking_{relay_, invalidations_, monitors_, replies_};
-  KeyChecks key_checks_{relay_, replication_.operations()};
+  KeyChecks key_checks_{relay_, quorum_driver_.operations()};
   KeySearch key_search_{relay_, key_checks_};
-  Lookout lookout_{relay_, key_waiters_, key_checks_};
+  KeyPoller key_poller_{relay_, key_waiters_, key_checks_};
   WriteMarks marks_{relay_, rounds_};
   BlockingSteps steps_{relay_, key_waiters_, rounds_, key_search_, forwarder_, marks_};
   Unblocker unblocker_{relay_, rounds_};
@@ -244,8 +246,8 @@ class RedisDialect final : public relay::Dialect {
                                  replies_, server_,        users_};
   ClusterEmulation cluster_{relay_, replies_, server_};
   QuorateCommand quorate_{relay_, replies_};
-  LocalCommands local_{relay_, replication_, replies_, databases_,  forwarder_, users_,
-                       info_,  pubsub_,      client_,  connection_, cluster_};
+  LocalCommands local_{relay_, quorum_driver_, replies_, databases_,  forwarder_, users_,
+                       info_,  pubsub_,        client_,  connection_, cluster_};
   ExecReplies exec_replies_{relay_, local_};
   ReadTransactions read_transactions_{relay_, invalidations_, databases_};
   Transactions transactions_{relay_,  invalidations_, read_transactions_, replies_,
@@ -253,19 +255,19 @@ class RedisDialect final : public relay::Dialect {
                              local_,  exec_replies_,  script_gate_};
 
   // Versioned pools.
-  VersionedCommands versioned_{relay_, replication_, replies_};
-  VersionedTransactions versioned_transactions_{relay_,         replication_, replies_,
-                                                paused_writes_, local_,       exec_replies_};
-  VersionedScripts versioned_scripts_{relay_,   replication_, replies_,
-                                      scripts_, versioned_,   script_gate_};
-  VersionedBlocking versioned_blocking_{relay_,  key_waiters_, replication_,
-                                        rounds_, key_search_,  replies_};
+  QuorumDataCommands quorum_commands_{relay_, quorum_driver_, replies_};
+  QuorumTransactions quorum_transactions_{relay_,         quorum_driver_, replies_,
+                                          paused_writes_, local_,         exec_replies_};
+  QuorumScripts quorum_scripts_{relay_,   quorum_driver_,   replies_,
+                                scripts_, quorum_commands_, script_gate_};
+  QuorumBlocking quorum_blocking_{relay_,  key_waiters_, quorum_driver_,
+                                  rounds_, key_search_,  replies_};
 
   // Rules that name other pools.
-  CommandsAcross commands_across_{relay_, replication_, replies_, databases_};
-  ListingsAcross listings_across_{relay_, replication_, replies_, databases_};
-  Visits visits_{relay_,         invalidations_,   replies_,
-                 paused_writes_, commands_across_, listings_across_};
+  CrossPoolCommands cross_pool_commands_{relay_, quorum_driver_, replies_, databases_};
+  CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
+  PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
+                              paused_writes_, cross_pool_commands_, cross_pool_listings_};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
@@ -275,17 +277,13 @@ class RedisDialect final : public relay::Dialect {
   Router router_{relay_,    replies_,    forwarder_, scripts_,      keyed_,
                  split_,    broadcasts_, admin_,     scans_,        pubsub_,
                  tracking_, blocking_,   local_,     transactions_, script_kills_};
-  VersionedRouter versioned_router_{relay_,
-                                    replies_,
-                                    versioned_,
-                                    versioned_transactions_,
-                                    versioned_scripts_,
-                                    versioned_blocking_,
-                                    router_};
-  Dispatcher dispatcher_{relay_,         replies_,         databases_,        forwarder_,
-                         users_,         guarded_scripts_, paused_writes_,    learned_,
-                         replica_reads_, pubsub_,          client_,           quorate_,
-                         transactions_,  router_,          versioned_router_, visits_};
+  QuorumRouter quorum_router_{
+      relay_,          replies_,         quorum_commands_, quorum_transactions_,
+      quorum_scripts_, quorum_blocking_, router_};
+  Dispatcher dispatcher_{relay_,         replies_,         databases_,     forwarder_,
+                         users_,         guarded_scripts_, paused_writes_, learned_,
+                         replica_reads_, pubsub_,          client_,        quorate_,
+                         transactions_,  router_,          quorum_router_, prefix_router_};
 };
 
 }  // namespace quorate::redis

@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "backends/redis/newer_forms.h"
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/command_error.h"
-#include "backends/wire/learnt_call.h"
+#include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
@@ -21,7 +21,7 @@ using wire::CommandFlag;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-Progress Dispatcher::dispatch(const Command& command) {
+DispatchResult Dispatcher::dispatch(const Command& command) {
   Session& session = command.session;
   if (session.authenticated && claims_name(command)) [[unlikely]] {
     return replies_.refuse_and_abort(session, "ERR the script's last comment belongs to quorate");
@@ -44,8 +44,8 @@ Progress Dispatcher::dispatch(const Command& command) {
   return dispatch_permitted(command);
 }
 
-Progress Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
-                                       Arguments arguments, std::string_view raw) {
+DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
+                                             Arguments arguments, std::string_view raw) {
   if (const Stop stop = log_in_to_drill(relay_, replies_, session, arguments)) return *stop;
   if (session.is_canary) return replies_.refuse(session, kOnlyCanaryCommands);
   const bool is_client = lookup.error == wire::CommandError::kUnknownSubcommand &&
@@ -82,10 +82,10 @@ Stop Dispatcher::dispatch_own_name(Session& session, Arguments arguments, std::s
   return std::nullopt;
 }
 
-Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
-                                      Arguments arguments, std::string_view raw) {
+DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::CommandLookup& lookup,
+                                            Arguments arguments, std::string_view raw) {
   if (const Stop stop = dispatch_own_name(session, arguments, raw)) return *stop;
-  if (session.versioned() && !session.routes_keys) {
+  if (session.is_quorum() && !session.routes_keys) {
     if (const auto refusal =
             refusal_of_newer(arguments.front(), relay_.pools[session.pool].plan->name)) {
       return replies_.refuse_and_abort(session, *refusal);
@@ -93,33 +93,33 @@ Progress Dispatcher::dispatch_learned(Session& session, const wire::CommandLooku
   }
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
-  const cluster::PoolId holder = session.routes_keys
-                                     ? visits_.pool_of_first_key({session, spec, arguments, raw})
-                                     : session.pool;
+  const cluster::PoolId holder =
+      session.routes_keys ? prefix_router_.pool_of_first_key({session, spec, arguments, raw})
+                          : session.pool;
   const PoolPlan& pool = *relay_.pools[holder].plan;
-  if (pool.versioned() && spec.container != RedisCommand::kCommand) {
-    if (const auto why = objection_to_newer(pool, spec, arguments.size())) {
+  if (pool.is_quorum() && spec.container != RedisCommand::kCommand) {
+    if (const auto why = why_newer_is_refused(pool, spec, arguments.size())) {
       return replies_.refuse_and_abort(
-          session, refusal_text(spec, ReplicationClass::kUnsupported, pool.name).append(*why));
+          session, refusal_text(spec, QuorumClass::kUnsupported, pool.name).append(*why));
     }
   }
   return dispatch({session, spec, arguments, raw});
 }
 
-std::optional<std::string_view> Dispatcher::objection_to_newer(const PoolPlan& pool,
-                                                               const CommandSpec& spec,
-                                                               size_t words) const {
+std::optional<std::string_view> Dispatcher::why_newer_is_refused(const PoolPlan& pool,
+                                                                 const CommandSpec& spec,
+                                                                 size_t words) const {
   if (spec.id == RedisCommand::kUnknown) return "";
   const NewerForm* form = find_newer_form(spec.id, words);
   if (form == nullptr) return ": this form is newer than Redis 7.0";
-  if (relay_.pools.plan().rules < form->rules)
+  if (relay_.pools.plan().cluster_version < form->cluster_version)
     return ": the cluster's rules are too old for this form";
   // Any replica may be asked for the value.
-  const auto is_too_old = [&](cluster::BackendId member) {
-    const std::string& version = relay_.backends[member].server_version;
+  const auto is_too_old = [&](cluster::BackendId node) {
+    const std::string& version = relay_.backends[node].server_version;
     return !version.empty() && release_in(version) < form->release;
   };
-  if (std::ranges::any_of(pool.members, is_too_old)) {
+  if (std::ranges::any_of(pool.nodes, is_too_old)) {
     return ": one of its servers is too old for this form";
   }
   return std::nullopt;
@@ -134,7 +134,7 @@ Stop Dispatcher::check_user(const Command& command) {
   return replies_.refuse(session, *error);
 }
 
-Progress Dispatcher::dispatch_of_canary(const Command& command) {
+DispatchResult Dispatcher::dispatch_of_canary(const Command& command) {
   Session& session = command.session;
   if (!is_canary_command(command)) return replies_.refuse(session, kOnlyCanaryCommands);
   session.reads_replicas =
@@ -142,29 +142,29 @@ Progress Dispatcher::dispatch_of_canary(const Command& command) {
   return dispatch_permitted(command);  // no rule by prefix covers these keys
 }
 
-Progress Dispatcher::dispatch_by_rules(const Command& command) {
+DispatchResult Dispatcher::dispatch_by_rules(const Command& command) {
   if (command.session.user == nullptr && users_.needs_named_user(command)) {
     return replies_.refuse_and_abort(command.session, no_permission(command.spec));
   }
-  if (const Stop stop = visits_.enter(command)) return *stop;
-  const Progress progress = guarded_scripts_.applies(command) ? dispatch_with_guard(command)
-                                                              : dispatch_permitted(command);
-  visits_.leave(command, progress);
+  if (const Stop stop = prefix_router_.enter(command)) return *stop;
+  const DispatchResult progress = guarded_scripts_.applies(command) ? dispatch_with_guard(command)
+                                                                    : dispatch_permitted(command);
+  prefix_router_.leave(command, progress);
   return progress;
 }
 
-Progress Dispatcher::dispatch_with_guard(const Command& command) {
+DispatchResult Dispatcher::dispatch_with_guard(const Command& command) {
   return guarded_scripts_.run(
       command, [this](const Command& guarded) { return dispatch_permitted(guarded); });
 }
 
-Progress Dispatcher::dispatch_permitted(const Command& command) {
+DispatchResult Dispatcher::dispatch_permitted(const Command& command) {
   Session& session = command.session;
   session.last_command = static_cast<uint16_t>(command.spec.id);
-  if (relay_.pauses.holds_writes(session.home)) [[unlikely]] {
+  if (relay_.pauses.holds_writes(session.listener_pool)) [[unlikely]] {
     if (const Stop stop = paused_writes_.check(command)) return *stop;
   }
-  if (session.versioned()) return versioned_router_.route(command);
+  if (session.is_quorum()) return quorum_router_.route(command);
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
   if ((pool.shards.empty() && !pool.is_drilled) || session.is_canary)
     return dispatch_checked(command);
@@ -172,7 +172,7 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
     return replies_.refuse_and_abort(session, kKeyOfDrill);
   }
   if (pool.shards.empty()) return dispatch_checked(command);
-  if (command.spec.id == RedisCommand::kPublish && pool.is_echo_channel(command.arguments[1])) {
+  if (command.spec.id == RedisCommand::kPublish && pool.is_ack_channel(command.arguments[1])) {
     return replies_.refuse_and_abort(session,
                                      "ERR channels that begin with ~q:e: belong to quorate");
   }
@@ -183,7 +183,7 @@ Progress Dispatcher::dispatch_permitted(const Command& command) {
   return dispatch_checked({session, command.spec, command.arguments, script});
 }
 
-inline Progress Dispatcher::dispatch_checked(const Command& command) {
+inline DispatchResult Dispatcher::dispatch_checked(const Command& command) {
   Session& session = command.session;
   if (session.reads_replicas && replica_reads_.applies(command)) {
     return replica_reads_.send(command);

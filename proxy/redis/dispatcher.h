@@ -2,7 +2,7 @@
 // order:
 //
 //   name and arity --> login --> subscriber mode --> ACL --> rules by prefix --> script guard
-//     --> CLIENT PAUSE --> versioned pool --> a shard's view key
+//     --> CLIENT PAUSE --> quorum pool --> a shard's view key
 //     --> replica read or open transaction --> Router
 //
 // If the built-in table refuses the name or the arity, LearnedCommands asks the backends. A command
@@ -26,8 +26,8 @@
 #include "proxy/redis/data/learned_commands.h"
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/replica_reads.h"
-#include "proxy/redis/prefixes/visits.h"
-#include "proxy/redis/quorum/versioned_router.h"
+#include "proxy/redis/prefixes/prefix_router.h"
+#include "proxy/redis/quorum/quorum_router.h"
 #include "proxy/redis/router.h"
 
 namespace quorate::redis {
@@ -38,7 +38,7 @@ class Dispatcher {
              Users& users, GuardedScripts& guarded_scripts, PausedWrites& paused_writes,
              LearnedCommands& learned, ReplicaReads& replica_reads, PubSub& pubsub,
              ClientCommands& client, QuorateCommand& quorate, Transactions& transactions,
-             Router& router, VersionedRouter& versioned_router, Visits& visits)
+             Router& router, QuorumRouter& quorum_router, PrefixRouter& prefix_router)
       : relay_(relay),
         replies_(replies),
         databases_(databases),
@@ -53,34 +53,34 @@ class Dispatcher {
         quorate_(quorate),
         transactions_(transactions),
         router_(router),
-        versioned_router_(versioned_router),
-        visits_(visits) {}
+        quorum_router_(quorum_router),
+        prefix_router_(prefix_router) {}
 
   /// Dispatches a known command with the right arity.
-  Progress dispatch(const Command& command);
+  DispatchResult dispatch(const Command& command);
   /// Dispatches a command whose lookup in the built-in table has failed.
-  Progress dispatch_unlisted(Session& session, wire::CommandLookup lookup, Arguments arguments,
-                             std::string_view raw);
+  DispatchResult dispatch_unlisted(Session& session, wire::CommandLookup lookup,
+                                   Arguments arguments, std::string_view raw);
 
  private:
   /// Returns nothing unless the name is QUORATE or begins a line of HTTP. No server is asked.
   Stop dispatch_own_name(Session& session, Arguments arguments, std::string_view raw);
-  Progress dispatch_learned(Session& session, const wire::CommandLookup& lookup,
-                            Arguments arguments, std::string_view raw);
-  /// Returns nothing if the replicated pool serves this learned call. Otherwise returns the end of
+  DispatchResult dispatch_learned(Session& session, const wire::CommandLookup& lookup,
+                                  Arguments arguments, std::string_view raw);
+  /// Returns nothing if the quorum pool serves this learned call. Otherwise returns the end of
   /// the error.
-  std::optional<std::string_view> objection_to_newer(const PoolPlan& pool,
-                                                     const wire::CommandSpec& spec,
-                                                     size_t words) const;
+  std::optional<std::string_view> why_newer_is_refused(const PoolPlan& pool,
+                                                       const wire::CommandSpec& spec,
+                                                       size_t words) const;
   /// Returns nothing if the rules of the session's user allow the command. Otherwise refuses the
   /// command.
   Stop check_user(const Command& command);
-  Progress dispatch_of_canary(const Command& command);
-  Progress dispatch_by_rules(const Command& command);
-  Progress dispatch_with_guard(const Command& command);
-  Progress dispatch_permitted(const Command& command);
+  DispatchResult dispatch_of_canary(const Command& command);
+  DispatchResult dispatch_by_rules(const Command& command);
+  DispatchResult dispatch_with_guard(const Command& command);
+  DispatchResult dispatch_permitted(const Command& command);
   /// In a pool with shards, `command.raw` may be a script that stands for the command.
-  [[gnu::always_inline]] inline Progress dispatch_checked(const Command& command);
+  [[gnu::always_inline]] inline DispatchResult dispatch_checked(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;
@@ -96,8 +96,8 @@ class Dispatcher {
   QuorateCommand& quorate_;
   Transactions& transactions_;
   Router& router_;
-  VersionedRouter& versioned_router_;
-  Visits& visits_;
+  QuorumRouter& quorum_router_;
+  PrefixRouter& prefix_router_;
   std::string text_;  // scratch buffer
 };
 

@@ -9,10 +9,10 @@
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
 #include "proxy/redis/drill/hidden_canaries.h"
-#include "proxy/redis/prefixes/commands_across.h"
-#include "proxy/redis/prefixes/listings_across.h"
-#include "proxy/redis/quorum/versioned_commands.h"
-#include "proxy/redis/quorum/versioned_transactions.h"
+#include "proxy/redis/prefixes/cross_pool_commands.h"
+#include "proxy/redis/prefixes/cross_pool_listings.h"
+#include "proxy/redis/quorum/quorum_data_commands.h"
+#include "proxy/redis/quorum/quorum_transactions.h"
 
 namespace quorate::redis {
 
@@ -74,10 +74,10 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kExec: return exec_replies_.keep(session, join);
     case JoinKind::kInfo: info_.render(session, join, text_); break;
     case JoinKind::kValues:
-    case JoinKind::kParts: VersionedCommands::render(session, join, text_); break;
-    case JoinKind::kWatched: VersionedTransactions::on_watched(session, join, text_); break;
-    case JoinKind::kAcross: CommandsAcross::render(relay_, session, join, text_); break;
-    case JoinKind::kListing: ListingsAcross::render(relay_, session, join, text_); break;
+    case JoinKind::kParts: QuorumDataCommands::render(session, join, text_); break;
+    case JoinKind::kWatched: QuorumTransactions::on_watched(session, join, text_); break;
+    case JoinKind::kCrossPool: CrossPoolCommands::render(relay_, session, join, text_); break;
+    case JoinKind::kListing: CrossPoolListings::render(relay_, session, join, text_); break;
     case JoinKind::kWithoutCanaries:
       append_failure(join);
       if (text_.empty()) render_without_canaries(session, join, text_);

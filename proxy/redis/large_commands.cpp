@@ -3,14 +3,14 @@
 #include <algorithm>
 #include <memory>
 
-#include "backends/wire/learnt_call.h"
+#include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/queued_commands.h"
 #include "proxy/redis/common/view_key.h"
-#include "proxy/redis/prefixes/holders.h"
+#include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
 
@@ -38,18 +38,18 @@ bool may_stream_by_rules(const Core& relay, const Command& command) {
   const Session& session = command.session;
   const uint8_t key = wire::lone_key_of(command.spec.id);
   if (key == 0 || key != command.spec.single_key || key >= command.arguments.size()) return false;
-  const PoolPlan& home = *relay.pools[session.home].plan;
-  const Holder holder = holder_of(home, command.arguments[key]);
-  if (holder == Holder{home.id}) return true;
+  const PoolPlan& listener_pool = *relay.pools[session.listener_pool].plan;
+  const TargetPool holder = target_pool_of(listener_pool, command.arguments[key]);
+  if (holder == TargetPool{listener_pool.id}) return true;
   const PoolPlan& pool = *relay.pools[holder.pool].plan;
-  return !objection_to(relay, session, holder) && !pool.versioned() && !pool.by_slot &&
-         pool.limits.max_value >= home.limits.max_value && session.tracking == nullptr;
+  return !refusal_for(relay, session, holder) && !pool.is_quorum() && !pool.by_slot &&
+         pool.limits.max_value >= listener_pool.limits.max_value && session.tracking == nullptr;
 }
 
 }  // namespace
 
-Progress LargeCommands::begin(Session& session, const wire::Request& start, std::string_view raw,
-                              std::string_view rest) {
+DispatchResult LargeCommands::begin(Session& session, const wire::Request& start,
+                                    std::string_view raw, std::string_view rest) {
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
   if (spec == nullptr) return collect(session, spec, start, raw);
   const Command command{session, *spec, start.arguments, raw};
@@ -58,7 +58,7 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
     if (wire::server_may_accept({spec, wire::CommandError::kWrongArity}, count)) {
       return collect(session, spec, start, raw);
     }
-    const Progress refused = replies_.refuse_arity(session, *spec);
+    const DispatchResult refused = replies_.refuse_arity(session, *spec);
     read_rest(session, start, Sink::kNowhere);
     return refused;
   }
@@ -66,7 +66,7 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   if (backend == nullptr) return collect(session, spec, start, raw);
   // A complete command can take a main link.
   if (!backend->has_free(link::LinkKind::kSide, session.flavor) && seems_moderate(start, rest)) {
-    const Progress collecting = collect(session, spec, start, raw);
+    const DispatchResult collecting = collect(session, spec, start, raw);
     session.large->may_stream = true;
     return collecting;
   }
@@ -80,7 +80,7 @@ Progress LargeCommands::begin(Session& session, const wire::Request& start, std:
   return kDone;
 }
 
-Progress LargeCommands::stream_held(Session& session) {
+DispatchResult LargeCommands::stream_held(Session& session) {
   session::LargeInput& large = *session.large;
   wire::Request start;
   const char* begin = large.held.data();
@@ -110,10 +110,10 @@ void LargeCommands::upload(const Command& command, link::Link& link) {
                         .runs_script = runs_script(command.spec)});
   // Other commands may have further keys in the bytes that are still to come.
   if (link.is_lent() && command.spec.single_key != 0) {
-    link.pendings().back().needs_no_echo =
-        is_exempt_from_echo(*relay_.backends.pool_of(link).plan, command);
+    link.pendings().back().needs_no_acks =
+        is_exempt_from_acks(*relay_.backends.pool_of(link).plan, command);
   }
-  if (relay_.backends.of(link).pool() != session.home && may_write(command.spec)) {
+  if (relay_.backends.of(link).pool() != session.listener_pool && may_write(command.spec)) {
     session.has_written_elsewhere = true;
   }
 }
@@ -141,13 +141,13 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const bool by_one_key =
       to == RouteClass::kByKey && spec.single_key != 0 && spec.single_key < arguments.size();
   // With shards or a drill, every key must be seen, because one of them may be reserved.
-  const bool any_key_will_do = pool.plan->members.size() == 1 && pool.plan->shards.empty() &&
+  const bool any_key_will_do = pool.plan->nodes.size() == 1 && pool.plan->shards.empty() &&
                                !pool.plan->is_drilled &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (by_one_key)
     return &relay_.backends.for_client_key(command.session, arguments[spec.single_key]);
-  return any_key_will_do ? &relay_.backends[pool.plan->members.front()] : nullptr;
+  return any_key_will_do ? &relay_.backends[pool.plan->nodes.front()] : nullptr;
 }
 
 bool LargeCommands::splits_plainly(const Session& session, const CommandSpec& spec) const {
@@ -178,11 +178,11 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
 session::LargeInput::Cost LargeCommands::cost_of(const Session& session,
                                                  const CommandSpec* spec) const {
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
-  // The view of an argument takes 16 bytes. Blocking commands and replicated pools copy each key.
-  if (pool.versioned()) return {static_cast<uint32_t>(copies_of_command(pool)), 128};
+  // The view of an argument takes 16 bytes. Blocking commands and quorum pools copy each key.
+  if (pool.is_quorum()) return {static_cast<uint32_t>(copies_of_command(pool)), 128};
   if (session.routes_keys) {  // the costliest pool may get the command
     size_t copies =
-        3 + (spec != nullptr && spec->first_key_spec != nullptr ? 0 : pool.members.size());
+        3 + (spec != nullptr && spec->first_key_spec != nullptr ? 0 : pool.nodes.size());
     for (const relay::PrefixPlan& rule : pool.prefixes) {
       copies = std::max(copies, copies_of_command(*relay_.pools[rule.holder].plan));
     }
@@ -194,11 +194,11 @@ session::LargeInput::Cost LargeCommands::cost_of(const Session& session,
   const RouteClass to = wire::route_of(spec->id).to;
   const bool may_go_to_all = to == RouteClass::kAllBackends || to == RouteClass::kAdminDenied ||
                              spec->subcommand_count != 0;
-  return {3 + (may_go_to_all ? static_cast<uint32_t>(pool.members.size()) : 0), 48};
+  return {3 + (may_go_to_all ? static_cast<uint32_t>(pool.nodes.size()) : 0), 48};
 }
 
-Progress LargeCommands::collect(Session& session, const CommandSpec* spec,
-                                const wire::Request& start, std::string_view raw) {
+DispatchResult LargeCommands::collect(Session& session, const CommandSpec* spec,
+                                      const wire::Request& start, std::string_view raw) {
   read_rest(session, start, Sink::kHold);
   session.large->held = raw;
   session.large->arguments = start.arguments.size();

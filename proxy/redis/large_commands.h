@@ -24,10 +24,10 @@ class LargeCommands {
 
   /// `start` is the framed beginning of the command, and `raw` has the bytes of that beginning.
   /// `rest` has the bytes that have arrived behind `raw`.
-  Progress begin(Session& session, const wire::Request& start, std::string_view raw,
-                 std::string_view rest);
+  DispatchResult begin(Session& session, const wire::Request& start, std::string_view raw,
+                       std::string_view rest);
   /// Moves an incomplete command that only seemed moderate to a side link.
-  Progress stream_held(Session& session);
+  DispatchResult stream_held(Session& session);
   /// Returns nothing if the collected command must be dispatched as usual. Otherwise splits an
   /// MSET, MGET or DEL without a list of its arguments, which would be larger than the command.
   Stop try_to_split(Session& session, const session::LargeInput& large);
@@ -45,8 +45,8 @@ class LargeCommands {
   bool splits_plainly(const Session& session, const wire::CommandSpec& spec) const;
   /// `spec` is nullptr for a command that is not in the table.
   session::LargeInput::Cost cost_of(const Session& session, const wire::CommandSpec* spec) const;
-  Progress collect(Session& session, const wire::CommandSpec* spec, const wire::Request& start,
-                   std::string_view raw);
+  DispatchResult collect(Session& session, const wire::CommandSpec* spec,
+                         const wire::Request& start, std::string_view raw);
   /// Directs the command's remaining bytes to `sink`.
   void read_rest(Session& session, const wire::Request& start, Sink sink);
 

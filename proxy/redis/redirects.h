@@ -15,7 +15,7 @@
 // follow redirections themselves.
 #pragma once
 
-#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/connection/transactions.h"
 
@@ -23,7 +23,7 @@ namespace quorate::redis {
 
 class Redirects {
  public:
-  Redirects(Core& relay, const ReadTransactions& reads, const Rounds& rounds,
+  Redirects(Core& relay, const ReadTransactions& reads, const BlockingRounds& rounds,
             Transactions& transactions)
       : relay_(relay), reads_(reads), rounds_(rounds), transactions_(transactions) {}
 
@@ -40,7 +40,7 @@ class Redirects {
 
   Core& relay_;
   const ReadTransactions& reads_;
-  const Rounds& rounds_;
+  const BlockingRounds& rounds_;
   Transactions& transactions_;
   base::Instant last_report_{};
 };

@@ -3,7 +3,7 @@
 #include <string>
 
 #include "backends/wire/route_class.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/backend_queries.h"
 
 namespace quorate::redis {
@@ -14,7 +14,7 @@ using wire::CommandSpec;
 using wire::RedisCommand;
 using wire::RouteClass;
 
-Progress Router::route(const Command& command) {
+DispatchResult Router::route(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   PoolRuntime& pool = relay_.pools[session.pool];
@@ -42,10 +42,11 @@ Progress Router::route(const Command& command) {
       return local_.run(command);
     case RouteClass::kAllBackends:
       if (kills_script(spec.id)) return kills_.send(command);
-      if (const Progress sent = broadcasts_.send(command, route.join); !sent.is_done()) return sent;
-      if (spec.container == RedisCommand::kScript) scripts_.update_shelf(command);
+      if (const DispatchResult sent = broadcasts_.send(command, route.join); !sent.is_done())
+        return sent;
+      if (spec.container == RedisCommand::kScript) scripts_.update_cache(command);
       if (spec.id == RedisCommand::kScriptLoad || spec.id == RedisCommand::kScriptFlush) {
-        scripts_.pass_to_followers(command);
+        scripts_.pass_to_replicas(command);
       }
       if (spec.id == RedisCommand::kConfigResetstat) relay_.facts.reset_statistics();
       return kDone;
@@ -55,7 +56,7 @@ Progress Router::route(const Command& command) {
   return kDone;
 }
 
-Progress Router::route_connection_bound(const Command& command) {
+DispatchResult Router::route_connection_bound(const Command& command) {
   const CommandSpec& spec = command.spec;
   switch (spec.id) {
     case RedisCommand::kMulti:

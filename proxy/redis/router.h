@@ -43,11 +43,11 @@ class Router {
         transactions_(transactions),
         kills_(kills) {}
 
-  Progress route(const Command& command);
+  DispatchResult route(const Command& command);
 
  private:
   /// Routes a command that keeps state on its backend connection.
-  Progress route_connection_bound(const Command& command);
+  DispatchResult route_connection_bound(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;

@@ -58,7 +58,7 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
   Session* session = relay_.joins.session_of(pending);
   if (session == nullptr || pending.is_upload || link.front_begin() >= pending.end ||
       (pending.is_blocking && session->has_left) ||
-      !relay_.backends.pool_of(link).plan->has_followers()) {
+      !relay_.backends.pool_of(link).plan->has_shard_replicas()) {
     return false;
   }
   const bool is_bound = relay::HeldRequests::is_bound(link, pending);
@@ -71,13 +71,14 @@ bool ShardRetries::hold(link::Link& link, std::string_view error) {
     if (spec == nullptr || spec->id != wire::RedisCommand::kMulti) return false;
   }
   // A refused WATCH leaves its link open, so the EXEC behind it could not answer nil.
-  if (is_bound && (!pending.is_write || !relay_.held.stand_in(pending))) return false;
+  if (is_bound && (!pending.is_write || !relay_.held.substitute_reply(pending))) return false;
   relay::Fences::note_answered(link, session->id);
   link.redis.follows_redirects = true;  // the session's later replies may overtake this request
   if (!is_bound) {
     relay::HeldRequest request = relay_.held.copy_front(link, error);
     if (was_unblocked) request.pending.opcode = 0;  // the time on the server was no hold
-    if (relay_.leads.is_led(relay_.backends.of(link))) request.retry_at = relay_.turn.now();
+    if (relay_.primaries.has_other_primary(relay_.backends.of(link)))
+      request.retry_at = relay_.turn.now();
     relay_.held.hold(*session, std::move(request));
   }
   if (was_unblocked) link.retire();  // the server closes this connection
@@ -127,7 +128,7 @@ void ShardRetries::load_script(Session& session, link::Link& link, std::string_v
   loaded_on_ = link.opening();
   loaded_at_ = relay_.turn.now();
   const std::string lower = base::lower(name);
-  const auto body = relay_.facts.scripts.find(session.home, lower);
+  const auto body = relay_.facts.scripts.find(session.listener_pool, lower);
   if (body == nullptr || !loaded_.insert(lower).second) return;
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});

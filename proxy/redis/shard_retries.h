@@ -31,7 +31,7 @@ class ShardRetries {
   /// Returns true if `reply` shows that the scripts of a transaction ran on a replica, and the
   /// transaction is held.
   bool on_executed(Session& session, link::Link& link, std::string_view reply);
-  /// Loads the scripts that `request` calls by name, because a follower has none, and sends their
+  /// Loads the scripts that `request` calls by name, because a replica has none, and sends their
   /// probe. Expects the replies that precede that of EXEC.
   void prepare(Session& session, link::Link& link, link::Pending& pending,
                std::string_view request);

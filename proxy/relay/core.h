@@ -13,7 +13,7 @@
 #include "proxy/relay/clients/unfinished.h"
 #include "proxy/relay/clients/uploads.h"
 #include "proxy/relay/memory.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 
 namespace quorate::relay {
 
@@ -47,7 +47,7 @@ struct Core {
   Clients clients{chunks, dialects, turn, pools, meter};
   Memory memory{facts, turn, clients};
   Pauses pauses{turn, clients};
-  Leads leads{turn, backends, clients};
+  Primaries primaries{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
   Output output{chunks, turn, pools, meter, backends, clients};
 
@@ -55,18 +55,18 @@ struct Core {
   Fences fences;
   Requests requests{chunks, turn, pools, backends, clients, fences};
   Joins joins{dialects, turn, pools, backends, clients, memory, output, requests, receivers};
-  Links links{chunks, dialects, turn, backends, clients, memory, requests, leads};
-  HeldRequests held{chunks, dialects, turn,     pools, backends, clients, memory,
-                    output, fences,   requests, joins, links,    leads};
+  Links links{chunks, dialects, turn, backends, clients, memory, requests, primaries};
+  HeldRequests held{chunks, dialects, turn,     pools, backends, clients,  memory,
+                    output, fences,   requests, joins, links,    primaries};
 
   // The end of a request.
   Losses losses{chunks, random, dialects, receivers, turn,  pools, backends, clients,
-                output, fences, requests, joins,     links, held,  leads};
+                output, fences, requests, joins,     links, held,  primaries};
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
-  Delivery delivery{dialects, receivers, turn,  pools,  meter, backends, clients,
-                    output,   requests,  links, losses, lent,  leads,    held};
+  Delivery delivery{dialects, receivers, turn,  pools,  meter, backends,  clients,
+                    output,   requests,  links, losses, lent,  primaries, held};
   Uploads uploads{chunks, dialects, turn,     pools, backends, clients, memory,
-                  output, fences,   requests, links, losses,   lent,    leads};
+                  output, fences,   requests, links, losses,   lent,    primaries};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 

@@ -16,7 +16,7 @@
 #include "backends/link/greeting.h"
 #include "proxy/relay/backends/pick.h"
 #include "proxy/relay/clients/join.h"
-#include "proxy/relay/progress.h"
+#include "proxy/relay/dispatch_result.h"
 #include "proxy/relay/shared/sample.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/session/session.h"
@@ -30,7 +30,7 @@ inline constexpr uint8_t kRepeat = 2;  ///< Dialect::repeat() sees the reply fir
 inline constexpr uint8_t kOwnShapes = 3;
 
 /// Whether a request may go to a server now.
-struct Admission {
+struct SendDecision {
   std::string refusal{};   ///< the client's error, without the leading "-"; or empty
   base::Duration pause{};  ///< the time until the request should be tried again; or zero
 
@@ -80,7 +80,7 @@ class Dialect {
   virtual LargePart feed_large(Session& session, const char* begin, const char* end) = 0;
   /// Dispatches a large command that was collected whole. An incomplete command comes here only if
   /// it has LargeInput::may_stream and is no longer moderate. That command then starts to stream.
-  virtual Progress step_held(Session& session) = 0;
+  virtual DispatchResult step_held(Session& session) = 0;
   /// A large command that was gathered for a main link has just been queued there.
   virtual void on_gathered(link::Link&, std::string_view /*request*/) {}
 
@@ -93,7 +93,7 @@ class Dialect {
   virtual void abort_transaction(Session&, link::ClientLimit /*limit*/) {}
   /// Returns the error for a client that is closed because of max_memory or unfinished_timeout. The
   /// result is empty if the protocol has no error that answers no request.
-  virtual std::string_view last_words(link::ClientLimit /*limit*/) const { return {}; }
+  virtual std::string_view closing_error(link::ClientLimit /*limit*/) const { return {}; }
 
   // --- replies ---
 
@@ -132,7 +132,7 @@ class Dialect {
   /// Ends the blocking command and closes its client, because the proxy is shutting down.
   virtual void unblock_for_shutdown(Session&) {}
 
-  // --- pools whose replies wait for followers ---
+  // --- pools whose replies wait for replicas ---
 
   /// Returns true if the forwarded request has keys, and the plan holds the replies for none of
   /// them.
@@ -143,14 +143,16 @@ class Dialect {
   /// Returns true if the error was a redirection and the link's oldest request is finished.
   virtual bool redirect(link::Link&, const link::ReplyPiece& /*error*/) { return false; }
   /// Decides whether the held `request` may be sent again.
-  virtual Admission admit_retry(const PoolPlan&, std::string_view /*request*/) { return {}; }
+  virtual SendDecision admit_retry(const PoolPlan&, std::string_view /*request*/) { return {}; }
   /// Sends what a server must get before the held `request`, which follows on `link`. With
   /// `asking`, the server is importing the request's hash slot.
   virtual void prepare_retry(Session&, link::Link&, link::Pending&, std::string_view /*request*/,
                              bool /*asking*/) {}
   /// Returns the reply to a request that was not executed and has lost its pinned link, or an empty
   /// view if the client must get an error.
-  virtual std::string_view stand_in(const Session&, const link::Pending&) const { return {}; }
+  virtual std::string_view substitute_reply(const Session&, const link::Pending&) const {
+    return {};
+  }
   /// A request of a session with CLIENT TRACKING is sent again, on a link that tracks no keys. Its
   /// reply will fill `slot`.
   virtual void on_untracked(Session&, uint32_t /*slot*/, std::string_view /*request*/) {}

@@ -65,8 +65,8 @@ void Meter::on_resumed(Session& session) {
 }
 
 Consumed Meter::step(Session& session, const char* begin, const char* end) {
-  Sampler& sampler = pools_[session.home].sampler;
-  const uint16_t weight = sampler.choose(turn_.now(), random_, witness_.is_on(turn_.now()));
+  Sampler& sampler = pools_[session.listener_pool].sampler;
+  const uint16_t weight = sampler.choose(turn_.now(), random_, recorder_.is_on(turn_.now()));
   const uint32_t slot = session.slots.next();
   // The stopwatch comes first, because the proxy may answer the command within step().
   Stopwatches& stopwatches = stopwatches_of(session);
@@ -75,7 +75,7 @@ Consumed Meter::step(Session& session, const char* begin, const char* end) {
   started = {
       .since = session.timing.since, .sample = started.sample, .slot = slot, .weight = weight};
   if (open_samples_.find(started.sample) != nullptr) open_samples_.erase(started.sample);
-  if (weight != 0 && open_samples_.size() < kMostSamples) {
+  if (weight != 0 && open_samples_.size() < kMaxSamples) {
     OpenSample& sample = open_samples_.emplace();
     sample.weight = weight;
     started.sample = sample.id;
@@ -129,20 +129,20 @@ void Meter::judge_error(Session& session, uint32_t slot, std::string_view reply,
 }
 
 void Meter::count_failure(Session& session, uint32_t slot, Failure failure) {
-  ++pools_[session.home].counters.failures[static_cast<size_t>(failure)];
+  ++pools_[session.listener_pool].counters.failures[static_cast<size_t>(failure)];
   if (Stopwatch* stopwatch = find_stopwatch(session, slot)) {
     stopwatch->failure = failure;
-  } else if (witness_.is_on(turn_.now())) {  // the command is older than the drill
-    witness_.on_command(session, std::nullopt, failure);
+  } else if (recorder_.is_on(turn_.now())) {  // the command is older than the drill
+    recorder_.on_command(session, std::nullopt, failure);
   }
 }
 
 void Meter::on_refused_silently(Session& session) {
-  link::PoolCounters& counters = pools_[session.home].counters;
+  link::PoolCounters& counters = pools_[session.listener_pool].counters;
   ++counters.commands;
   ++counters.failures[static_cast<size_t>(Failure::kUnavailable)];
-  if (witness_.is_on(turn_.now())) {
-    witness_.on_command(session, turn_.now() - session.timing.since, Failure::kUnavailable);
+  if (recorder_.is_on(turn_.now())) {
+    recorder_.on_command(session, turn_.now() - session.timing.since, Failure::kUnavailable);
   }
 }
 
@@ -184,24 +184,24 @@ void Meter::stop(Session& session, const Stopwatch& stopwatch) {
   const base::Duration latency = turn_.now() - stopwatch.since;
   const CommandClass command_class = stopwatch.command_class.value_or(CommandClass::kOther);
   if (stopwatch.weight != 0) record(session, command_class, latency, stopwatch.weight);
-  if (witness_.is_on(turn_.now())) {
+  if (recorder_.is_on(turn_.now())) {
     const bool has_blocked = command_class == CommandClass::kBlocking;
-    witness_.on_command(session, has_blocked ? std::nullopt : std::optional(latency),
-                        stopwatch.failure);
+    recorder_.on_command(session, has_blocked ? std::nullopt : std::optional(latency),
+                         stopwatch.failure);
   }
   OpenSample* sample = open_samples_.find(stopwatch.sample);
   if (sample == nullptr) return;
-  sample->pool = session.home;
+  sample->pool = session.listener_pool;
   sample->command_class = command_class;
   sample->failure = stopwatch.failure;
   sample->latency = latency;
-  if (samples_.size() < kMostSamples) samples_.push_back(*sample);
+  if (samples_.size() < kMaxSamples) samples_.push_back(*sample);
   open_samples_.erase(sample->id);
 }
 
 void Meter::record(const Session& session, CommandClass command_class, base::Duration latency,
                    uint32_t weight) {
-  link::PoolCounters& counters = pools_[session.home].counters;
+  link::PoolCounters& counters = pools_[session.listener_pool].counters;
   counters.latency_by_class[static_cast<size_t>(command_class)].record(latency, weight);
   if (command_class != CommandClass::kBlocking) counters.latency.record(latency, weight);
 }
@@ -220,8 +220,8 @@ void Meter::on_closing(Session& session) {
 
 void Meter::forget(Session& session) {
   // A client that gives up has waited, too.
-  if (session.timing.is_held && witness_.is_on(turn_.now())) {
-    witness_.on_command(session, turn_.now() - session.timing.since, std::nullopt);
+  if (session.timing.is_held && recorder_.is_on(turn_.now())) {
+    recorder_.on_command(session, turn_.now() - session.timing.since, std::nullopt);
   }
   const auto stopwatches = std::move(session.timing.stopwatches);
   for (; stopwatches != nullptr && !stopwatches->empty(); stopwatches->pop_front()) {
@@ -259,14 +259,14 @@ std::vector<Sample> Meter::take_samples() {
 }
 
 void Meter::watch(uint64_t drill) {
-  witness_.renew(drill, turn_.now());
+  recorder_.renew(drill, turn_.now());
   pools_.for_each([](PoolRuntime& pool) { pool.sampler.see_next(); });
 }
 
 void Meter::note_waiting(const Session& session) {
   if (session.dead || session.wait == Wait::kBlocked) return;
   if (session.slots.in_flight() == 0 && !session.timing.is_held) return;
-  witness_.on_waiting(session, turn_.now() - arrival_of(session, session.slots.head()));
+  recorder_.on_waiting(session, turn_.now() - arrival_of(session, session.slots.head()));
 }
 
 }  // namespace quorate::relay

@@ -8,7 +8,7 @@
 //   miss a pause. So each reply also compares the time with Timing::due, and a command that has
 //   waited kClientPause or longer is recorded for certain, once per kClientPause and client. Such a
 //   command counts once, even if it is a sample; so the histograms stay true.
-// - During a drill every command has a stopwatch, for WitnessCounts.
+// - During a drill every command has a stopwatch, for TrafficRecorder.
 #pragma once
 
 #include <cstddef>
@@ -25,8 +25,8 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/shared/sample.h"
+#include "proxy/relay/traffic_recorder.h"
 #include "proxy/relay/turn.h"
-#include "proxy/relay/witness_counts.h"
 
 namespace quorate::relay {
 
@@ -78,15 +78,15 @@ class Meter {
 
   /// Returns the samples since the previous call, which should come each second.
   std::vector<Sample> take_samples();
-  /// Begins or continues the count for a drill. take_witnessed() follows, after note_waiting() for
+  /// Begins or continues the count for a drill. take_recorded() follows, after note_waiting() for
   /// each session.
   void watch(uint64_t drill);
   void note_waiting(const Session& session);
-  WitnessedPools take_witnessed() { return witness_.take(); }
+  RecordedPools take_recorded() { return recorder_.take(); }
 
  private:
   /// The bound of open samples, and of finished ones. Further samples count without name and key.
-  static constexpr size_t kMostSamples = 4096;
+  static constexpr size_t kMaxSamples = 4096;
   static constexpr size_t kSpareQueues = 64;
   static constexpr uint32_t kSpareQueueLength = 64;
 
@@ -118,7 +118,7 @@ class Meter {
   base::Slab<OpenSample> open_samples_;
   std::vector<Sample> samples_;
   std::vector<std::unique_ptr<session::Stopwatches>> spare_queues_;
-  WitnessCounts witness_;
+  TrafficRecorder recorder_;
 };
 
 }  // namespace quorate::relay

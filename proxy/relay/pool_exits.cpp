@@ -27,8 +27,8 @@ void PoolExits::adopt(const PoolPlan& pool) {
   if (exit.number == pool.exit) return;
   exit = {.number = pool.exit, .deadline = core_.turn.now() + pool.exit_timeout};
   core_.clients.for_each([&](Session& session) {
-    if (session.home != pool.id || session.input_ended) return;
-    departures_.end_input(session);
+    if (session.listener_pool != pool.id || session.input_ended) return;
+    disconnects_.end_input(session);
     if (session.wait == Wait::kBlocked) core_.dialects.of(session).unblock_for_shutdown(session);
   });
   core_.pauses.end(pool.id);
@@ -41,7 +41,7 @@ void PoolExits::forget(cluster::PoolId pool) {
   std::vector<link::Link*> links;
   core_.backends.for_each([&](link::Backend& backend) {
     if (backend.pool() != pool) return;
-    core_.leads.forget(backend);
+    core_.primaries.forget(backend);
     core_.losses.refuse_waiters(backend);
     backend.for_each_link([&links](link::Link& link) { links.push_back(&link); });
   });
@@ -80,7 +80,7 @@ bool PoolExits::is_done(const PoolPlan& pool, bool is_late) {
   const bool goes = pool.presence == Presence::kLeaving;
   bool has_clients = false;
   core_.clients.for_each([&](Session& session) {
-    if (session.home != pool.id && !(goes && is_visitor_of(session, pool.id))) return;
+    if (session.listener_pool != pool.id && !(goes && is_visitor_of(session, pool.id))) return;
     has_clients = true;
     if (is_late && !session.dead) core_.clients.kill(session);
   });

@@ -14,7 +14,7 @@
 #include <map>
 #include <vector>
 
-#include "proxy/relay/clients/departures.h"
+#include "proxy/relay/clients/disconnects.h"
 #include "proxy/relay/core.h"
 
 namespace quorate::relay {
@@ -27,7 +27,7 @@ struct FinishedExit {
 
 class PoolExits {
  public:
-  PoolExits(Core& core, Departures& departures) : core_(core), departures_(departures) {}
+  PoolExits(Core& core, Disconnects& disconnects) : core_(core), disconnects_(disconnects) {}
 
   /// Begins or cancels the exit of a pool whose plan was just adopted.
   void adopt(const PoolPlan& pool);
@@ -52,7 +52,7 @@ class PoolExits {
   bool is_named_by_rule(cluster::PoolId pool) const;
 
   Core& core_;
-  Departures& departures_;
+  Disconnects& disconnects_;
   std::map<cluster::PoolId, Exit> exits_;
   std::vector<FinishedExit> finished_;
   std::vector<cluster::PoolId> forgotten_;  // their links are not freed yet

@@ -67,16 +67,16 @@ class Pools {
     runtime.is_gone = true;
   }
 
-  /// Lets the pool serve the session's current command. See proxy/redis/prefixes/visits.h.
-  void visit(session::Session& session, cluster::PoolId id) const {
+  /// Lets the pool serve the session's current command. See proxy/redis/prefixes/prefix_router.h.
+  void switch_pool(session::Session& session, cluster::PoolId id) const {
     const PoolPlan& plan = *runtimes_[id]->plan;
     session.pool = id;
     session.consistency = plan.consistency;
     session.reads_replicas = plan.reads_from_replicas;
     session.restrict_commands();
   }
-  void go_home(session::Session& session) const {
-    if (session.is_visiting()) visit(session, session.home);
+  void restore_pool(session::Session& session) const {
+    if (session.uses_other_pool()) switch_pool(session, session.listener_pool);
   }
 
   template <class Visit>

@@ -38,8 +38,8 @@ class Receiver {
   virtual void on_reply(link::Link&, link::Pending&, const link::ReplyPiece&) {}
   /// A request of this receiver was lost or has timed out.
   virtual void on_no_reply(link::Backend&, const link::Pending&, RequestEnd) {}
-  /// Returns true if this receiver passes its replies on to clients. They then wait for followers
-  /// like other replies (echoes.h). Except for Joins, such a receiver must use lent links.
+  /// Returns true if this receiver passes its replies on to clients. They then wait for replicas
+  /// like other replies (replica_acks.h). Except for Joins, such a receiver must use lent links.
   virtual bool serves_clients() const { return false; }
   /// Returns true if this receiver takes the piece, which answers no request.
   virtual bool on_push(link::Link&, const link::ReplyPiece&) { return false; }
@@ -60,9 +60,9 @@ class Receiver {
   virtual void on_session_end(Session&) {}
   /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.
   virtual void on_keys_moved(uint32_t /*pool*/) {}
-  /// Another server leads the shard of `former` (Leads::lead_of()). All links to `former` are
-  /// closed or retiring, except for its feed. on_plan() follows.
-  virtual void on_lead_moved(link::Backend& /*former*/, bool /*is_planned*/) {}
+  /// Another server leads the shard of `former` (Primaries::primary_of()). All links to `former`
+  /// are closed or retiring, except for its feed. on_plan() follows.
+  virtual void on_primary_changed(link::Backend& /*former*/, bool /*is_planned*/) {}
   /// The relay has adopted a new plan.
   virtual void on_plan() {}
   /// Returns true if this receiver has work that a leaving pool must wait for. That work must end

@@ -22,39 +22,39 @@ std::string_view users_text(const PoolPlan* plan) {
 /// Returns true if a server stays in the pool, but as another backend: with a new login, for
 /// example.
 bool renews_a_server(Backends& backends, const PoolPlan& before, const PoolPlan& after) {
-  if (before.members == after.members) return false;
+  if (before.nodes == after.nodes) return false;
   std::set<std::string_view> former;
-  for (const cluster::BackendId id : before.members) {
+  for (const cluster::BackendId id : before.nodes) {
     if (backends[id].removed()) former.insert(backends[id].label());
   }
   return std::ranges::any_of(
-      after.members, [&](cluster::BackendId id) { return former.contains(backends[id].label()); });
+      after.nodes, [&](cluster::BackendId id) { return former.contains(backends[id].label()); });
 }
 
 }  // namespace
 
 Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
     : core_(worker, seed, facts),
-      departures_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
-                  core_.pauses, core_.joins, core_.losses, core_.uploads),
+      disconnects_(core_.dialects, core_.receivers, core_.turn, core_.pools, core_.clients,
+                   core_.pauses, core_.joins, core_.losses, core_.uploads),
       client_reader_(core_.chunks, core_.dialects, core_.turn, core_.pools, core_.meter,
                      core_.clients, core_.memory, core_.pauses, core_.output, core_.delivery,
-                     core_.uploads, core_.unfinished, departures_),
-      failover_(core_.turn, core_.backends, core_.clients, core_.losses, core_.leads,
+                     core_.uploads, core_.unfinished, disconnects_),
+      recovery_(core_.turn, core_.backends, core_.clients, core_.losses, core_.primaries,
                 core_.dialects, core_.receivers),
       timeouts_(core_.chunks, core_.receivers, core_.turn, core_.backends, core_.clients,
-                core_.links, core_.losses, core_.lent, core_.leads),
+                core_.links, core_.losses, core_.lent, core_.primaries),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                  core_.clients, core_.links, core_.losses, core_.leads, core_.requests,
+                  core_.clients, core_.links, core_.losses, core_.primaries, core_.requests,
                   base::Random(seed + 2).next()),
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
-      echoes_(core_, base::Random(seed + 1).next()),
+      acks_(core_, base::Random(seed + 1).next()),
       script_errors_(core_.dialects, core_.turn, core_.backends, core_.clients, core_.requests,
-                     core_.links, core_.leads),
+                     core_.links, core_.primaries),
       link_reader_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
-                   core_.clients, core_.held, core_.losses, core_.delivery, failover_, handshakes_,
-                   guard_, echoes_, core_.leads, script_errors_) {}
+                   core_.clients, core_.held, core_.losses, core_.delivery, recovery_, handshakes_,
+                   guard_, acks_, core_.primaries, script_errors_) {}
 
 // --- the plan ---
 
@@ -71,23 +71,23 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     if (id < plan->backends.size() && plan->backends[id] != nullptr) {
       if (core_.backends.adopt(plan->backends[id])) newly_ejected.push_back(id);
     } else if (known != nullptr && !known->removed()) {
-      if (core_.leads.is_in_shard(*known)) {
+      if (core_.primaries.is_in_shard(*known)) {
         known->set_removed();
         removed_from_shards.push_back(known);  // its clients move to the successor first
       } else {
-        failover_.on_removed(*known);
+        recovery_.on_removed(*known);
       }
     }
   }
   core_.backends.limit_queues(core_.memory.share(kSharedQueuesDivisor));
-  Leads::Changes changes;
+  Primaries::Changes changes;
   for (cluster::PoolId id = 0; id < plan->pools.size(); ++id) {
     if (plan->pools[id] != nullptr) adopt_pool(id, changes);
   }
   if (former != nullptr && former->drill.secret != plan->drill.secret) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
-  failover_.on_leads_changed(changes);
+  recovery_.on_primaries_changed(changes);
   for (const auto& server : plan->backends) {
     if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
     const auto& before = former->backends[server->id];
@@ -97,32 +97,32 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     }
     handshakes_.on_new_view(core_.backends[server->id], before->mark_check.fence);
   }
-  for (link::Backend* removed : removed_from_shards) failover_.on_removed(*removed);
+  for (link::Backend* removed : removed_from_shards) recovery_.on_removed(*removed);
   for (cluster::PoolId id = 0; former != nullptr && id < former->pools.size(); ++id) {
     const bool stays = id < plan->pools.size() && plan->pools[id] != nullptr;
     if (former->pools[id] != nullptr && !stays) exits_.forget(id);
   }
-  for (const auto id : newly_ejected) failover_.close_waiting_links(core_.backends[id]);
+  for (const auto id : newly_ejected) recovery_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);
   if (!changes.moves.empty()) core_.held.sort_by_slots();
   core_.held.retry(true);
-  core_.leads.resume_all();
+  core_.primaries.resume_all();
   run_ready_work();
 }
 
-void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
+void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
   const auto before = core_.pools.update(id);
   const PoolPlan& plan = *core_.pools[id].plan;
-  core_.leads.adopt(before.get(), plan, changes);
+  core_.primaries.adopt(before.get(), plan, changes);
   if (before != nullptr && plan.limits.max_pipeline < before->limits.max_pipeline) {
     core_.clients.for_each([&](Session& session) {
-      if (session.home == id) session.pacing.limit_window(plan.limits.max_pipeline);
+      if (session.listener_pool == id) session.pacing.limit_window(plan.limits.max_pipeline);
     });
   }
   if (before != nullptr && plan.reads_from_replicas != before->reads_from_replicas) {
     core_.clients.for_each([&](Session& session) {
       if (session.pool == id && plan.protocol == cluster::Protocol::kRedis)
-        core_.pools.visit(session, id);
+        core_.pools.switch_pool(session, id);
     });
   }
   exits_.adopt(plan);
@@ -148,7 +148,7 @@ void Relay::adopt_pool(cluster::PoolId id, Leads::Changes& changes) {
 void Relay::renew_users(cluster::PoolId id) {
   std::vector<Session*> gone;
   core_.clients.for_each([&](Session& session) {
-    if (session.home != id || session.dead) return;
+    if (session.listener_pool != id || session.dead) return;
     if (!core_.dialects.of(session).renew_user(session)) gone.push_back(&session);
   });
   for (Session* session : gone) core_.clients.kill(*session);
@@ -178,11 +178,11 @@ void Relay::on_client_sent(Session& session, size_t count, base::Instant now) {
 }
 
 void Relay::on_client_end(Session& session, base::Instant now) {
-  handle(now, [&] { departures_.on_end_of_input(session); });
+  handle(now, [&] { disconnects_.on_end_of_input(session); });
 }
 
 void Relay::on_client_closed(Session& session, base::Instant now) {
-  handle(now, [&] { departures_.on_closed(session); });
+  handle(now, [&] { disconnects_.on_closed(session); });
 }
 
 void Relay::on_unread(Session& session, base::Instant now) {
@@ -191,7 +191,7 @@ void Relay::on_unread(Session& session, base::Instant now) {
     core_.output.on_sent(session, session.output.size());
     run_ready_work_if_any();
   }
-  if (departures_.free_if_done(session)) run_ready_work();
+  if (disconnects_.free_if_done(session)) run_ready_work();
 }
 
 // --- backends ---
@@ -226,7 +226,7 @@ void Relay::on_link_closed(link::Link& link, LinkLoss loss, base::Instant now) {
 }
 
 void Relay::on_backend_news(cluster::BackendId id, BackendNews news, base::Instant now) {
-  handle(now, [&] { failover_.on_news(id, news); });
+  handle(now, [&] { recovery_.on_news(id, news); });
 }
 
 // --- the process ---
@@ -239,12 +239,12 @@ void Relay::on_time(base::Instant now) {
   core_.clients.on_time();
   core_.memory.on_time();
   core_.unfinished.on_time();
-  departures_.on_time();
+  disconnects_.on_time();
   core_.pauses.on_time();
   core_.logins.on_time();
   core_.receivers.notify(&Receiver::on_time);
   core_.held.retry(false);
-  core_.leads.on_time();
+  core_.primaries.on_time();
   exits_.on_time();
   run_ready_work();
 }
@@ -262,30 +262,30 @@ void Relay::renew_memory(base::Instant now) {
   });
 }
 
-WitnessedPools Relay::witness(uint64_t drill, base::Instant now) {
+RecordedPools Relay::record_traffic(uint64_t drill, base::Instant now) {
   core_.turn.set_now(now);
   core_.meter.watch(drill);
   core_.clients.for_each([this](const Session& session) { core_.meter.note_waiting(session); });
-  return core_.meter.take_witnessed();
+  return core_.meter.take_recorded();
 }
 
 void Relay::drain(base::Instant now) {
   core_.turn.set_now(now);
   draining_ = true;
   core_.clients.for_each([this](Session& session) {
-    departures_.end_input(session);
+    disconnects_.end_input(session);
     if (session.wait == Wait::kBlocked) core_.dialects.of(session).unblock_for_shutdown(session);
   });
   run_ready_work();
 }
 
-void Relay::run_echoes() {
+void Relay::run_acks() {
   do {
-    echoes_.release();
+    acks_.release();
     run_ready_work_if_any();  // the clients' next commands share the round
-    echoes_.send_rounds();
+    acks_.send_rounds();
     run_ready_work_if_any();
-  } while (echoes_.has_work());
+  } while (acks_.has_work());
 }
 
 void Relay::run_ready_work() {

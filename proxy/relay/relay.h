@@ -7,7 +7,8 @@
 //                                                                          backend
 //   client bytes <-- Output <----------------- Delivery <-- LinkReader <---+
 //                       ^                         |
-//                       +-- a Receiver (Joins) <--+        no reply: Timeouts, Failover --> Losses
+//                       +-- a Receiver (Joins) <--+        no reply: Timeouts, LinkRecovery -->
+//                       Losses
 //
 // This class passes each event to the part that handles it, and then runs the sessions that the
 // event has woken. core.h lists the parts that dialects use. Only the relay's own worker calls it.
@@ -23,7 +24,7 @@
 #include "proxy/relay/clients/shedding.h"
 #include "proxy/relay/core.h"
 #include "proxy/relay/pool_exits.h"
-#include "proxy/relay/shards/echoes.h"
+#include "proxy/relay/shards/replica_acks.h"
 
 namespace quorate::relay {
 
@@ -50,7 +51,7 @@ class Relay {
   void on_client_sent(Session& session, size_t count, base::Instant now);
   /// The client has closed its sending side.
   void on_client_end(Session& session, base::Instant now);
-  /// The socket is gone. The session is freed, or continues without `io` (departures.h).
+  /// The socket is gone. The session is freed, or continues without `io` (disconnects.h).
   void on_client_closed(Session& session, base::Instant now);
   /// Drops the output of a session without `io`, and frees the session if it is done.
   void on_unread(Session& session, base::Instant now);
@@ -72,14 +73,14 @@ class Relay {
   bool on_memory_measured(base::Instant now);
   /// Continues the work that has waited for the measurement, once the shed clients are closed.
   void renew_memory(base::Instant now);
-  /// Finishes the turn's work on replies that wait for followers. The io layer calls it each time
+  /// Finishes the turn's work on replies that wait for replicas. The io layer calls it each time
   /// before it writes to the links.
   void before_writing() {
-    if (echoes_.is_used()) [[unlikely]]
-      run_echoes();
+    if (acks_.is_used()) [[unlikely]]
+      run_acks();
   }
   /// Returns what the real clients have seen since the first call with this drill's number.
-  WitnessedPools witness(uint64_t drill, base::Instant now);
+  RecordedPools record_traffic(uint64_t drill, base::Instant now);
   /// Begins the shutdown: each session is closed as soon as its commands are answered.
   void drain(base::Instant now);
   /// Runs `event()` as an event of the relay. Messages for a dialect or a receiver enter here.
@@ -91,29 +92,29 @@ class Relay {
   }
 
  private:
-  void adopt_pool(cluster::PoolId id, Leads::Changes& changes);
+  void adopt_pool(cluster::PoolId id, Primaries::Changes& changes);
   /// Applies a changed user list, and closes the clients that Dialect::renew_user() rejects.
   void renew_users(cluster::PoolId id);
   /// Runs the links, sessions and receivers that the current event has scheduled.
   void run_ready_work();
-  void run_echoes();
+  void run_acks();
   void run_ready_work_if_any() {
     if (core_.turn.has_ready_work()) [[unlikely]]
       run_ready_work();
   }
 
   Core core_;
-  Departures departures_;
+  Disconnects disconnects_;
   ClientReader client_reader_;
-  Failover failover_;
+  LinkRecovery recovery_;
   Timeouts timeouts_;
   Handshakes handshakes_;
   ReplyGuard guard_;
-  Echoes echoes_;
+  ReplicaAcks acks_;
   ScriptErrors script_errors_;
   LinkReader link_reader_;
   Shedding shedding_{core_};
-  PoolExits exits_{core_, departures_};
+  PoolExits exits_{core_, disconnects_};
   bool draining_ = false;
 };
 

@@ -26,7 +26,7 @@ class Sampler {
     uint16_t weight = 0;
     if (rest_ == 0) {
       cool_down(now);
-      heat_ = std::min(heat_ + 1, kMostHeat);
+      heat_ = std::min(heat_ + 1, kMaxHeat);
       rest_ = static_cast<uint32_t>(1 + random.below(longest_gap()));
       weight = std::exchange(gap_, static_cast<uint16_t>(rest_));
     }
@@ -55,7 +55,7 @@ class Sampler {
   static constexpr int64_t kBurst = 128;
   static constexpr int64_t kPerSecond = 64;
   static constexpr int64_t kSamplesPerDoubling = 8;
-  static constexpr int64_t kMostHeat = kBurst + 10 * kSamplesPerDoubling;
+  static constexpr int64_t kMaxHeat = kBurst + 10 * kSamplesPerDoubling;
 
   uint64_t longest_gap() const {
     return uint64_t{1} << (std::max<int64_t>(heat_ - kBurst, 0) / kSamplesPerDoubling);

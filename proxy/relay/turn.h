@@ -15,7 +15,7 @@
 #include "proxy/relay/shared/forward.h"
 #include "proxy/relay/shared/limit_report.h"
 #include "proxy/relay/shared/link_event.h"
-#include "proxy/relay/shared/notice.h"
+#include "proxy/relay/shared/remote_invalidation.h"
 #include "proxy/session/session.h"
 
 namespace quorate::relay {
@@ -41,9 +41,9 @@ struct Gathering {
 };
 
 /// A change that a pool's coordinator requests from the Raft group.
-struct PoolWish {
+struct PoolSlotRequest {
   cluster::PoolSerial pool{};
-  quorum::Output::Wish wish;
+  quorum::Output::SlotRequest slot_request;
 };
 
 class Turn {
@@ -105,24 +105,24 @@ class Turn {
   }
 
   /// Returns false if `events` is full. Further events of this turn are dropped.
-  bool has_room_for_event() const { return events.size() < kMostEvents; }
+  bool has_room_for_event() const { return events.size() < kMaxEvents; }
 
   std::vector<link::Link*> links_to_open;
   std::vector<link::Link*> attention_links;
   base::RingBuffer<base::SlabId> attention_sessions;
-  std::vector<LinkEvent> events;           ///< for the control thread
-  std::vector<LimitReport> limit_reports;  ///< for the log; taken after Relay::on_time()
-  std::vector<Gathering> gatherings;       ///< for all workers
-  std::vector<Notice> notices;             ///< for other workers
-  std::vector<Forward> forwards;           ///< for other workers and proxies
-  std::vector<PoolWish> wishes;            ///< for the Raft group
-  bool wants_others_to_measure = false;    ///< other workers may have clients to shed
-  base::Instant stands_still_until{};      ///< the worker must do nothing while the others shed
+  std::vector<LinkEvent> events;                  ///< for the control thread
+  std::vector<LimitReport> limit_reports;         ///< for the log; taken after Relay::on_time()
+  std::vector<Gathering> gatherings;              ///< for all workers
+  std::vector<RemoteInvalidation> invalidations;  ///< for other workers
+  std::vector<Forward> forwards;                  ///< for other workers and proxies
+  std::vector<PoolSlotRequest> slot_requests;     ///< for the Raft group
+  bool wants_others_to_measure = false;           ///< other workers may have clients to shed
+  base::Instant stands_still_until{};  ///< the worker must do nothing while the others shed
 
  private:
   /// A smaller piece is cheaper to copy than to write by itself.
   static constexpr size_t kSmallestBorrowed = 8 * limits::kKiB;
-  static constexpr size_t kMostEvents = 1024;
+  static constexpr size_t kMaxEvents = 1024;
 
   base::Instant now_{};
   base::WallTime wall_time_{};

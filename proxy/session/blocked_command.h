@@ -1,6 +1,6 @@
 // BlockedCommand: the state of a blocking command between two steps. Such a command either asks
 // several backends in turn (WAIT), or tries its keys in rounds and sleeps between them (BLPOP with
-// keys on different backends, every pop in a replicated pool). The steps are in proxy/redis. A
+// keys on different backends, every pop in a quorum pool). The steps are in proxy/redis. A
 // command that waits on a single backend needs no such state.
 #pragma once
 
@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/time.h"
 
 namespace quorate::session {
@@ -18,9 +18,9 @@ namespace quorate::session {
 struct BlockedCommand {
   enum class Unblock : uint8_t { kNo, kTimeout, kError };
   /// What the current round knows about a key.
-  enum class Sight : uint8_t { kUnknown, kAsked, kMissing, kMayExist };
+  enum class Existence : uint8_t { kUnknown, kAsked, kMissing, kMayExist };
   /// The way of a key whose poll was redirected by a node of a Redis Cluster.
-  struct Detour {
+  struct Redirect {
     size_t key = 0;  ///< an index of `keys`
     uint32_t backend = 0;
     bool is_asking = false;  ///< the poll must follow ASKING
@@ -28,16 +28,16 @@ struct BlockedCommand {
   };
 
   /// Returns nullptr unless the poll of keys[next] was redirected in this round.
-  const Detour* detour_of_next() const {
-    return detour && detour->key == next ? &*detour : nullptr;
+  const Redirect* redirect_of_next() const {
+    return redirect && redirect->key == next ? &*redirect : nullptr;
   }
   /// Forgets what the round has seen, so that the next round begins with the first key.
   void end_round() {
     next = 0;
     ++rounds;
-    sights.clear();
+    existence.clear();
     search = 0;
-    detour.reset();
+    redirect.reset();
   }
 
   /// WAIT, and XREAD with "$": the command. A pop on several backends: its name and its options.
@@ -54,23 +54,23 @@ struct BlockedCommand {
   std::vector<int64_t> least;  ///< the lowest counts of all backends: one for WAIT, two for WAITAOF
 
   // Pops and stream reads.
-  std::vector<std::string> keys;  ///< in the client's order
-  std::vector<Sight> sights;      ///< one per key; empty until the round asks which keys exist
-  uint64_t search = 0;            ///< names the round in these questions
-  size_t rounds = 0;              ///< the rounds that found nothing
-  bool reads_streams = false;     ///< a key that exists may still have nothing for the command
-  bool is_asleep = false;         ///< no step is due until KeyWaiters wakes the command
+  std::vector<std::string> keys;     ///< in the client's order
+  std::vector<Existence> existence;  ///< one per key; empty until the round asks which keys exist
+  uint64_t search = 0;               ///< names the round in these questions
+  size_t rounds = 0;                 ///< the rounds that found nothing
+  bool reads_streams = false;        ///< a key that exists may still have nothing for the command
+  bool is_asleep = false;            ///< no step is due until KeyWaiters wakes the command
 
   // Pools without replicas only.
   size_t polled_end = 0;  ///< the poll in flight covers the keys from `next` up to this index
   std::string refusal;    ///< the backend's error when the poll was queued there
-  std::optional<Detour> detour;
+  std::optional<Redirect> redirect;
 
   // Replicated pools only.
-  std::vector<redis::ReplicatedCommand> pops;  ///< one per key
-  bool is_asked = false;                       ///< a try is in flight
+  std::vector<redis::QuorumCommand> pops;  ///< one per key
+  bool is_asked = false;                   ///< a try is in flight
   /// BLMOVE between two keys. Its only pop reads the length of the source.
-  std::optional<redis::ReplicatedCommand> move;
+  std::optional<redis::QuorumCommand> move;
   bool is_moving = false;  ///< the source had an element, so the try is `move`
 
   /// Returns the approximate memory of the command.
@@ -79,7 +79,7 @@ struct BlockedCommand {
     for (const std::string& word : words) bytes += sizeof(std::string) + word.size();
     // A key has a second copy, and its place, among the keys that the worker checks.
     for (const std::string& key : keys) bytes += 256 + 2 * key.size();
-    for (const redis::ReplicatedCommand& pop : pops) bytes += sizeof(pop) + pop.size();
+    for (const redis::QuorumCommand& pop : pops) bytes += sizeof(pop) + pop.size();
     return bytes + (move ? move->size() : 0);
   }
 };

@@ -61,8 +61,8 @@ struct ClientFilter {
   std::vector<uint64_t> ids;        ///< ascending; empty matches every client
   std::vector<uint64_t> other_ids;  ///< ascending; these clients do not match
   std::vector<ClientCondition> conditions;
-  int64_t least_age_s = 0;
-  int64_t least_idle_s = 0;
+  int64_t min_age_s = 0;
+  int64_t min_idle_s = 0;
   std::optional<uint64_t> skip;  ///< the id of the calling client
 };
 

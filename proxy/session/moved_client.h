@@ -14,7 +14,7 @@ namespace quorate::session {
 
 struct MovedClient {
   /// The most bytes of `unread` and of the client's names together. A client with more stays.
-  static constexpr size_t kMostBytes = limits::kMiB;
+  static constexpr size_t kMaxBytes = limits::kMiB;
 
   std::string pool;
   std::string listener;

@@ -16,7 +16,7 @@
 
 #include "backends/link/channel.h"
 #include "backends/link/link.h"
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/script_call.h"
 #include "backends/wire/acl.h"
 #include "backends/wire/memcached/memcached_text.h"
@@ -49,13 +49,14 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
-  kLead,    ///< until the shard's primary takes commands (relay/shards/leads.h), or a drill lets it
-  kPaused,  ///< until CLIENT PAUSE is over
-  kLogin,   ///< until the delay for wrong passwords is over (relay/clients/logins.h)
+  kPrimary,   ///< until the shard's primary takes commands (relay/shards/leads.h), or a drill lets
+              ///< it
+  kPaused,    ///< until CLIENT PAUSE is over
+  kLogin,     ///< until the delay for wrong passwords is over (relay/clients/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
   kMemory,    ///< until the worker has measured the process' memory (relay/memory.h)
   kBlocked,   ///< until the previous, blocking command is answered; the client is still read
-  kHandOver,  ///< until the client moves to the process of an upgrade (relay/clients/emigration.h)
+  kTransfer,  ///< until the client moves to the process of an upgrade (relay/clients/emigration.h)
 };
 
 /// The proxy's share of the state of MULTI and WATCH. The backend has the rest.
@@ -66,11 +67,11 @@ struct Transaction {
   bool begun = false;        ///< MULTI was sent to the backend
   bool writes = false;       ///< a queued command is subject to CLIENT PAUSE WRITE
   bool runs_script = false;  ///< a queued command is a script
-  bool needs_echo = false;   ///< a command or watched key is not exempt from the followers' echo
+  bool needs_acks = false;   ///< a command or watched key is not exempt from the replicas' echo
   bool watching = false;     ///< keys are watched on the pinned connection
   bool watch_lost = false;   ///< the state at WATCH is lost, which counts as a changed key
-  std::unique_ptr<redis::ReplicatedCommand> replicated;  ///< a replicated pool's queued commands
-  WatchedKeys watched;                                   ///< only in a replicated pool
+  std::unique_ptr<redis::QuorumCommand> quorum_command;  ///< a quorum pool's queued commands
+  WatchedKeys watched;                                   ///< only in a quorum pool
   /// An element of EXEC's reply that the proxy makes itself, or changes.
   struct Own {
     enum class Kind : uint8_t {
@@ -85,10 +86,10 @@ struct Transaction {
   };
   std::vector<Own> own;
   size_t queue_length = 0;
-  size_t read_commands = 0;  ///< only in a replicated pool
+  size_t read_commands = 0;  ///< only in a quorum pool
   size_t reads = 0;      ///< the reads at the start of `queued` (connection/read_transactions.h)
   std::string read_key;  ///< the first key of these reads
-  std::optional<std::string> shard_key;  ///< the first key of `queued`, in a pool with followers
+  std::optional<std::string> shard_key;  ///< the first key of `queued`, in a pool with replicas
   std::vector<std::string> queued;  ///< commands without keys, before a key has chosen the backend
   std::set<std::string> scripts;    ///< names of the scripts that `queued` calls
   std::vector<redis::ScriptCall> script_calls;  ///< if the pool fails over; some of many
@@ -102,7 +103,9 @@ struct Transaction {
   std::string_view abort_reason;  ///< a constant; set if the proxy has dropped the commands
 
   /// Returns the size of the commands that are queued in the proxy.
-  size_t size() const { return held_bytes + (replicated != nullptr ? replicated->size() : 0); }
+  size_t size() const {
+    return held_bytes + (quorum_command != nullptr ? quorum_command->size() : 0);
+  }
 };
 
 /// The values set by CLIENT SETNAME and similar commands.
@@ -173,7 +176,7 @@ struct LargeInput {
 
 /// The conditions that keep a session's commands off the fast path. The fields fill eight bytes, so
 /// one comparison checks them all.
-struct Detours {
+struct SlowPathFlags {
   bool restricted = false;       ///< commands need extra checks: see restrict_commands()
   bool replies_off = false;      ///< CLIENT REPLY OFF
   bool skip_next_reply = false;  ///< CLIENT REPLY SKIP
@@ -182,17 +185,17 @@ struct Detours {
   bool keeps_order = false;      ///< keys have moved; the commands in flight must finish first
   uint16_t deferred = 0;         ///< requests that wait for a retry
 
-  bool any_detour() const { return std::bit_cast<uint64_t>(*this) != 0; }
+  bool needs_slow_path() const { return std::bit_cast<uint64_t>(*this) != 0; }
 };
-static_assert(sizeof(Detours) == sizeof(uint64_t));
+static_assert(sizeof(SlowPathFlags) == sizeof(uint64_t));
 
-struct Session : link::Channel, Detours {
+struct Session : link::Channel, SlowPathFlags {
   Session(base::SlabId session_id, uint32_t pool_id, link::Flavor first_flavor, uint64_t client,
           base::Instant now, link::PoolCounters& counters)
       : id(session_id),
         client_id(client),
         created(now),
-        home(pool_id),
+        listener_pool(pool_id),
         pool(pool_id),
         flavor(first_flavor),
         traffic(counters) {}
@@ -201,8 +204,9 @@ struct Session : link::Channel, Detours {
   const uint64_t client_id;  ///< unique in the process; the reply to CLIENT ID
   base::Instant created;
   base::Instant last_input{};
-  const uint32_t home;  ///< the pool whose address the client has connected to
-  /// The pool that serves the current command: `home`, or the pool that a rule names for its keys.
+  const uint32_t listener_pool;  ///< the pool whose address the client has connected to
+  /// The pool that serves the current command: `listener_pool`, or the pool that a rule names for
+  /// its keys.
   uint32_t pool;
   link::Flavor flavor;
   Wait wait = Wait::kNone;
@@ -216,7 +220,8 @@ struct Session : link::Channel, Detours {
   bool runnable = false;               ///< on the relay's list of sessions to resume
   cluster::Consistency consistency{};  ///< the pool's mode
   bool reads_replicas = false;         ///< redis: the pool sends read-only commands to replicas
-  /// A rule of `home` names another pool, or did so earlier. memcached: or keys are reserved.
+  /// A rule of `listener_pool` names another pool, or did so earlier. memcached: or keys are
+  /// reserved.
   bool routes_keys = false;
   bool dead = false;                   ///< about to be closed; receives no more output
   bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
@@ -229,12 +234,13 @@ struct Session : link::Channel, Detours {
   Traffic traffic;
   Timing timing;
   base::Instant side_deadline = base::kNever;  ///< end of the last wait for a side connection
-  size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for followers
-  size_t expected_reply = 0;  ///< replicated pools: the size of recent replies; 0 before the first
+  size_t joined_bytes = 0;    ///< bytes of replies that wait for other fragments, or for replicas
+  size_t expected_reply = 0;  ///< quorum pools: the size of recent replies; 0 before the first
   uint32_t last_write_slot = 0;  ///< slot of the last command that may change data
   bool has_written = false;
-  bool has_sent_exec = false;  ///< replicated pools: `expected_reply` also stands for a transaction
-  bool has_written_elsewhere = false;  ///< in another pool than `home`, since the last WAIT
+  bool has_sent_exec = false;  ///< quorum pools: `expected_reply` also stands for a transaction
+  bool has_written_elsewhere =
+      false;  ///< in another pool than `listener_pool`, since the last WAIT
   uint8_t failed_logins = 0;
   bool has_waited_to_log_in = false;  ///< since the last wrong password
   uint32_t loss_number = 0;           ///< identifies the last link loss that left a write in doubt
@@ -292,14 +298,14 @@ struct Session : link::Channel, Detours {
     return is_subscribed() || tracking != nullptr || monitor != nullptr ||
            (subscriber != nullptr && subscriber->is_redirect_target);
   }
-  bool versioned() const { return cluster::versioned(consistency); }
+  bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true for a subscribed RESP2 client. Such a client may run few commands, because
   /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
-  bool is_visiting() const { return pool != home; }
+  bool uses_other_pool() const { return pool != listener_pool; }
   /// Returns true if commands need extra checks, apart from the rules by prefix.
   bool needs_checks() const {
-    return versioned() || !authenticated || user != nullptr || transaction != nullptr ||
+    return is_quorum() || !authenticated || user != nullptr || transaction != nullptr ||
            in_subscriber_mode() || reads_replicas || is_canary;
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.

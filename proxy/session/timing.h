@@ -18,7 +18,7 @@ struct Stopwatch {
   base::Instant since{};
   base::SlabId sample{};  ///< the command's name and key, if they are kept
   uint32_t slot = 0;
-  uint16_t weight = 0;  ///< the commands that it stands for; 0 if only a drill's witness counts it
+  uint16_t weight = 0;  ///< the commands that it stands for; 0 if only a drill's recorder counts it
   /// nullopt while the command is being dispatched.
   std::optional<link::CommandClass> command_class;
   std::optional<link::Failure> failure;

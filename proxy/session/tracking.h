@@ -60,7 +60,7 @@ struct Tracking {
     std::vector<std::string> prefixes;  ///< the prefixes that the command adds
   };
 
-  /// A SET of this client in a replicated pool (pushes/replica_broadcasts.h).
+  /// A SET of this client in a quorum pool (pushes/replica_broadcasts.h).
   struct OwnWrite {
     uint64_t value_hash = 0;
     std::vector<uint32_t> reported_by;  ///< the backends that have reported the key since then

@@ -1,4 +1,4 @@
-// WatchedKeys: the keys that a client of a replicated pool watches, and their states at WATCH.
+// WatchedKeys: the keys that a client of a quorum pool watches, and their states at WATCH.
 //
 // A key is *unread* from add() until its state is known. The session's later commands wait for the
 // reply to WATCH, so all unread keys belong to one WATCH. After a failed WATCH the states mean

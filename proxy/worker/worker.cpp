@@ -10,7 +10,7 @@
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/heap.h"
-#include "proxy/redis/quorum/replication.h"
+#include "proxy/redis/quorum/quorum_driver.h"
 
 namespace quorate::worker {
 
@@ -20,7 +20,7 @@ using relay::Session;
 
 namespace {
 
-constexpr unsigned kMostBuffers = 64;  // the most buffers in one write
+constexpr unsigned kMaxBuffers = 64;  // the most buffers in one write
 /// While memory is tight but not full, the heap is trimmed at most this often.
 constexpr base::Duration kTrimPause = std::chrono::milliseconds(10);
 /// No event tells that a client has received what the kernel holds for it.
@@ -36,10 +36,10 @@ class Gather {
   bool add(const char* bytes, size_t size) {
     buffers_[count_++] = buffer_of(bytes, size);
     size_ += size;
-    return count_ < kMostBuffers;
+    return count_ < kMaxBuffers;
   }
   void add(const base::ByteChain& chain) {
-    for (const base::Chunk* c = chain.head(); c != nullptr && count_ < kMostBuffers; c = c->next) {
+    for (const base::Chunk* c = chain.head(); c != nullptr && count_ < kMaxBuffers; c = c->next) {
       add(c->data() + c->begin, c->size());
     }
   }
@@ -52,13 +52,13 @@ class Gather {
       return false;
     });
   }
-  bool is_full() const { return count_ == kMostBuffers; }
+  bool is_full() const { return count_ == kMaxBuffers; }
   const uv_buf_t* buffers() const { return buffers_; }
   unsigned count() const { return count_; }
   size_t size() const { return size_; }
 
  private:
-  uv_buf_t buffers_[kMostBuffers];
+  uv_buf_t buffers_[kMaxBuffers];
   unsigned count_ = 0;
   size_t size_ = 0;
 };
@@ -120,7 +120,7 @@ Worker::~Worker() {
 }
 
 void Worker::start(std::shared_ptr<const relay::ServingPlan> plan,
-                   const std::vector<ListenOrder>& orders) {
+                   const std::vector<ListenerConfig>& orders) {
   relay_.adopt(std::move(plan), common::monotonic_now());
   listeners_.set(orders);
   uv_prepare_start(&prepare_,
@@ -141,7 +141,7 @@ void Worker::run() {
 // --- from other threads ---
 
 void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan,
-                   std::vector<ListenOrder> orders) {
+                   std::vector<ListenerConfig> orders) {
   mailbox_.post([this, plan = std::move(plan), orders = std::move(orders)] {
     listeners_.set(orders);
     if (stopping_) return;
@@ -151,20 +151,21 @@ void Worker::adopt(std::shared_ptr<const relay::ServingPlan> plan,
   });
 }
 
-void Worker::imitate(std::shared_ptr<const link::FaultTable> faults) {
+void Worker::inject(std::shared_ptr<const link::FaultTable> faults) {
   mailbox_.post([this, faults = std::move(faults)] {
     relay_.handle(now(), [&] { faults_.set_table(faults); });
   });
 }
 
-void Worker::set_duty(quorum::Duty duty) {
-  mailbox_.post(
-      [this, duty] { relay_.handle(now(), [&] { redis_.replication().pools().set_duty(duty); }); });
+void Worker::set_drain_stage(quorum::DrainStage drain_stage) {
+  mailbox_.post([this, drain_stage] {
+    relay_.handle(now(), [&] { redis_.quorum_driver().pools().set_drain_stage(drain_stage); });
+  });
 }
 
-void Worker::report_rest(quorum::Work work, std::function<void(bool)> answer) {
+void Worker::report_rest(quorum::OwnerWork work, std::function<void(bool)> answer) {
   mailbox_.post([this, work, answer = std::move(answer)] {
-    answer(redis_.replication().pools().is_at_rest(work));
+    answer(redis_.quorum_driver().pools().is_quiescent(work));
   });
 }
 
@@ -226,7 +227,7 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
     relay_.handle(now(), [&] {
       for (relay::Forward& forward : forwards) {
         relay::join(forward);
-        redis_.replication().forwards().on_forward(forward);
+        redis_.quorum_driver().forwards().on_forward(forward);
         base::release(forward.bytes);
         forward.room.reset();
       }
@@ -234,28 +235,29 @@ void Worker::take_forwards(std::vector<relay::Forward> forwards) {
   });
 }
 
-void Worker::take_notices(std::vector<relay::Notice> notices) {
-  mailbox_.post([this, notices = std::move(notices)] {
+void Worker::take_invalidations(std::vector<relay::RemoteInvalidation> invalidations) {
+  mailbox_.post([this, invalidations = std::move(invalidations)] {
     relay_.handle(now(), [&] {
-      for (const relay::Notice& notice : notices) redis_.invalidation_queue().on_notice(notice);
+      for (const relay::RemoteInvalidation& remote : invalidations)
+        redis_.invalidation_queue().on_remote(remote);
     });
   });
 }
 
 void Worker::lose_peer(cluster::SessionId session) {
   mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.replication().forwards().on_peer_lost(session); });
+    relay_.handle(now(), [&] { redis_.quorum_driver().forwards().on_peer_lost(session); });
   });
 }
 
 void Worker::avoid_peer(cluster::SessionId session) {
   mailbox_.post([this, session] {
-    relay_.handle(now(), [&] { redis_.replication().forwards().on_peer_absent(session); });
+    relay_.handle(now(), [&] { redis_.quorum_driver().forwards().on_peer_absent(session); });
   });
 }
 
 void Worker::note_leaver(cluster::SessionId session) {
-  mailbox_.post([this, session] { redis_.replication().pools().note_leaver(session); });
+  mailbox_.post([this, session] { redis_.quorum_driver().pools().note_leaver(session); });
 }
 
 void Worker::take_backend_news(cluster::BackendId backend, relay::BackendNews news) {
@@ -277,10 +279,10 @@ void Worker::report(bool with_clients, std::function<void(relay::WorkerReport)> 
         continue;
       report.pools.push_back({.id = id,
                               .counters = core_.pools[id].counters,
-                              .replication = redis_.replication().pools().counters(id),
-                              .alarms = redis_.replication().pools().alarms(id),
-                              .owned_slots = redis_.replication().pools().owned_slots(id),
-                              .sweep = redis_.replication().pools().sweep_progress(id)});
+                              .replication = redis_.quorum_driver().pools().counters(id),
+                              .alarms = redis_.quorum_driver().pools().alarms(id),
+                              .owned_slots = redis_.quorum_driver().pools().owned_slots(id),
+                              .sweep = redis_.quorum_driver().pools().sweep_progress(id)});
     }
     if (with_clients) {
       core_.clients.for_each([&report](const Session& session) { report.add_client(session); });
@@ -304,9 +306,9 @@ void Worker::report_samples(std::function<void(std::vector<relay::Sample>)> answ
   });
 }
 
-void Worker::report_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer) {
+void Worker::report_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer) {
   mailbox_.post(
-      [this, drill, answer = std::move(answer)] { answer(relay_.witness(drill, now())); });
+      [this, drill, answer = std::move(answer)] { answer(relay_.record_traffic(drill, now())); });
 }
 
 // --- clients ---
@@ -367,7 +369,7 @@ void Worker::refuse(io::Stream& stream, cluster::PoolId pool, std::string_view r
 void Worker::close_session(Session& session) {
   if (session.io == nullptr) return relay_.on_unread(session, now());
   io::Stream& stream = stream_of(session);
-  facts_.pool_clients[session.home].fetch_sub(1, std::memory_order_relaxed);
+  facts_.pool_clients[session.listener_pool].fetch_sub(1, std::memory_order_relaxed);
   relay_.on_client_closed(session, now());
   stream.close();
 }
@@ -491,8 +493,8 @@ void Worker::BackendSide::on_written(io::Stream& stream, size_t) {
 
 void Worker::flush() {
   do {
-    while (redis_.replication().has_output()) {
-      relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
+    while (redis_.quorum_driver().has_output()) {
+      relay_.handle(core_.turn.now(), [this] { redis_.quorum_driver().pump(); });
     }
     relay_.before_writing();
     auto& opening = core_.turn.links_to_open;
@@ -509,7 +511,7 @@ void Worker::flush() {
       keep_memory_bound();
   } while (core_.memory.must_measure() || !core_.turn.attention_links.empty() ||
            !core_.turn.attention_sessions.empty() || !core_.turn.links_to_open.empty() ||
-           redis_.replication().has_output());
+           redis_.quorum_driver().has_output());
   if (!core_.turn.events.empty()) [[unlikely]]
     upcalls_.on_link_events(number_, std::exchange(core_.turn.events, {}));
   for (auto& gathering : core_.turn.gatherings) {
@@ -518,10 +520,10 @@ void Worker::flush() {
   core_.turn.gatherings.clear();
   if (!core_.turn.forwards.empty()) [[unlikely]]
     upcalls_.on_forwards(std::exchange(core_.turn.forwards, {}));
-  if (!core_.turn.notices.empty()) [[unlikely]]
-    upcalls_.on_notices(std::exchange(core_.turn.notices, {}));
-  if (!core_.turn.wishes.empty()) [[unlikely]]
-    upcalls_.on_wishes(std::exchange(core_.turn.wishes, {}));
+  if (!core_.turn.invalidations.empty()) [[unlikely]]
+    upcalls_.on_invalidations(std::exchange(core_.turn.invalidations, {}));
+  if (!core_.turn.slot_requests.empty()) [[unlikely]]
+    upcalls_.on_slot_requests(std::exchange(core_.turn.slot_requests, {}));
   publisher_.publish();
   arm_timer();
   now_is_known_ = false;

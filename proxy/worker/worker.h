@@ -18,20 +18,20 @@
 #include <vector>
 
 #include "backends/io/dialer.h"
-#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
+#include "backends/io/tls_acceptor.h"
 #include "proxy/common/mailbox.h"
 #include "proxy/memcached/binary_dialect.h"
 #include "proxy/memcached/text_dialect.h"
-#include "proxy/quorum/ownership/duty.h"
+#include "proxy/quorum/ownership/drain_stage.h"
 #include "proxy/redis/dialect.h"
-#include "proxy/relay/clients/emigration.h"
+#include "proxy/relay/clients/session_transfer.h"
 #include "proxy/relay/relay.h"
 #include "proxy/relay/shared/forward.h"
-#include "proxy/relay/shared/notice.h"
+#include "proxy/relay/shared/remote_invalidation.h"
 #include "proxy/relay/shared/worker_report.h"
 #include "proxy/worker/facts_publisher.h"
-#include "proxy/worker/travellers.h"
+#include "proxy/worker/transfer_batch.h"
 #include "proxy/worker/worker_faults.h"
 #include "proxy/worker/worker_listeners.h"
 
@@ -49,8 +49,8 @@ class Worker {
     /// Delivers messages to other workers and proxies.
     std::function<void(std::vector<relay::Forward>)> on_forwards;
     /// Delivers messages to other workers of this process.
-    std::function<void(std::vector<relay::Notice>)> on_notices;
-    std::function<void(std::vector<relay::PoolWish>)> on_wishes;
+    std::function<void(std::vector<relay::RemoteInvalidation>)> on_invalidations;
+    std::function<void(std::vector<relay::PoolSlotRequest>)> on_slot_requests;
     /// Calls measure_memory() of every other worker.
     std::function<void(uint32_t worker)> on_tight_memory;
     std::function<void(relay::FinishedExit)> on_exit_finished;
@@ -60,22 +60,22 @@ class Worker {
   ~Worker();
 
   void start(std::shared_ptr<const relay::ServingPlan> plan,
-             const std::vector<ListenOrder>& orders);
+             const std::vector<ListenerConfig>& orders);
 
   // --- calls from other threads ---
   /// Changes the plan and the addresses in one step, so that no client meets a pool that leaves.
-  void adopt(std::shared_ptr<const relay::ServingPlan> plan, std::vector<ListenOrder> orders);
-  /// Imitates the faults of a drill from now on.
-  void imitate(std::shared_ptr<const link::FaultTable> faults);
-  void set_duty(quorum::Duty duty);
-  /// Calls `answer` on the worker's thread, with Coordinator::is_at_rest() of all replicated pools.
-  void report_rest(quorum::Work work, std::function<void(bool)> answer);
+  void adopt(std::shared_ptr<const relay::ServingPlan> plan, std::vector<ListenerConfig> orders);
+  /// Injects the faults of a drill from now on.
+  void inject(std::shared_ptr<const link::FaultTable> faults);
+  void set_drain_stage(quorum::DrainStage drain_stage);
+  /// Calls `answer` on the worker's thread, with Coordinator::is_quiescent() of all quorum pools.
+  void report_rest(quorum::OwnerWork work, std::function<void(bool)> answer);
   /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
-  /// runs on the worker's thread. A client leaves only within the sum of allow_departures().
-  void give_clients(std::function<void(Travellers)> take);
-  void allow_departures(uint32_t count);
+  /// runs on the worker's thread. A client leaves only within the sum of allow_transfers().
+  void give_clients(std::function<void(TransferBatch)> take);
+  void allow_transfers(uint32_t count);
   /// Serves a client of another process, or closes it if this process has no place for it.
-  void take_client(Traveller traveller);
+  void take_client(TransferredClient transferred);
   void drain();
   void stop();
   void answer(session::ClientQuestion question, std::function<void(session::ClientAnswer)> then);
@@ -85,14 +85,14 @@ class Worker {
   /// Gives away the samples since the previous call.
   void report_samples(std::function<void(std::vector<relay::Sample>)> answer);
   /// Tells what the real clients have seen since the first call with this drill's number.
-  void report_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer);
+  void report_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer);
   void take_forwards(std::vector<relay::Forward> forwards);
-  void take_notices(std::vector<relay::Notice> notices);
+  void take_invalidations(std::vector<relay::RemoteInvalidation> invalidations);
   /// Ends the unanswered commands that were forwarded to this proxy: the connection is lost.
   void lose_peer(cluster::SessionId session);
   /// Stops forwarding to this proxy, because it is not connected.
   void avoid_peer(cluster::SessionId session);
-  /// See ReplicatedPools::note_leaver().
+  /// See QuorumPools::note_leaver().
   void note_leaver(cluster::SessionId session);
   void take_backend_news(cluster::BackendId backend, relay::BackendNews news);
   /// Makes the worker compare the process with max_memory, and shed its clients if necessary.
@@ -100,14 +100,14 @@ class Worker {
   void join();
 
  private:
-  struct Exit {
-    Exit(relay::Core& core, std::function<void(Travellers)> taker)
-        : emigration(core), take(std::move(taker)) {}
+  struct Export {
+    Export(relay::Core& core, std::function<void(TransferBatch)> taker)
+        : transfer(core), take(std::move(taker)) {}
 
-    relay::Emigration emigration;
-    std::function<void(Travellers)> take;
+    relay::SessionTransfer transfer;
+    std::function<void(TransferBatch)> take;
     size_t allowed = 0;
-    std::optional<uint32_t> reported;  // the last Travellers::staying
+    std::optional<uint32_t> reported;  // the last TransferBatch::staying
   };
   class ClientSide : public io::Stream::Listener {
    public:
@@ -157,8 +157,8 @@ class Worker {
   relay::Session* admit(io::Stream& stream, cluster::PoolId pool, const std::string* address);
   relay::Session& open_session(io::Stream& stream, cluster::PoolId pool, uint64_t client_id,
                                const std::string* address);
-  void welcome(Traveller& traveller);
-  void send_off_clients();
+  void import_client(TransferredClient& transferred);
+  void export_clients();
   void refuse(io::Stream& stream, cluster::PoolId pool, std::string_view redis_error,
               std::string_view memcached_error);
   void close_session(relay::Session& session);
@@ -185,14 +185,14 @@ class Worker {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
-  memcached::Followers memcached_followers_{core_};
-  memcached::TextDialect memcached_text_{core_, memcached_followers_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
+  memcached::CacheReplicas memcached_replicas_{core_};
+  memcached::TextDialect memcached_text_{core_, memcached_replicas_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_};
   FactsPublisher publisher_{core_.pools, core_.clients, facts_};
   WorkerFaults faults_{&loop_, core_};
   WorkerListeners listeners_{&loop_, core_.clients, [this](ListenHandle& one) { accept(one); }};
-  io::Handshakes handshakes_{&loop_, tls::Party::kClient, {}};
-  std::unique_ptr<Exit> exit_;  // only after give_clients()
+  io::TlsAcceptor handshakes_{&loop_, tls::Party::kClient, {}};
+  std::unique_ptr<Export> export_;  // only after give_clients()
   std::vector<link::Link*> flushing_links_;
   std::map<uint64_t, base::SlabId> delivering_;  // by client id
   std::thread thread_;

@@ -5,8 +5,8 @@
 namespace quorate::worker {
 
 void WorkerFaults::set_table(std::shared_ptr<const link::FaultTable> table) {
-  const bool revives = imitator_.table().silences_proxy() && !table->silences_proxy();
-  imitator_.set_table(std::move(table));
+  const bool revives = injector_.table().silences_proxy() && !table->silences_proxy();
+  injector_.set_table(std::move(table));
   if (revives) forget_failures();
   on_plan();
   core_.clients.for_each([this](relay::Session& session) { on_client(session); });
@@ -26,13 +26,13 @@ void WorkerFaults::on_plan() {
   core_.backends.for_each([this](link::Backend& backend) {
     const relay::BackendPlan& plan = core_.backends.plan_of(backend.number());
     backend.set_request_fault(
-        imitator_.table().on_requests(link::fault_address(plan.host, plan.port, plan.path)));
+        injector_.table().on_requests(link::fault_address(plan.host, plan.port, plan.path)));
   });
 }
 
 void WorkerFaults::on_client(relay::Session& session) const {
   if (session.io == nullptr) return;
-  static_cast<io::Stream*>(session.io)->imitate(imitator_.table().on_client(session.client_id));
+  static_cast<io::Stream*>(session.io)->inject(injector_.table().on_client(session.client_id));
 }
 
 }  // namespace quorate::worker

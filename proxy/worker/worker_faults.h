@@ -6,7 +6,7 @@
 
 #include <memory>
 
-#include "backends/io/imitator.h"
+#include "backends/io/fault_injector.h"
 #include "proxy/relay/core.h"
 
 namespace quorate::worker {
@@ -14,7 +14,7 @@ namespace quorate::worker {
 class WorkerFaults {
  public:
   /// `core` must outlive this object.
-  WorkerFaults(uv_loop_t* loop, relay::Core& core) : imitator_(loop, true), core_(core) {}
+  WorkerFaults(uv_loop_t* loop, relay::Core& core) : injector_(loop, true), core_(core) {}
 
   /// REQUIRES: the call is an event of the relay (Relay::handle()).
   void set_table(std::shared_ptr<const link::FaultTable> table);
@@ -27,7 +27,7 @@ class WorkerFaults {
   /// Makes the worker try its backends at once, as a proxy does after a restart.
   void forget_failures();
 
-  io::Imitator imitator_;
+  io::FaultInjector injector_;
   relay::Core& core_;
 };
 

@@ -13,21 +13,21 @@ WorkerListeners::WorkerListeners(uv_loop_t* loop, relay::Clients& clients,
                                  std::function<void(ListenHandle&)> on_connection)
     : loop_(loop), clients_(clients), on_connection_(std::move(on_connection)) {}
 
-void WorkerListeners::set(const std::vector<ListenOrder>& orders) {
-  const size_t closed = std::erase_if(handles_, [&orders](ListenHandle* handle) {
-    const auto order = std::ranges::find(orders, handle->key, &ListenOrder::key);
-    if (order != orders.end()) {
-      handle->pool = order->pool;
-      handle->tls = order->tls;
-      handle->handshakes = order->handshakes;
+void WorkerListeners::set(const std::vector<ListenerConfig>& configs) {
+  const size_t closed = std::erase_if(handles_, [&configs](ListenHandle* handle) {
+    const auto config = std::ranges::find(configs, handle->key, &ListenerConfig::key);
+    if (config != configs.end()) {
+      handle->pool = config->pool;
+      handle->tls = config->tls;
+      handle->handshakes = config->handshakes;
       return false;
     }
     uv_close(reinterpret_cast<uv_handle_t*>(&handle->stream),
              [](uv_handle_t* gone) { delete static_cast<ListenHandle*>(gone->data); });
     return true;
   });
-  for (const ListenOrder& order : orders) {
-    for (const int descriptor : order.descriptors) open(order, descriptor);
+  for (const ListenerConfig& config : configs) {
+    for (const int descriptor : config.descriptors) open(config, descriptor);
   }
   if (closed != 0) forget_unused_addresses();
 }
@@ -37,21 +37,21 @@ void WorkerListeners::close() {
   set({});
 }
 
-void WorkerListeners::open(const ListenOrder& order, int descriptor) {
+void WorkerListeners::open(const ListenerConfig& config, int descriptor) {
   if (is_closed_) {
     ::close(descriptor);
     return;
   }
   auto* handle = new ListenHandle{.stream = {},
                                   .on_connection = &on_connection_,
-                                  .key = order.key,
-                                  .pool = order.pool,
-                                  .is_tcp = order.is_tcp,
-                                  .address = keep_address(order.address),
-                                  .tls = order.tls,
-                                  .handshakes = order.handshakes};
+                                  .key = config.key,
+                                  .pool = config.pool,
+                                  .is_tcp = config.is_tcp,
+                                  .address = keep_address(config.address),
+                                  .tls = config.tls,
+                                  .handshakes = config.handshakes};
   int status = 0;
-  if (order.is_tcp) {
+  if (config.is_tcp) {
     uv_tcp_init(loop_, &handle->tcp);
     status = uv_tcp_open(&handle->tcp, descriptor);
   } else {
@@ -61,13 +61,13 @@ void WorkerListeners::open(const ListenOrder& order, int descriptor) {
   handle->stream.data = handle;
   handles_.push_back(handle);
   if (status == 0) {
-    status = uv_listen(&handle->stream, order.backlog, [](uv_stream_t* server, int error) {
+    status = uv_listen(&handle->stream, config.backlog, [](uv_stream_t* server, int error) {
       auto& listener = *static_cast<ListenHandle*>(server->data);
       if (error == 0) (*listener.on_connection)(listener);
     });
   }
   if (status != 0) {
-    common::log_error("cannot listen", {{"address", order.address}, {"why", uv_strerror(status)}});
+    common::log_error("cannot listen", {{"address", config.address}, {"why", uv_strerror(status)}});
   }
 }
 

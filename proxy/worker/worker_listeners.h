@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "backends/io/handshakes.h"
+#include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/relay/clients/clients.h"
@@ -19,7 +19,7 @@
 namespace quorate::worker {
 
 /// Tells a worker to accept the clients of a pool on one address.
-struct ListenOrder {
+struct ListenerConfig {
   std::string key;      ///< ListenSpec::key
   std::string address;  ///< for CLIENT LIST
   cluster::PoolId pool{};
@@ -27,7 +27,7 @@ struct ListenOrder {
   int backlog = 0;
   tls::Choice tls{};
   io::HandshakeLimits handshakes{};
-  std::vector<int> descriptors{};  ///< only in the first order for a key; the worker owns them
+  std::vector<int> descriptors{};  ///< only in the first config for a key; the worker owns them
 };
 
 struct ListenHandle {
@@ -50,9 +50,9 @@ class WorkerListeners {
   WorkerListeners(uv_loop_t* loop, relay::Clients& clients,
                   std::function<void(ListenHandle&)> on_connection);
 
-  /// Listens on exactly the addresses of `orders`. The handle of an address that stays is kept.
-  void set(const std::vector<ListenOrder>& orders);
-  /// Closes all handles. Later orders are dropped.
+  /// Listens on exactly the addresses of `configs`. The handle of an address that stays is kept.
+  void set(const std::vector<ListenerConfig>& configs);
+  /// Closes all handles. Later configs are dropped.
   void close();
   /// Returns a copy of `address` that lives as long as a session points to it.
   const std::string* keep_address(const std::string& address) {
@@ -60,7 +60,7 @@ class WorkerListeners {
   }
 
  private:
-  void open(const ListenOrder& order, int descriptor);
+  void open(const ListenerConfig& config, int descriptor);
   void forget_unused_addresses();
 
   uv_loop_t* loop_;

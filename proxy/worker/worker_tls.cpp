@@ -16,8 +16,8 @@ namespace {
 io::HandshakeLimits within_memory(io::HandshakeLimits wanted, const relay::ProcessFacts& facts) {
   constexpr size_t kSilentClientBytes = 2 * limits::kKiB;
   const size_t memory = facts.memory.limit;
-  wanted.most =
-      static_cast<uint32_t>(std::min<size_t>(wanted.most, memory / 16 / kSilentClientBytes));
+  wanted.max =
+      static_cast<uint32_t>(std::min<size_t>(wanted.max, memory / 16 / kSilentClientBytes));
   wanted.bytes = std::min(memory / 8 / facts.workers, 256 * limits::kMiB);
   return wanted;
 }

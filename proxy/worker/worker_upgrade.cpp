@@ -23,58 +23,58 @@ bool is_unix_socket(int descriptor) {
 
 }  // namespace
 
-void Worker::give_clients(std::function<void(Travellers)> take) {
+void Worker::give_clients(std::function<void(TransferBatch)> take) {
   mailbox_.post([this, take = std::move(take)] {
     listeners_.close();
-    exit_ = std::make_unique<Exit>(core_, take);
+    export_ = std::make_unique<Export>(core_, take);
     if (stopping_) return;
     // Another callback, so that a worker without an upgrade checks nothing.
     uv_prepare_stop(&prepare_);
     uv_prepare_start(&prepare_, [](uv_prepare_t* handle) {
       auto& worker = *static_cast<Worker*>(handle->data);
       worker.flush();
-      worker.send_off_clients();
+      worker.export_clients();
       worker.flush();
     });
   });
 }
 
-void Worker::allow_departures(uint32_t count) {
-  mailbox_.post([this, count] { exit_->allowed += count; });
+void Worker::allow_transfers(uint32_t count) {
+  mailbox_.post([this, count] { export_->allowed += count; });
 }
 
-void Worker::send_off_clients() {
-  Travellers travellers;
+void Worker::export_clients() {
+  TransferBatch batch;
   std::vector<relay::Session*> sent;
   relay_.handle(now(), [&] {
-    for (relay::Session* session : exit_->emigration.ready(exit_->allowed)) {
+    for (relay::Session* session : export_->transfer.ready(export_->allowed)) {
       auto& stream = *static_cast<io::Stream*>(session->io);
       if (stream.is_writing()) continue;
       uv_os_fd_t own = -1;
       uv_fileno(reinterpret_cast<uv_handle_t*>(stream.handle()), &own);
       common::Descriptor socket = common::Descriptor::copy_of(own);
       if (!socket.is_open()) break;  // a later turn tries again
-      travellers.leaving.push_back({std::move(socket), exit_->emigration.send_off(*session)});
-      travellers.leaving.back().client.tls = stream.hand_over();
+      batch.leaving.push_back({std::move(socket), export_->transfer.export_session(*session)});
+      batch.leaving.back().client.tls = stream.hand_over();
       sent.push_back(session);
     }
   });
   for (relay::Session* session : sent) close_session(*session);
-  exit_->allowed -= sent.size();
-  travellers.staying = core_.clients.count() + handshakes_.count();
-  const bool has_changed = std::exchange(exit_->reported, travellers.staying) != travellers.staying;
-  if (has_changed || !sent.empty()) exit_->take(std::move(travellers));
+  export_->allowed -= sent.size();
+  batch.staying = core_.clients.count() + handshakes_.count();
+  const bool has_changed = std::exchange(export_->reported, batch.staying) != batch.staying;
+  if (has_changed || !sent.empty()) export_->take(std::move(batch));
 }
 
-void Worker::take_client(Traveller traveller) {
-  mailbox_.post([this, held = std::make_shared<Traveller>(std::move(traveller))] {
-    if (!stopping_) welcome(*held);
+void Worker::take_client(TransferredClient transferred) {
+  mailbox_.post([this, held = std::make_shared<TransferredClient>(std::move(transferred))] {
+    if (!stopping_) import_client(*held);
   });
 }
 
 /// The client was admitted long ago, so neither max_clients nor max_memory refuses it here.
-void Worker::welcome(Traveller& traveller) {
-  const session::MovedClient& client = traveller.client;
+void Worker::import_client(TransferredClient& transferred) {
+  const session::MovedClient& client = transferred.client;
   const relay::PoolPlan* pool = core_.pools.plan().pool_named(client.pool);
   if (pool == nullptr || pool->presence != relay::Presence::kServed) return;
   auto records = tls::Records::restore(client.tls);
@@ -82,20 +82,20 @@ void Worker::welcome(Traveller& traveller) {
     return common::log_warn("a TLS client of the old process cannot be served",
                             {{"pool", client.pool}});
   }
-  const int socket = traveller.socket.number();
+  const int socket = transferred.socket.number();
   const bool is_unix = is_unix_socket(socket);
   io::Stream* stream = is_unix ? io::Stream::pipe(&loop_, client_side_, buffer_)
                                : io::Stream::tcp(&loop_, client_side_, buffer_);
   const int status = is_unix ? uv_pipe_open(reinterpret_cast<uv_pipe_t*>(stream->handle()), socket)
                              : uv_tcp_open(reinterpret_cast<uv_tcp_t*>(stream->handle()), socket);
   if (status != 0) return stream->close();
-  traveller.socket.release();
+  transferred.socket.release();
   bound_partial_records();
   if (records != nullptr) stream->secure(std::move(records), tls::Party::kClient);
   facts_.pool_clients[pool->id].fetch_add(1, std::memory_order_relaxed);
   relay::Session& session =
       open_session(*stream, pool->id, client.id, listeners_.keep_address(client.listener));
-  if (!relay::immigrate(core_, session, client)) return close_session(session);
+  if (!relay::import_session(core_, session, client)) return close_session(session);
   const base::SlabId id = session.id;
   for (std::string_view rest = client.unread; !rest.empty();) {
     const size_t size = std::min(rest.size(), limits::kReadBytes);

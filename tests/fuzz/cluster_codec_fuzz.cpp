@@ -21,7 +21,7 @@ const ClusterMap& one_of_everything() {
       ASSERT(apply(made, made.index + 1, change).ok());
     };
     must(FoundCluster{{1, 1}});
-    must(RaiseRules{kNewestRules});
+    must(RaiseVersion{kNewestClusterVersion});
     must(AddMember{"m", "m:1"});
     must(OpenSession{.nonce = {2, 2}, .member = MemberId{1}, .name = "m", .coordinator = true});
     must(DefinePool{.rules = {.name = "cache", .on_eject = OnEject::kSpare},
@@ -59,7 +59,7 @@ void try_map(std::string_view bytes) {
   ASSERT(encode(map.value()) == bytes);
   for (const auto& [serial, pool] : map.value().pools) {
     const PoolView view = view_of(map.value(), pool);
-    std::vector<ring::PlacementMember> members;
+    std::vector<ring::RingNode> members;
     for (const BackendView& member : view.members) members.push_back(member.member);
     ASSERT(!problem_with(view.rules, members));
   }

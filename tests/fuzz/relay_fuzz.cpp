@@ -114,11 +114,11 @@ class Scene {
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  constexpr int kMostSteps = 32;
+  constexpr int kMaxSteps = 32;
   if (size == 0) return 0;
   Scene scene(data[0]);
   std::string_view rest(reinterpret_cast<const char*>(data) + 1, size - 1);
-  for (int steps = 0; steps < kMostSteps && !rest.empty(); ++steps) {
+  for (int steps = 0; steps < kMaxSteps && !rest.empty(); ++steps) {
     const std::string_view step = rest.substr(0, rest.find('`'));
     rest.remove_prefix(std::min(rest.size(), step.size() + 1));
     if (!step.empty()) scene.step(step[0], step.substr(1));

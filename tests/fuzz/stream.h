@@ -54,8 +54,8 @@ class Stream {
       return false;
     }
     ASSERT(window_size_ < limits::kReadBytes);
-    const uint64_t most = random_.chance_ppm(500'000) ? 3 : 40;
-    arrived_ = std::min<size_t>(bytes_.size(), arrived_ + 1 + random_.below(most));
+    const uint64_t max = random_.chance_ppm(500'000) ? 3 : 40;
+    arrived_ = std::min<size_t>(bytes_.size(), arrived_ + 1 + random_.below(max));
     stale_ = true;
     return true;
   }

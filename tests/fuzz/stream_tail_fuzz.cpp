@@ -14,7 +14,7 @@ namespace {
 
 using quorate::redis::StreamTail;
 
-constexpr uint64_t kMostOutput = 1000;
+constexpr uint64_t kMaxOutput = 1000;
 
 struct Replay {
   std::string commands;
@@ -26,14 +26,14 @@ struct Replay {
 };
 
 Replay replay_of(std::string_view bytes, uint64_t lead_in, size_t piece) {
-  StreamTail tail(lead_in, 0, kMostOutput);
+  StreamTail tail(lead_in, 0, kMaxOutput);
   Replay replay;
   for (size_t at = 0; at < bytes.size(); at += piece) {
     replay.is_valid = tail.feed(bytes.substr(at, piece), replay.commands);
   }
   replay.found = tail.found();
   replay.kept = tail.kept();
-  ASSERT(replay.kept.bytes <= replay.commands.size() && replay.commands.size() <= kMostOutput);
+  ASSERT(replay.kept.bytes <= replay.commands.size() && replay.commands.size() <= kMaxOutput);
   replay.commands.resize(replay.kept.bytes);
   return replay;
 }

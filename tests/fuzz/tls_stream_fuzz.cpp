@@ -73,7 +73,7 @@ class World final : io::Stream::Listener {
   }
 
   void finish() {
-    wire_.append(scratch(), other_.seal_goodbye(scratch()));
+    wire_.append(scratch(), other_.seal_close_notify(scratch()));
     for (int turn = 0; end_ == 0 || (end_ == UV_EOF && given_ > other_got_); ++turn) {
       ASSERT(turn < 10000);
       set_reading(true);
@@ -197,7 +197,7 @@ void forge_records(std::string_view input, bool is_server) {
   }
   const auto read_in = [&](size_t piece) {
     tls::Records records(tls::test_keys({}, is_server));
-    std::vector<char> out(piece + tls::kMostRecordBytes);
+    std::vector<char> out(piece + tls::kMaxRecordBytes);
     std::string plain;
     for (size_t at = 0; at < wire.size(); at += piece) {
       plain.append(out.data(), records.open(std::string_view(wire).substr(at, piece), out.data()));

@@ -3,7 +3,7 @@
 set(environment "QUORATE=$<TARGET_FILE:quorate>" "PYTHONDONTWRITEBYTECODE=1")
 set(time_limit 900)
 if(QUORATE_SANITIZE)
-  list(APPEND environment "QUORATE_PATIENCE=6" "QUORATE_EFFORT=0.2")
+  list(APPEND environment "QUORATE_TIME_FACTOR=6" "QUORATE_EFFORT=0.2")
   list(APPEND environment "TSAN_OPTIONS=suppressions=${CMAKE_CURRENT_SOURCE_DIR}/tsan.supp")
   set(time_limit 1200)
 endif()

@@ -20,7 +20,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/random.h"
 #include "tests/integration/redis_commands/own_server.h"
-#include "tests/simulation/replicate/acceptor_model.h"
+#include "tests/simulation/quorum/acceptor_model.h"
 
 namespace quorate::test {
 namespace {
@@ -337,7 +337,7 @@ class Comparison {
   }
   /// Returns a term, usually the slot's installed term.
   Term likely_term(uint16_t slot) {
-    const Term installed = model_.floor_of(slot);
+    const Term installed = model_.fence_term_of(slot);
     return random_.chance_ppm(900'000) && installed != Term{} ? installed : some_term();
   }
   Version likely_base(const std::string& key) {
@@ -441,9 +441,9 @@ class Comparison {
     } else if (kind < 870) {
       draw_copy(asked);
     } else if (kind < 900) {
-      asked.request.what = RaiseFloor{likely_term(target.slot), random_.below(counter_ + 3)};
+      asked.request.what = RaiseWatermark{likely_term(target.slot), random_.below(counter_ + 3)};
     } else if (kind < 980) {
-      asked.request.what = Forget{likely_term(target.slot)};
+      asked.request.what = DropTombstone{likely_term(target.slot)};
     } else if (kind < 985) {
       if (random_.chance_ppm(300'000)) asked.key.clear();
       asked.request.what = Purge{likely_term(target.slot)};
@@ -453,7 +453,7 @@ class Comparison {
     }
   }
   Term some_later_term(uint16_t slot) {
-    const Term installed = model_.floor_of(slot);
+    const Term installed = model_.fence_term_of(slot);
     if (random_.chance_ppm(400'000)) return some_term();
     if (random_.chance_ppm(200'000)) return installed;
     if (installed.bump() > 60'000) return some_term();
@@ -608,7 +608,7 @@ class Comparison {
   }
   void draw_reading(Asked& asked) {
     Read read{.form = static_cast<ReadForm>(random_.below(3)),
-              .configuration = model_.floor_of(asked.request.target.slot).configuration()};
+              .configuration = model_.fence_term_of(asked.request.target.slot).configuration()};
     if (random_.chance_ppm(100'000)) read.configuration += 1;
     if (random_.chance_ppm(300'000)) read.term = likely_term(asked.request.target.slot);
     if (read.form == ReadForm::kCommand) draw_read(asked);

@@ -16,7 +16,7 @@ class AdminReplies(Test):
     def test_a_wrong_reply_ends_a_command_with_an_error(self):
         for body in b'{"ok":true}', b"<html>", b'{"pools":[1],"cluster":2,"members":[3]}':
             admin = self.answering(body)
-            for words in ("status", "backend list", "pool list", "member list", "backend strays", "top", "health",
+            for words in ("status", "backend list", "pool list", "member list", "backend orphans", "top", "health",
                           "ring show", "drill list", "pool export", "top -o json", "drill show 1"):
                 done = run(QUORATE, *words.split(), "--admin", admin)
                 self.assertIn(done.returncode, (1, 4), (words, body, done.stderr))
@@ -37,7 +37,7 @@ class AdminReplies(Test):
         self.addCleanup(cut_short.close)
         admins = ",".join([f"{harness.HOST}:1", self.answering(b'{"ok":true}'), cut_short.address,
                            proxy.admin, f"{harness.HOST}:1"])
-        for words in "status", "member list", "backend strays", "reload", "pool unpause", "health", "drill list":
+        for words in "status", "member list", "backend orphans", "reload", "pool unpause", "health", "drill list":
             done = run(QUORATE, *words.split(), "--admin", admins, env=self.env)
             self.assertEqual(done.returncode, 0, (words, done.stderr))
 

@@ -36,18 +36,18 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="no_quorum"}', values: 0 1x9}
-      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="no_quorum"}', values: 0x10}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="no_leader"}', values: 0 1x9}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="no_leader"}', values: 0x10}
       - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="member_down"}', values: 1x10}
     alert_rule_test:
-      - {alertname: QuorateNoQuorum, eval_time: 1m, exp_alerts: []}
-      - alertname: QuorateNoQuorum
+      - {alertname: QuorateNoLeader, eval_time: 1m, exp_alerts: []}
+      - alertname: QuorateNoLeader
         eval_time: 3m
         exp_alerts:
           - exp_labels: {severity: "critical", job: "quorate"}
             exp_annotations:
               summary: 'No leader answers, so nothing fails over (proxies that see it: 1)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoQuorum.md
+              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoLeader.md
 
   - interval: 1m
     input_series:
@@ -168,16 +168,16 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'quorate_follower_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 8x9}
-      - {series: 'quorate_follower_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 2x10}
+      - {series: 'quorate_replica_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 8x9}
+      - {series: 'quorate_replica_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 2x10}
     alert_rule_test:
-      - {alertname: QuorateFollowerLags, eval_time: 5m, exp_alerts: []}
-      - alertname: QuorateFollowerLags
+      - {alertname: QuorateReplicaLags, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateReplicaLags
         eval_time: 7m
         exp_alerts:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
-              summary: 'Follower r1:6379 of pool p is 8s behind its primary'
+              summary: 'Replica r1:6379 of pool p is 8s behind its primary'
               runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateFollowerLags.md
 
   - interval: 1m
@@ -308,7 +308,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: "info", job: "quorate"}
             exp_annotations:
-              summary: 'A drill runs, so other alerts may come from imitated failures'
+              summary: 'A drill runs, so other alerts may come from injected failures'
               runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDrillRuns.md
 
   - interval: 1m

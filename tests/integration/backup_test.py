@@ -15,7 +15,7 @@ import time
 import harness
 from fakes import Speaks
 from harness import QUORATE, connect, run, wait_until
-from moving import BINARY, LATER, MovingTest, fill, must, picture
+from backups import BINARY, LATER, BackupTest, fill, must, picture
 
 
 def crafted(commands, label=b"quorate-backup 1 redis p 0\n"):
@@ -26,7 +26,7 @@ def crafted(commands, label=b"quorate-backup 1 redis p 0\n"):
     return start + skippable(hashlib.sha256(start).digest())
 
 
-class Backups(MovingTest):
+class Backups(BackupTest):
     def setUp(self):
         super().setUp()
         self.file = self.path("backup.zst")
@@ -68,7 +68,7 @@ class Redis(Backups):
         wait_until(lambda: glob.glob(self.file + "*"), "the backup to begin")
         servers[2].kill()
         servers[2].start()
-        self.assertEqual(child.process.wait(120 * harness.PATIENCE), 0, child.log())
+        self.assertEqual(child.process.wait(120 * harness.TIME_FACTOR), 0, child.log())
         self.assertIn("saved 4,000 keys", child.log())
 
     def test_databases_are_kept_and_existing_keys_stay_unless_they_are_replaced(self):
@@ -95,7 +95,7 @@ class Redis(Backups):
         self.ok(self.cli(proxy, "restore", "-p", "single", "--database", 15, self.file))
         self.assertEqual(picture(client), {b"k": (b"string", -1, b"of 15")})
 
-    def test_strays_and_keys_of_other_pools_are_left_out_and_a_user_can_log_in(self):
+    def test_orphans_and_keys_of_other_pools_are_left_out_and_a_user_can_log_in(self):
         servers = [self.redis(), self.redis()]
         config = self.config({"p": {"backends": [server.address for server in servers],
                                     "users": "user default off\nuser saver on >secret ~* +@read +@connection +info",
@@ -104,9 +104,9 @@ class Redis(Backups):
         with open(config, "a") as file:
             file.write(f'[pool.ledger]\nprotocol = "redis"\nbackends = ["{ledger.address}"]\n')
         proxy = self.quorate_with(config)
-        (own, stray), _ = self.keys_by_owner(proxy, servers, 2)
+        (own, orphan), _ = self.keys_by_owner(proxy, servers, 2)
         must(self.client(servers[0].address), [("SET", own, "own"), ("SET", "~q:d:1:x", 1), ("SET", "money:old", 1)])
-        must(self.client(servers[1].address), [("SET", stray, "stray"), ("SET", "~q:d:1:x", 1)])
+        must(self.client(servers[1].address), [("SET", orphan, "orphan"), ("SET", "~q:d:1:x", 1)])
         must(self.client(ledger.address), [("SET", "money:1", "ten")])
         self.refused(self.cli(proxy, "backup", "-p", "p", self.file), "NOAUTH", "--password-file")
         self.refused(self.cli(proxy, "backup", "-p", "p", "--user", "saver", self.file, QUORATE_PASSWORD="no"), "WRONGPASS")
@@ -344,8 +344,8 @@ class Memcached(Backups):
         source(b"".join(b"ms k%d 1 F%d\r\nv\r\n" % (i, i) for i in range(700))
                + b"ms %s 4 b F4294967295\r\n\r\n\0x\r\nms a%%41\t 0\r\n\r\n" % binary
                + b"ms large 900000\r\n%s\r\nms short 1 T1000\r\nv\r\nms long 1 T%d\r\nv\r\n" % (large, time.time() + 5_000_000))
-        stray = next(f"s{i}" for i in range(99) if self.owners(proxy, [f"s{i}"])[f"s{i}"] != servers[0].address)
-        self.meta(servers[0].address, b"ms %s 1\r\nv\r\n" % stray.encode())
+        orphan = next(f"s{i}" for i in range(99) if self.owners(proxy, [f"s{i}"])[f"s{i}"] != servers[0].address)
+        self.meta(servers[0].address, b"ms %s 1\r\nv\r\n" % orphan.encode())
         self.refused(self.cli(proxy, "backup", "-p", "p", self.file), "--password-file")
         login = {"QUORATE_PASSWORD": "secret"}
         self.assertIn("saved 705 keys", self.ok(self.cli(proxy, "backup", "-p", "p", "--user", "app", self.file, **login)))
@@ -354,7 +354,7 @@ class Memcached(Backups):
         self.assertEqual(target(b"mg k0 v\r\n"), b"VA 3\r\nnew\r\n")
         self.ok(self.cli(proxy, "restore", "-p", "copies", "--replace", self.file))
         reads = b"".join(b"mg %s v f t\r\n" % key
-                         for key in [b"k%d" % i for i in range(700)] + [binary + b" b", b"a%41\t", b"large", stray.encode()])
+                         for key in [b"k%d" % i for i in range(700)] + [binary + b" b", b"a%41\t", b"large", orphan.encode()])
         self.assertTrue(target(reads) == source(reads))
         for key, seconds in (b"short", 1000), (b"long", 5_000_000):
             self.assertAlmostEqual(int(target(b"mg %s t\r\n" % key)[4:]), seconds, delta=300)

@@ -13,7 +13,7 @@ import time
 
 import redis
 
-from harness import PATIENCE, wait_until
+from harness import TIME_FACTOR, wait_until
 
 ACCOUNTS = [f"account:{number}" for number in range(1000)]
 BUSY_ACCOUNTS = 8  # half of all transfers use these, so that tellers get in each other's way
@@ -56,7 +56,7 @@ class Clerk(threading.Thread):
     def __init__(self, bank, member, pause):
         super().__init__(daemon=True)
         self.bank, self.member, self.pause = bank, member, pause
-        self.client = redis.Redis(*member.proxy.host_and_port(), socket_timeout=10 * PATIENCE)
+        self.client = redis.Redis(*member.proxy.host_and_port(), socket_timeout=10 * TIME_FACTOR)
         self.draw = random.Random(bank.draw.random())
         self.ends = collections.Counter()
         self.error = None

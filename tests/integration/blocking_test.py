@@ -146,7 +146,7 @@ class ManyBackends(harness.Test):
         self.queues = [keys[0] for keys in self.keys_by_owner(self.proxy, self.servers, 1)]
 
     def client(self):
-        return redis.Redis(self.host, self.port, socket_timeout=60 * harness.PATIENCE)
+        return redis.Redis(self.host, self.port, socket_timeout=60 * harness.TIME_FACTOR)
 
     def test_every_element_is_popped_exactly_once(self):
         count, consumers = effort(600), 12
@@ -218,7 +218,7 @@ class ManyBackends(harness.Test):
             thread.start()
             wait_until(lambda: b"flags=b" in self.listed(), "it to be blocked")
             client.rpush(queue, "x")
-            thread.join(20 * harness.PATIENCE)
+            thread.join(20 * harness.TIME_FACTOR)
             self.assertEqual(got, [(queue.encode(), b"x")])
 
     def listed(self):

@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import time
 
-from harness import PATIENCE, die_with_parent, wait_until
+from harness import TIME_FACTOR, die_with_parent, wait_until
 
 OPTIONS = ["--headless", "--remote-debugging-pipe", "--no-sandbox", "--no-zygote", "--disable-gpu",
            "--disable-dev-shm-usage", "--no-first-run", "--disable-extensions", "--disable-sync",
@@ -61,7 +61,7 @@ class Browser:
         if session:
             command["sessionId"] = session
         os.write(self.to_browser, json.dumps(command).encode() + b"\0")
-        deadline = time.monotonic() + 90 * PATIENCE
+        deadline = time.monotonic() + 90 * TIME_FACTOR
         while True:
             while b"\0" not in self.unread:
                 ready = select.select([self.from_browser], [], [], max(0, deadline - time.monotonic()))

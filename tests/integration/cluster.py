@@ -8,7 +8,7 @@ import shutil
 import urllib.error
 import urllib.request
 
-from harness import HOST, PATIENCE, QUORATE, Quorate, Test, free_port, run, toml, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, Quorate, Test, free_port, run, toml, wait_until
 
 SECRET = "a secret that all members have"
 
@@ -80,12 +80,12 @@ class Member:
     def get(self, path):
         return self.proxy.get(path)
 
-    def standing(self):
+    def member_status(self):
         return json.loads(self.get("/api/v1/status")[1])["cluster"]
 
-    def has_newest_rules(self):
-        standing = self.standing()
-        return standing.get("rules") == standing.get("known_rules")  # release 0.1.0 tells neither
+    def has_newest_version(self):
+        member_status = self.member_status()
+        return member_status.get("cluster_version") == member_status.get("known_cluster_version")  # release 0.1.0 tells neither
 
     def epoch(self, pool="p"):
         for one in json.loads(self.get("/api/v1/status")[1])["pools"]:
@@ -113,7 +113,7 @@ class Member:
             request = urllib.request.Request(
                 f"http://{self.admin}/api/v1/change", data=json.dumps(body).encode(),
                 headers={"Authorization": f"Bearer {token}"}, method="POST")
-            with urllib.request.urlopen(request, timeout=timeout * PATIENCE) as page:
+            with urllib.request.urlopen(request, timeout=timeout * TIME_FACTOR) as page:
                 return page.status, json.loads(page.read())
         except urllib.error.HTTPError as error:
             try:
@@ -127,10 +127,10 @@ class Member:
 
 
 class ClusterTest(Test):
-    # Election times scale with PATIENCE, because sanitizer builds are slow.
-    TIMES = {"election_timeout": f"{int(250 * PATIENCE)}ms",
-             "heartbeat_interval": f"{int(50 * PATIENCE)}ms",
-             "probe_timeout": f"{int(250 * PATIENCE)}ms"}
+    # Election times scale with TIME_FACTOR, because sanitizer builds are slow.
+    TIMES = {"election_timeout": f"{int(250 * TIME_FACTOR)}ms",
+             "heartbeat_interval": f"{int(50 * TIME_FACTOR)}ms",
+             "probe_timeout": f"{int(250 * TIME_FACTOR)}ms"}
     other_pools = {}  # pools that every member has besides "p"
     workers = 1       # workers per member
     program = QUORATE  # the program that a new member runs
@@ -163,7 +163,7 @@ class ClusterTest(Test):
             member.start()
         for member in members:
             member.proxy.wait_until_ready()
-            wait_until(member.has_newest_rules, "the rules to rise")
+            wait_until(member.has_newest_version, "the rules to rise")
         return members
 
     def join(self, member_name, to, pool, **cluster):
@@ -175,11 +175,11 @@ class ClusterTest(Test):
         """Returns the leader, once all running members agree on it."""
         def agreed():
             running = [one for one in members if one.runs()]
-            standings = {one.name: one.standing() for one in running}
-            leaders = [name for name, one in standings.items() if one["leads"] and one["in_touch"]]
+            statuses = {one.name: one.member_status() for one in running}
+            leaders = [name for name, one in statuses.items() if one["is_leader"] and one["has_leader"]]
             if len(leaders) != 1:
                 return None
-            if any(one["leader"] != leaders[0] for one in standings.values()
+            if any(one["leader"] != leaders[0] for one in statuses.values()
                    if one["role"] == "voter"):
                 return None
             return next(one for one in running if one.name == leaders[0])

@@ -97,9 +97,9 @@ class Commands(ClusterTest):
 
     def test_an_observers_status_names_the_leader_as_a_voters_does(self):
         leader = self.leader(self.voters)
-        wait_until(lambda: self.observer.standing()["leader"] == leader.name, "it to be told")
-        self.assertEqual(self.observer.standing()["term"], leader.standing()["term"])
-        self.assertIn(self.observer.standing()["voter"], [one.peer for one in self.voters])
+        wait_until(lambda: self.observer.member_status()["leader"] == leader.name, "it to be told")
+        self.assertEqual(self.observer.member_status()["term"], leader.member_status()["term"])
+        self.assertIn(self.observer.member_status()["voter"], [one.peer for one in self.voters])
 
     def test_how_failures_are_judged_is_changed_for_all(self):
         words = ["pool", "set", "--probe-interval", "50ms", "--probe-failures", "3", "--min-up", "2"]

@@ -143,14 +143,14 @@ class Leaders(ClusterTest):
         """Returns the seconds until a member other than `old` leads."""
         began = time.monotonic()
         rest = [one for one in members if one is not old and one.runs()]
-        wait_until(lambda: any(one.standing()["leads"] for one in rest), "another one to lead")
+        wait_until(lambda: any(one.member_status()["is_leader"] for one in rest), "another one to lead")
         return time.monotonic() - began
 
     def check_everywhere(self, members, load):
         """Checks the outcome of every change with each member as the leader."""
         for one in members:
             wait_until(lambda: one.cli("member", "transfer-leader", one.name).returncode == 0
-                       or one.standing()["leads"], "it to lead")
+                       or one.member_status()["is_leader"], "it to lead")
             wait_until(lambda: self.leader(members) is one, "it to lead")
             load.check(self, one.members())
 
@@ -194,9 +194,9 @@ class Leaders(ClusterTest):
                 load.members = members
                 # The old leader still acts as leader. Changes sent to it now must not be lost.
                 leader.proxy.thaw()
-                wait_until(lambda: not leader.standing()["leads"], "it to notice")
+                wait_until(lambda: not leader.member_status()["is_leader"], "it to notice")
                 following = self.leader(members)
-                self.assertEqual(leader.standing()["term"], following.standing()["term"])
+                self.assertEqual(leader.member_status()["term"], following.member_status()["term"])
         finally:
             load.end()
         print(f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown")
@@ -209,14 +209,14 @@ class Leaders(ClusterTest):
         stopped.proxy.freeze()
         load = Load([leader, other])
         try:
-            term = leader.standing()["term"]
+            term = leader.member_status()["term"]
             wait_until(load.goes_on(50), "changes to go on")
         finally:
             load.end()
-        self.assertEqual(leader.standing()["term"], term)
+        self.assertEqual(leader.member_status()["term"], term)
         self.assertEqual(load.unknown, 0)
         stopped.proxy.thaw()
-        wait_until(lambda: stopped.standing()["applied"] == leader.standing()["applied"],
+        wait_until(lambda: stopped.member_status()["applied"] == leader.member_status()["applied"],
                    "it to catch up")
 
 
@@ -235,14 +235,14 @@ class Observers(ClusterTest):
         epoch = observer.epoch()
         for one in members:
             one.kill()
-        wait_until(lambda: not observer.standing()["in_touch"], "it to be out of touch")
+        wait_until(lambda: not observer.member_status()["has_leader"], "it to be out of touch")
         client = Resp(observer.proxy.address())
         for i in range(20):
             self.assertEqual(client.ask("SET", f"k{i}", "v"), b"OK")
         status, text = observer.get("/readyz?verbose")
         self.assertEqual(status, 200)
         self.assertIn("[!]cluster", text)
-        self.assertEqual(observer.proxy.metric("quorate_cluster_in_touch"), 0)
+        self.assertEqual(observer.proxy.metric("quorate_cluster_has_leader"), 0)
         leader, term, _, lag = \
             observer.cli("status").stdout.split("\n\n")[1].splitlines()[1].split()[3:7]
         self.assertEqual([leader, term, lag], ["-"] * 3)
@@ -250,7 +250,7 @@ class Observers(ClusterTest):
         self.assertEqual(observer.cli("backend", "list").returncode, 5)
         for one in members:
             one.start()
-        wait_until(lambda: observer.standing()["in_touch"], "it to follow again")
+        wait_until(lambda: observer.member_status()["has_leader"], "it to follow again")
         self.ok(observer.cli("backend", "ready", servers[1].address))
         wait_until(lambda: observer.state(servers[1].address) == "up", "it to know")
 
@@ -279,11 +279,11 @@ class Observers(ClusterTest):
             status, text = one.get("/readyz?verbose")
             self.assertEqual(status, 200)
             self.assertIn("cut off; serving with the last agreed map", text)
-            self.assertEqual(one.proxy.metric("quorate_cluster_in_touch"), 0)
+            self.assertEqual(one.proxy.metric("quorate_cluster_has_leader"), 0)
         # When the quorum is back, the members continue from their epoch. No epoch decreases.
         epochs = []
         members[1].start()
-        wait_until(lambda: epochs.append(members[0].epoch()) or members[0].standing()["in_touch"],
+        wait_until(lambda: epochs.append(members[0].epoch()) or members[0].member_status()["has_leader"],
                    "it to be in touch")
         self.leader(members[:2])
         self.ok(observer.cli("backend", "ready", servers[1].address))
@@ -298,10 +298,10 @@ class Observers(ClusterTest):
         self.leader(members)
         observer = self.join("o", members, pool, role="observer")
         observer.proxy.wait_until_ready()
-        voter = next(one for one in members if one.peer == observer.standing()["voter"])
+        voter = next(one for one in members if one.peer == observer.member_status()["voter"])
         voter.proxy.freeze()
-        wait_until(lambda: observer.standing()["in_touch"]
-                   and observer.standing()["voter"] != voter.peer, "it to follow another one")
+        wait_until(lambda: observer.member_status()["has_leader"]
+                   and observer.member_status()["voter"] != voter.peer, "it to follow another one")
         rest = [one for one in members if one is not voter]
         self.leader(rest)
         self.ok(rest[0].cli("backend", "eject", server.address, "--force", "--yes"))
@@ -327,7 +327,7 @@ class Observers(ClusterTest):
         late = self.join("l", members, pool, role="observer", session_expiry="3s")
         namesake = self.join("b", members, pool, role="observer")
         for one in (quiet, late, namesake):
-            wait_until(lambda one=one: one.standing()["in_touch"], "it to follow")
+            wait_until(lambda one=one: one.member_status()["has_leader"], "it to follow")
         wait_until(lambda: "l" in members[0].members(), "its session")
         self.assertEqual(sorted(members[0].members()), ["a", "b", "c", "l"])
         wait_until(lambda: "no session: a member is already named \\\"b\\\"" in namesake.proxy.log(),

@@ -6,14 +6,14 @@ import random
 import harness
 from cluster import ClusterTest
 from cluster_load import Load
-from harness import PATIENCE, effort, wait_until
+from harness import TIME_FACTOR, effort, wait_until
 from links import Links
 
 
 class Cuts(ClusterTest):
     # The tests compare terms, so a busy machine must not cause an election.
-    TIMES = {"election_timeout": f"{int(1000 * PATIENCE)}ms",
-             "heartbeat_interval": f"{int(100 * PATIENCE)}ms"}
+    TIMES = {"election_timeout": f"{int(1000 * TIME_FACTOR)}ms",
+             "heartbeat_interval": f"{int(100 * TIME_FACTOR)}ms"}
 
     def setUp(self):
         super().setUp()
@@ -24,16 +24,16 @@ class Cuts(ClusterTest):
         return self.found(names, {"backends": [self.redis().address]}, links=self.links)
 
     def other_leader(self, old, rest):
-        return wait_until(lambda: next((one for one in rest if one.standing()["leads"]), None),
+        return wait_until(lambda: next((one for one in rest if one.member_status()["is_leader"]), None),
                           f"another one than {old.name} to lead")
 
     def check(self, members, load):
         leader = self.leader(members)
         print(f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown")
         load.check(self, leader.members())
-        applied = leader.standing()["applied"]
+        applied = leader.member_status()["applied"]
         for one in members:
-            wait_until(lambda: one.standing()["applied"] >= applied, "it to have applied it all")
+            wait_until(lambda: one.member_status()["applied"] >= applied, "it to have applied it all")
 
     def lose_leader(self, cut):
         """Checks that after `cut(leader, rest)` the leader steps down and another member leads."""
@@ -45,14 +45,14 @@ class Cuts(ClusterTest):
             wait_until(load.goes_on(), "changes to be made")
             cut(leader.name, [one.name for one in rest])
             second = self.other_leader(leader, rest)
-            wait_until(lambda: not leader.standing()["leads"], "it to notice that it is alone")
+            wait_until(lambda: not leader.member_status()["is_leader"], "it to notice that it is alone")
             load.members = rest
             wait_until(load.goes_on(), "changes to go on")
-            term = second.standing()["term"]
+            term = second.member_status()["term"]
             self.links.heal()
             # Pre-vote keeps the reconnected member from deposing the new leader.
-            wait_until(lambda: leader.standing()["leader"] == second.name, "it to follow")
-            self.assertEqual(second.standing()["term"], term)
+            wait_until(lambda: leader.member_status()["leader"] == second.name, "it to follow")
+            self.assertEqual(second.member_status()["term"], term)
             load.members = members
             wait_until(load.goes_on(), "changes to go on")
         finally:
@@ -79,19 +79,19 @@ class Cuts(ClusterTest):
         members = self.found_on_links("abc")
         leader = self.leader(members)
         one, other = [member for member in members if member is not leader]
-        term = leader.standing()["term"]
+        term = leader.member_status()["term"]
         load = Load([leader, other])
         try:
             # Member `one` loses the leader, but the only voter that `one` can reach still has a
             # leader.
             self.links.cut_both(leader.name, one.name)
-            wait_until(lambda: not one.standing()["in_touch"], "it to miss the leader")
+            wait_until(lambda: not one.member_status()["has_leader"], "it to miss the leader")
             wait_until(load.goes_on(40), "changes to go on")
-            self.assertTrue(leader.standing()["leads"])
-            self.assertEqual(other.standing()["term"], term)
+            self.assertTrue(leader.member_status()["is_leader"])
+            self.assertEqual(other.member_status()["term"], term)
             self.links.heal()
-            wait_until(lambda: one.standing()["leader"] == leader.name, "it to follow again")
-            self.assertEqual(leader.standing()["term"], term)
+            wait_until(lambda: one.member_status()["leader"] == leader.name, "it to follow again")
+            self.assertEqual(leader.member_status()["term"], term)
         finally:
             self.links.heal()
             load.end()
@@ -107,7 +107,7 @@ class Cuts(ClusterTest):
             for one in few:
                 self.links.isolate(one.name, [other.name for other in many])
             self.other_leader(leader, many)
-            wait_until(lambda: not any(one.standing()["in_touch"] for one in few),
+            wait_until(lambda: not any(one.member_status()["has_leader"] for one in few),
                        "the two to know that they are too few")
             load.members = many
             wait_until(load.goes_on(), "changes to go on")
@@ -132,7 +132,7 @@ class Cuts(ClusterTest):
                         if source != target and chance.random() < 0.4:
                             self.links.cut(source, target)
                 # Some faults are shorter than an election, and some are longer.
-                load.stopping.wait(chance.uniform(0.1, 1.0) * PATIENCE)
+                load.stopping.wait(chance.uniform(0.1, 1.0) * TIME_FACTOR)
                 self.links.heal()
                 wait_until(load.goes_on(3), "changes to go on")
         finally:

@@ -63,7 +63,7 @@ class Founding(ClusterTest):
         alone = members[0]
         for one in members[1:]:
             one.kill()
-        wait_until(lambda: not alone.standing()["in_touch"], "it to be out of touch")
+        wait_until(lambda: not alone.member_status()["has_leader"], "it to be out of touch")
         self.assertEqual(alone.cli("member", "list").returncode, 5)
         self.assertEqual(alone.cli("backend", "eject", server.address, "--force",
                                    "--yes").returncode, 5)
@@ -71,7 +71,7 @@ class Founding(ClusterTest):
         status, text = alone.get("/readyz?verbose")
         self.assertEqual(status, 200)
         self.assertIn("cut off; serving with the last agreed map", text)
-        self.assertEqual(alone.proxy.metric("quorate_cluster_in_touch"), 0)
+        self.assertEqual(alone.proxy.metric("quorate_cluster_has_leader"), 0)
         # Two members restore the quorum.
         members[1].start()
         self.leader(members)
@@ -140,7 +140,7 @@ class Growing(ClusterTest):
         learner = self.join("b", members, pool, role="learner")
         wait_until(lambda: members[0].members().get("b", {}).get("state") == "learner",
                    "it to be a learner")
-        wait_until(lambda: learner.standing()["role"] == "learner", "it to know")
+        wait_until(lambda: learner.member_status()["role"] == "learner", "it to know")
         done = wait_until(lambda: (lambda d: d if d.returncode == 0 else None)(
             learner.cli("member", "promote", "b")), "it to be promoted")
         self.assertIn("promote member b", done.stdout)
@@ -151,11 +151,11 @@ class Growing(ClusterTest):
         members = self.found("abc", pool)
         leader = self.leader(members)
         wait_until(lambda: set(leader.members()) == set("abc"), "all names")
-        heir = next(one for one in members if one is not leader)
-        wait_until(lambda: heir.standing()["leads"] or
-                   members[0].cli("member", "transfer-leader", heir.name).returncode == 0,
+        target = next(one for one in members if one is not leader)
+        wait_until(lambda: target.member_status()["is_leader"] or
+                   members[0].cli("member", "transfer-leader", target.name).returncode == 0,
                    "the request to be taken")
-        wait_until(lambda: self.leader(members) is heir, "the heir to lead")
+        wait_until(lambda: self.leader(members) is target, "the target to lead")
 
 
 class Replacing(ClusterTest):
@@ -171,7 +171,7 @@ class Replacing(ClusterTest):
         rest = members[:2]
         wait_until(lambda: any("has lost its disk" in one.proxy.log() for one in rest),
                    "the others to notice")
-        self.assertFalse(dead.standing()["in_touch"])
+        self.assertFalse(dead.member_status()["has_leader"])
         dead.end()
         dead.lose_disk()
         self.leader(rest)
@@ -202,7 +202,7 @@ class Replacing(ClusterTest):
         blank.start()
         wait_until(lambda: "has lost its disk" in behind.proxy.log(), "it to notice")
         wait_until(lambda: "will not create a new cluster" in blank.proxy.log(), "the other to be told")
-        self.assertFalse(behind.standing()["in_touch"])
+        self.assertFalse(behind.member_status()["has_leader"])
         keeper.start()
         self.leader([behind, keeper])
         wait_until(lambda: behind.state(server.address) == "ejected", "what was acknowledged")
@@ -250,8 +250,8 @@ class Replacing(ClusterTest):
         done = run(harness.QUORATE, "member", "recover", "--force", "--config", survivor.config)
         self.assertEqual(done.returncode, 0, done.stderr)
         survivor.start()
-        wait_until(lambda: survivor.standing()["in_touch"], "it to lead alone")
-        self.assertGreater(survivor.standing()["generation"], 1)
+        wait_until(lambda: survivor.member_status()["has_leader"], "it to lead alone")
+        self.assertGreater(survivor.member_status()["generation"], 1)
         self.assertEqual(survivor.state(server.address), "ejected")
         self.assertGreater(survivor.epoch(), epoch + 100000)
         self.ok(survivor.cli("backend", "ready", server.address))
@@ -321,7 +321,7 @@ class Disks(ClusterTest):
         victim.proxy.expects_end = True
         victim.end()
         victim.start()
-        wait_until(lambda: victim.standing()["in_touch"], "it to take part again")
+        wait_until(lambda: victim.member_status()["has_leader"], "it to take part again")
         wait_until(lambda: set(acknowledged) <= set(rest[0].members()), "all that was acknowledged")
         self.assertGreater(len(acknowledged), 10)
 
@@ -334,7 +334,7 @@ class Disks(ClusterTest):
             file.write(b"half a record")
         member.start()
         self.assertIn("the end of the log was cut", member.proxy.log())
-        wait_until(lambda: member.standing()["leads"], "it to lead")
+        wait_until(lambda: member.member_status()["is_leader"], "it to lead")
 
 
 if __name__ == "__main__":

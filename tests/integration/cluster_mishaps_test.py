@@ -28,8 +28,8 @@ class Mishaps(ShardsTest):
         wait_until(done, "a change to be agreed")
 
     def wait_until_applied(self, member, leader):
-        index = leader.standing()["applied"]
-        wait_until(lambda: member.standing()["applied"] >= index, f"{member.name} to follow")
+        index = leader.member_status()["applied"]
+        wait_until(lambda: member.member_status()["applied"] >= index, f"{member.name} to follow")
 
     def wait_for_status(self, member, text):
         """Returns the first output of `quorate status` that has the text."""
@@ -37,7 +37,7 @@ class Mishaps(ShardsTest):
                           f"{member.name} to say: {text}")
 
     def wait_for_stop(self, member, text):
-        wait_until(lambda: text in member.standing().get("stopped", ""), f"{member.name} to stop")
+        wait_until(lambda: text in member.member_status().get("stopped", ""), f"{member.name} to stop")
 
     def test_the_proxies_stay_ready_if_most_disks_are_full_and_a_server_dies(self):
         server = self.redis()
@@ -79,8 +79,8 @@ class Mishaps(ShardsTest):
             self.wait_for_status(one, f"make room in the data_dir of {victim.name}")
         self.assertIn("could not open the log: the disk failed", victim.cli("upgrade").stderr)
         resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (UNLIMITED, UNLIMITED))
-        wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
-        self.assertEqual(victim.standing()["role"], "voter")
+        wait_until(lambda: "stopped" not in victim.member_status(), "it to vote again")
+        self.assertEqual(victim.member_status()["role"], "voter")
         rest[0].kill()
         self.commit(victim)
 
@@ -123,7 +123,7 @@ class Mishaps(ShardsTest):
                     self.wait_for_status(one, f"repair the disk of {victim.name}")
                 self.commit(victim)
                 self.wait_until_applied(victim, other)
-            wait_until(lambda: "stopped" not in victim.standing(), "it to vote again")
+            wait_until(lambda: "stopped" not in victim.member_status(), "it to vote again")
         other.kill()
         self.commit(victim)
 
@@ -148,7 +148,7 @@ class Mishaps(ShardsTest):
                 self.wait_for_status(one, "mount the disk of c again")
             shutil.copytree(self.path("disk"), self.path("copy"))
             mount("copy")
-            wait_until(lambda: "stopped" not in c.standing(), "it to vote again")
+            wait_until(lambda: "stopped" not in c.member_status(), "it to vote again")
             a.kill()
             self.commit(c)
 
@@ -171,7 +171,7 @@ class Mishaps(ShardsTest):
         with b.stalled_disk(), c.stalled_disk():
             self.primary_of(a, servers).kill()
             self.wait_for_status(a, "is stalled")
-            status = self.wait_for_status(a, "no follower has taken the lead")
+            status = self.wait_for_status(a, "no replica has been promoted")
             self.assertNotIn("--force", status)
         self.wait_for_status(a, "has only one copy")
 
@@ -193,7 +193,7 @@ class Mishaps(ShardsTest):
         for one in (a, b, c):
             self.wait_for_status(one, "the disk failed: it is full")
         os.remove(f"/proc/{c.proxy.pid}/root{c.data_dir}/filler")
-        wait_until(lambda: "stopped" not in c.standing(), "it to vote again")
+        wait_until(lambda: "stopped" not in c.member_status(), "it to vote again")
         a.kill()
         self.commit(c)
 
@@ -223,7 +223,7 @@ class Mishaps(ShardsTest):
         self.wait_for_stop(victim, "set back")
         victim.kill()
         victim.start()
-        self.assertIn("set back", victim.standing()["stopped"])
+        self.assertIn("set back", victim.member_status()["stopped"])
         self.commit(leader)
         self.wait_until_applied(victim, leader)
         for one in (victim, other):
@@ -297,15 +297,15 @@ class Mishaps(ShardsTest):
         self.set_back_only_voter(voter, observer)
         for one in (observer, voter.start()):
             self.wait_for_status(one, "set back")
-        applied = observer.standing()["applied"]
+        applied = observer.member_status()["applied"]
         self.commit_many(voter, 60)
-        self.assertEqual(observer.standing()["applied"], applied)
+        self.assertEqual(observer.member_status()["applied"], applied)
         for one in (observer, voter):
             self.wait_for_status(one, "set back")
         voter.end()
         self.ok(run(harness.QUORATE, "member", "recover", "--config", voter.config, "--force", env=self.env))
         voter.start()
-        wait_until(lambda: observer.standing()["in_touch"], "the observer to follow")
+        wait_until(lambda: observer.member_status()["has_leader"], "the observer to follow")
 
     def test_a_leader_that_was_set_back_within_one_run_elects_nobody(self):
         members = self.found("abc", self.pool)
@@ -321,7 +321,7 @@ class Mishaps(ShardsTest):
         victim.kill()
         victim.lose_disk()
         shutil.copytree(self.path("snapshot"), victim.data_dir)
-        wait_until(lambda: not other.standing()["in_touch"], "the loss of the quorum")
+        wait_until(lambda: not other.member_status()["has_leader"], "the loss of the quorum")
         self.wait_for_stop(victim.start(), "set back")
         self.assertEqual(victim.proxy.events("leader"), [])
 
@@ -338,7 +338,7 @@ class Mishaps(ShardsTest):
         self.wait_for_status(leader, "has answered at the address of another member")
         wait_until(lambda: leader.cli("member", "remove", victim.name, "--yes").returncode == 0, "the removal")
         self.wait_for_voters([leader], "abc")
-        self.assertNotIn("stopped", newcomer.standing())
+        self.assertNotIn("stopped", newcomer.member_status())
 
     def test_a_member_with_an_incident_is_not_listed_as_down(self):
         a, b = self.found("ab", self.pool)

@@ -7,7 +7,7 @@ every proxy, with the same epoch, within 100 ms (p99).
 With five voters under load, leaders are killed, frozen and cut off. Failover after a kill must take
 at most a second (p99), and no acknowledged change may be lost.
 
-The limits assume an idle machine; QUORATE_PATIENCE multiplies them."""
+The limits assume an idle machine; QUORATE_TIME_FACTOR multiplies them."""
 
 import collections
 import os
@@ -17,7 +17,7 @@ import time
 import harness
 from cluster import ClusterTest
 from cluster_load import Load
-from harness import PATIENCE, wait_until
+from harness import TIME_FACTOR, wait_until
 from links import Links
 from resp import Resp
 
@@ -44,7 +44,7 @@ class Watch:
         waiting = [one for one in self.members if one.runs()]
         reached = []
         while waiting:
-            if time.monotonic() - began > seconds * PATIENCE:
+            if time.monotonic() - began > seconds * TIME_FACTOR:
                 raise AssertionError(f"epoch {epoch} did not reach {[one.name for one in waiting]}")
             waiting = [one for one in waiting if self.epoch(one) < epoch]
             reached += [time.monotonic() - began] * (len(self.members) - len(waiting)
@@ -101,7 +101,7 @@ class Soak(ClusterTest):
         print(f"      {len(members)} proxies, {kills} backends and {leaders} leaders killed; a change "
               f"is served with by all after p50 {percentile(delays, 0.5) * 1000:.0f} ms, "
               f"p99 {p99 * 1000:.0f} ms")
-        self.assertLess(p99, 0.1 * PATIENCE)
+        self.assertLess(p99, 0.1 * TIME_FACTOR)
 
     def test_leaders_come_and_go_and_nothing_that_was_acknowledged_is_lost(self):
         chance = random.Random(int(os.environ.get("QUORATE_SEED", "1")))
@@ -138,7 +138,7 @@ class Soak(ClusterTest):
                 if fault == "random":
                     load.stopping.wait(chance.uniform(0.1, 2))
                 else:
-                    wait_until(lambda: any(one.standing()["leads"] for one in rest), "a leader")
+                    wait_until(lambda: any(one.member_status()["is_leader"] for one in rest), "a leader")
                 if fault == "kill":
                     waits.append(time.monotonic() - began)
                     leader.start()
@@ -154,27 +154,27 @@ class Soak(ClusterTest):
         print(f"      {dict(done)}; {load.acknowledged} changes acknowledged, {load.unknown} unknown, "
               f"none lost; another one leads after p50 {percentile(waits, 0.5) * 1000:.0f} ms, "
               f"p99 {percentile(waits, 0.99) * 1000:.0f} ms, {len(waits)} kills")
-        self.assertLess(percentile(waits, 0.99), 1.0 * PATIENCE)
+        self.assertLess(percentile(waits, 0.99), 1.0 * TIME_FACTOR)
 
     def test_a_member_that_was_away_for_longer_than_the_log_is_kept_is_sent_a_snapshot(self):
         members = self.found("abc", {"backends": [self.redis().address]})
         leader = self.leader(members)
         away = next(one for one in members if one is not leader)
         away.kill()
-        before = leader.standing()["applied"]
+        before = leader.member_status()["applied"]
         load = Load([one for one in members if one is not away], clients=24, pause=0)
         try:
-            wait_until(lambda: self.leader(members).standing()["applied"] > before + 9000,
+            wait_until(lambda: self.leader(members).member_status()["applied"] > before + 9000,
                        "the log to be compacted", 300)
             self.assertTrue(self.snapshots(leader))
             self.assertFalse(self.snapshots(away))
             away.start()
-            wait_until(lambda: away.standing()["applied"] > before + 9000, "it to catch up", 60)
+            wait_until(lambda: away.member_status()["applied"] > before + 9000, "it to catch up", 60)
         finally:
             load.end()
         self.assertTrue(self.snapshots(away))
         wait_until(lambda: away.cli("member", "transfer-leader", away.name).returncode == 0
-                   or away.standing()["leads"], "it to lead")
+                   or away.member_status()["is_leader"], "it to lead")
         wait_until(lambda: self.leader(members) is away, "it to lead")
         load.check(self, away.members())
         print(f"      {load.acknowledged} changes acknowledged, {load.unknown} unknown")

@@ -10,7 +10,7 @@ import pylibmc
 import discovery_test
 import harness
 from harness import HERE, HOST, QUORATE, Server, free_port, run, wait_until
-from moving import MovingTest, must, picture
+from backups import BackupTest, must, picture
 from shard_faults import ask
 
 PAGES = os.path.join(HERE, "..", "..", "conf", "coming-from")
@@ -26,7 +26,7 @@ def blocks(name, language="toml"):
     return re.findall(rf"```{language}\n(.*?)```", page(name), re.S)
 
 
-class ComingFrom(MovingTest):
+class ComingFrom(BackupTest):
     node, cluster = discovery_test.RedisNodes.node, discovery_test.RedisNodes.cluster
 
     def setUp(self):
@@ -94,20 +94,20 @@ class ComingFrom(MovingTest):
         proxy = self.start(kept)
         must(self.client(proxy.address("main")), [("SET", "k", "v")])
         self.assertIn("saved 1 key", self.ok(self.cli(proxy, "backup", self.path("backup"))))
-        follower = self.client(replica.address)
-        wait_until(lambda: follower.ask("GET", "k") == b"v", "the replica to follow")
+        replica_client = self.client(replica.address)
+        wait_until(lambda: replica_client.ask("GET", "k") == b"v", "the replica to follow")
         sentinel.kill()
         proxy.end()
 
         proxy = self.start(replaced)
-        wait_until(lambda: "counts" in self.cli(proxy, "backend", "list").stdout, "the follower to count")
+        wait_until(lambda: "in-sync" in self.cli(proxy, "backend", "list").stdout, "the replica to be in sync")
         self.assertEqual(self.client(proxy.address("main")).ask("APPEND", "k", "w"), 2)
         self.ok(self.cli(proxy, "pool", "set", "--consistency", "none", "--yes"))
-        wait_until(lambda: ask(replica, "ROLE")[0] == b"master", "the follower to leave")
-        follower = self.client(replica.address)
-        must(follower, [("REPLICAOF", HOST, primary.port)])
+        wait_until(lambda: ask(replica, "ROLE")[0] == b"master", "the replica to leave")
+        replica_client = self.client(replica.address)
+        must(replica_client, [("REPLICAOF", HOST, primary.port)])
         self.client(primary.address).ask("APPEND", "k", "x")
-        wait_until(lambda: follower.ask("GET", "k") == b"vwx", "the replica to follow again")
+        wait_until(lambda: replica_client.ask("GET", "k") == b"vwx", "the replica to follow again")
 
     def test_the_keys_of_twemproxy_are_found(self):
         self.servers(self.redis, "10.0.0.1:6379", "10.0.0.2:6379")

@@ -6,7 +6,7 @@ import re
 import harness
 from discovery_test import RedisNodes
 from drill_commands import LENIENT, QUICK, DrillCommandTest, Running, admins
-from harness import HOST, PATIENCE, free_port, wait_until
+from harness import HOST, TIME_FACTOR, free_port, wait_until
 from planted import DROP, STALE, TWICE, PlantedMemcached, PlantedRedis
 from resp import Resp
 from shard_losses_test import LossesTest
@@ -148,7 +148,7 @@ class RealKills(CanaryTest, ShardsTest):
 class AsyncLosses(CanaryTest, LossesTest):
     def test_the_writes_that_an_async_failover_loses_are_counted_and_named(self):
         self.found_pair()
-        self.wait_for_copies(self.members[0], [[self.primary, self.follower]])
+        self.wait_for_copies(self.members[0], [[self.primary, self.replica]])
         drill = self.open_drill("--rate", "50", *admins(*self.members))
         self.add(self.stop_shipping(), range(20))
         self.wait_for_traffic(self.primary)
@@ -167,7 +167,7 @@ class AsyncLosses(CanaryTest, LossesTest):
 
 class OtherEndpoints(CanaryTest, RedisNodes):
     def test_a_redis_cluster_is_followed_through_a_failover(self):
-        self.cluster(replicas=1, node_timeout=int(1500 * PATIENCE))
+        self.cluster(replicas=1, node_timeout=int(1500 * TIME_FACTOR))
         drill = self.open_drill("--endpoint", f"redis://{self.nodes[0].address}", "--max-lost", "1000000")
         self.wait_for_traffic(*self.nodes[:3])
         self.nodes[0].kill()

@@ -6,7 +6,7 @@ import pty
 import subprocess
 
 from cluster import ClusterTest
-from harness import PATIENCE, QUORATE, die_with_parent, run, wait_until
+from harness import TIME_FACTOR, QUORATE, die_with_parent, run, wait_until
 
 # A busy machine may stall or fail commands at any time, so most tests allow that.
 LENIENT = ("--max-pause", "1m", "--max-errors", "100%")
@@ -65,7 +65,7 @@ class DrillCommandTest(ClusterTest):
                     screen += piece
             except OSError:  # the terminal has no process left
                 pass
-            return child.wait(60 * PATIENCE), screen.decode()
+            return child.wait(60 * TIME_FACTOR), screen.decode()
 
     def text_of(self, name):
         """Returns the text of a file in the test's folder, or "" if there is none."""
@@ -76,8 +76,8 @@ class DrillCommandTest(ClusterTest):
 
     def wait_until_ready_for_drills(self, members):
         def is_ready(page):
-            return (page["cluster"]["rules"] == page["cluster"]["known_rules"]
-                    and not any(one["id"].startswith("member_down") for one in page["account"]["incidents"])
-                    and all(pool["whole"] for pool in page["pools"]))
+            return (page["cluster"]["cluster_version"] == page["cluster"]["known_cluster_version"]
+                    and not any(one["id"].startswith("member_down") for one in page["incidents"]["active"])
+                    and all(pool["healthy"] for pool in page["pools"]))
         wait_until(lambda: all(is_ready(one.proxy.status()) for one in members),
                    "the newest rules, every member, and every pool to be whole", 60)

@@ -1,4 +1,4 @@
-"""Tests `quorate drill` as an operator types it, against three proxies with replicated pools."""
+"""Tests `quorate drill` as an operator types it, against three proxies with quorum pools."""
 
 import harness
 from drill_commands import LENIENT, DrillCommandTest, admins
@@ -47,7 +47,7 @@ class InACluster(DrillCommandTest, ShardsTest):
                       self.drill("backend", first, "--yes", *self.admin, code=1).stderr)
         for member in self.members[1:]:
             member.kill()
-        wait_until(lambda: not self.members[0].standing()["in_touch"], "the quorum to be lost")
+        wait_until(lambda: not self.members[0].member_status()["has_leader"], "the quorum to be lost")
         self.drill("backend", second, "--yes", *self.admin, code=5)
 
     def drill_a_zone_the_leader_and_a_cut(self):

@@ -40,7 +40,7 @@ class Alone(DrillCommandTest):
 
         both = [one.address for one in self.servers]
         self.assertIn("no backend would be left", self.drill("backend", *both, "-y", *self.admin, code=1).stderr)
-        self.drill("backend", *both, "--dry-run", "--beyond-quorum", *self.admin)
+        self.drill("backend", *both, "--dry-run", "--allow-outage", *self.admin)
         self.assertIn(f'did you mean "{self.first}"',
                       self.drill("backend", self.first + "x", "-y", *self.admin, code=1).stderr)
         self.assertIn("no [cluster]", self.drill("leader", "-y", *self.admin, code=1).stderr)
@@ -133,7 +133,7 @@ class Alone(DrillCommandTest):
 run = "until test -e go; do sleep 0.05; done"
 for = "1ms"
 timeout = "5m"
-wait_until_whole = false
+wait_until_healthy = false
 [[step]]
 backend = "{self.first}"
 ''')
@@ -224,7 +224,7 @@ class Endpoints(DrillCommandTest):
 port {port}
 dir {self.folder}
 sentinel monitor main {HOST} {primary.port} 1
-sentinel down-after-milliseconds main {int(1000 * harness.PATIENCE)}
+sentinel down-after-milliseconds main {int(1000 * harness.TIME_FACTOR)}
 sentinel failover-timeout main 5000
 """)
         sentinel = harness.Server(self, ["redis-server", config, "--sentinel"], f"{HOST}:{port}").start()
@@ -248,7 +248,7 @@ for = "1ms"
         found = report["pools"][0]["canaries"]
         self.assertGreater(found["lost"], 0)
         self.assertTrue(found["lost_writes"])
-        self.assertIsNotNone(report["whole_after_ms"])
+        self.assertIsNotNone(report["healthy_after_ms"])
 
 
 if __name__ == "__main__":

@@ -87,7 +87,7 @@ class RedisKeys(ShardsTest):
     def test_a_sharded_pool(self):
         self.check_pool(self.redis_pool(3, workers=1, password="word")[0])
 
-    def test_a_pool_with_followers(self):
+    def test_a_pool_with_replicas(self):
         member, = self.found_with_shards(self.shard_servers(2, 2), password="word")
         self.check_pool(member.proxy)
 
@@ -99,14 +99,14 @@ class RedisKeys(ShardsTest):
     def test_the_last_checks_ask_the_primary_although_replicas_serve_reads(self):
         shard, = self.shard_servers(1, 2)
         member, = self.found_with_shards([shard], "async", reads="replica")
-        follower, = (one for one in shard if one is not self.primary_of(member, shard))
-        with Drill(member) as drill, Resp(follower.address) as copy:
+        replica, = (one for one in shard if one is not self.primary_of(member, shard))
+        with Drill(member) as drill, Resp(replica.address) as copy:
             canary = self.client(member.proxy, "QUORATE", "DRILL", drill.secret)
             for _ in range(20):
                 canary.ask("smembers", CANARIES[0])
             self.assertNotIn(b"smembers", copy.ask("INFO", "commandstats"))
             wait_until(lambda: canary.ask("SMEMBERS", CANARIES[0]) == []
-                       and b"smembers" in copy.ask("INFO", "commandstats"), "a read from the follower")
+                       and b"smembers" in copy.ask("INFO", "commandstats"), "a read from the replica")
 
     def test_a_plain_info_walks_no_keys(self):
         server = self.redis()

@@ -1,5 +1,5 @@
-"""The witnesses of a drill, and the kept reports: known traffic through several proxies is found in
-the testimony and in the report, and a report reaches every proxy."""
+"""The reporters of a drill, and the kept reports: known traffic through several proxies is found in
+the observations and in the report, and a report reaches every proxy."""
 
 import http.client
 import json
@@ -10,7 +10,7 @@ import xml.etree.ElementTree
 
 from cluster import ClusterTest
 from drills import Drill, faults, running
-from harness import PATIENCE, QUORATE, Test, connect, main, wait_until
+from harness import TIME_FACTOR, QUORATE, Test, connect, main, wait_until
 from resp import Error, Resp
 
 
@@ -34,7 +34,7 @@ class Reporting:
         host, port = proxy.admin.rsplit(":", 1)
         with open(os.path.join(self.folder, "quorate", f"admin-{port}.token")) as file:
             headers = {"Authorization": f"Bearer {file.read().strip()}"} if token else {}
-        connection = http.client.HTTPConnection(host, int(port), timeout=20 * PATIENCE)
+        connection = http.client.HTTPConnection(host, int(port), timeout=20 * TIME_FACTOR)
         self.addCleanup(connection.close)
         try:
             connection.request("POST", "/api/v1/drills", body, headers)
@@ -42,12 +42,12 @@ class Reporting:
         except (OSError, http.client.HTTPException):
             return 0
 
-    def hear(self, proxy, number, witnesses, brief=False, token=None):
-        """Returns the testimony once exactly these proxies have testified."""
+    def hear(self, proxy, number, reporters, brief=False, token=None):
+        """Returns the observations once exactly these proxies have testified."""
         def attempt():
-            found = get(proxy, f"/api/v1/drill/testimony?number={number}&brief={int(brief)}", token)
-            return found and [one["name"] for one in found["witnesses"]] == witnesses and found
-        return wait_until(attempt, f"{witnesses} to testify")
+            found = get(proxy, f"/api/v1/drill/observations?number={number}&brief={int(brief)}", token)
+            return found and [one["name"] for one in found["witnesses"]] == reporters and found
+        return wait_until(attempt, f"{reporters} to testify")
 
     def start_drill(self, proxy, *words):
         return self.spawn([QUORATE, "drill", *words, "--yes", "--admin", proxy.admin],
@@ -55,7 +55,7 @@ class Reporting:
 
 
 class OneProxy(Reporting, Test):
-    def test_the_testimony_counts_commands_and_errors_by_kind_and_names_the_client_hit_worst(self):
+    def test_the_observations_counts_commands_and_errors_by_kind_and_names_the_client_hit_worst(self):
         proxy, servers = self.redis_pool(2)
         (dead,), (alive,) = self.keys_by_owner(proxy, servers, 1)
         with Resp(proxy.address()) as victim, Resp(proxy.address()) as other:
@@ -94,10 +94,10 @@ class OneProxy(Reporting, Test):
             wait_until(lambda: victim.ask("DBSIZE") is not None and not drill.runs(), "the drill to end", 60)
         self.assertIn(f"app-7 ({address})", " ".join(drill.log().split()))
         number, = listed(proxy)
-        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/testimony?number={number}"):
+        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/observations?number={number}"):
             self.assertIn(address, proxy.get(path, proxy.token())[1], path)
-        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/testimony?number={number}",
-                     f"/api/v1/drill/testimony?number={number}&brief=1", "/api/v1/drills", "/api/v1/timeline",
+        for path in (f"/api/v1/drills/{number}", f"/drills/{number}.html", f"/api/v1/drill/observations?number={number}",
+                     f"/api/v1/drill/observations?number={number}&brief=1", "/api/v1/drills", "/api/v1/timeline",
                      "/api/v1/status", "/api/v1/top", "/api/v1/history", "/metrics", "/readyz?verbose"):
             status, body = proxy.get(path)
             self.assertEqual((status, "app-7" in body, address in body), (200, False, False), path)
@@ -110,7 +110,7 @@ class OneProxy(Reporting, Test):
             def pause():
                 client.ask("GET", "k")
                 return self.hear(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
-            wait_until(lambda: pause() >= 100_000, "a pause in the testimony")
+            wait_until(lambda: pause() >= 100_000, "a pause in the observations")
 
     def test_only_reports_are_kept_and_only_with_the_token(self):
         proxy, _ = self.redis_pool(1)
@@ -122,7 +122,7 @@ class OneProxy(Reporting, Test):
         large = report_of(41, 1_000_000)
         self.assertEqual(self.keep(proxy, large), 200)
         self.assertEqual(get(proxy, "/api/v1/drills/41"), json.loads(large))
-        for path in ("drills/42", "drills/", "drills/../status", "drill/testimony?number=41"):
+        for path in ("drills/42", "drills/", "drills/../status", "drill/observations?number=41"):
             self.assertEqual(proxy.get(f"/api/v1/{path}")[0], 404, path)
         with Drill(proxy) as drill:
             self.assertEqual(drill.number, 42)
@@ -161,7 +161,7 @@ class Cluster(Reporting, ClusterTest):
             with Resp(one.proxy.address()) as client:
                 client.ask_all([("PING",)] * 10 ** (place + 1))
 
-    def test_every_proxy_testifies_at_every_proxy_also_through_a_cut_and_without_the_leader(self):
+    def test_every_proxy_reports_to_every_proxy_also_through_a_cut_and_without_the_leader(self):
         proxies = self.fleet()
         observer = proxies[3]
         with Drill(observer) as drill:
@@ -200,7 +200,7 @@ class Cluster(Reporting, ClusterTest):
             wait_until(lambda: listed(one).keys() == {first.number, number}, f"the list of {one.name}")
             self.assertEqual(listed(one)[first.number], "abandoned")
         report = get(proxies[3], f"/api/v1/drills/{number}")
-        self.assertEqual(report["witnesses"], list("abco"))
+        self.assertEqual(report["reported_by"], list("abco"))
         clients = report["pools"][0]["clients"]
         self.assertEqual((clients["commands"], clients["errors"]), (11110, 0))
         self.assertEqual(sum(point["commands"] for point in clients["series"]), 11110)

@@ -12,7 +12,7 @@ import re
 import threading
 import uuid
 
-from harness import PATIENCE, wait_until
+from harness import TIME_FACTOR, wait_until
 
 
 def _process(proxy):
@@ -23,7 +23,7 @@ def post(proxy, body):
     """Returns (status, reply) for a body of bytes. The status is 0 if no reply came."""
     host, port = proxy.admin.rsplit(":", 1)
     folder = _process(proxy).env["XDG_RUNTIME_DIR"]
-    connection = http.client.HTTPConnection(host, int(port), timeout=20 * PATIENCE)
+    connection = http.client.HTTPConnection(host, int(port), timeout=20 * TIME_FACTOR)
     try:
         with open(os.path.join(folder, "quorate", f"admin-{port}.token")) as file:
             headers = {"Authorization": f"Bearer {file.read().strip()}"}
@@ -46,7 +46,7 @@ def done(proxy, do, **fields):
     while a new cluster has not raised its rules, or a restarted leader has not replayed that change."""
     def attempt():
         status, reply = order(proxy, do, **fields)
-        if status in (503, 504) or re.search("needs? rules", reply.get("text", "")):
+        if status in (503, 504) or re.search("needs? cluster version", reply.get("text", "")):
             return None
         assert status == 200, (status, reply)
         return reply
@@ -68,11 +68,11 @@ def faults(proxy):
 
 
 class Drill:
-    """Begins a drill, and sends its sign of life until end() or abandon(). A test may set `desk` to
+    """Begins a drill, and sends its heartbeat until end() or abandon(). A test may set `api_proxy` to
     another proxy, which then gets all orders."""
 
     def __init__(self, proxy, title="a test", by="tester", seconds=3600):
-        self.desk = proxy
+        self.api_proxy = proxy
         reply = done(proxy, "begin", title=title, by=by, length_ms=int(seconds * 1000),
                      id=uuid.uuid4().hex)
         self.number, self.secret, self.began_ms = reply["number"], reply["secret"], reply["began_ms"]
@@ -82,17 +82,17 @@ class Drill:
 
     def _keep_alive(self):
         while not self._over.wait(1):
-            order(self.desk, "alive", number=self.number)
+            order(self.api_proxy, "alive", number=self.number)
 
     def fault(self, kind, seconds, **fields):
         """Returns the reply, with began_ms and ends_ms. `fields` are those of drill::encode: backends,
         zone, proxies, side_a, side_b, delay_ms, failing, clients. Other proxies hear of the fault a
         moment later: wait for faults(proxy)."""
-        return done(self.desk, "fault", number=self.number,
+        return done(self.api_proxy, "fault", number=self.number,
                     fault={"kind": kind, "length_ms": int(seconds * 1000), **fields})
 
     def lift(self):
-        done(self.desk, "lift", number=self.number)
+        done(self.api_proxy, "lift", number=self.number)
 
     def abandon(self):
         """Falls silent, like a command that was killed."""
@@ -101,7 +101,7 @@ class Drill:
 
     def end(self):
         self.abandon()
-        return order(self.desk, "end", number=self.number)
+        return order(self.api_proxy, "end", number=self.number)
 
     def __enter__(self):
         return self

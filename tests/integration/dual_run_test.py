@@ -107,7 +107,7 @@ class OverThreeBackends(DualRun, harness.Test):
 
 
 class OverOneShard(DualRun, ShardsTest):
-    """A pool with followers sends transactions, and the commands about all keys, in its own way."""
+    """A pool with replicas sends transactions, and the commands about all keys, in its own way."""
 
     count = 1
 

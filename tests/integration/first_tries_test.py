@@ -8,7 +8,7 @@ import re
 import subprocess
 
 from cluster import ClusterTest
-from harness import PATIENCE, QUORATE, main, run, toml, wait_until
+from harness import TIME_FACTOR, QUORATE, main, run, toml, wait_until
 
 
 class FirstTries(ClusterTest):
@@ -24,7 +24,7 @@ class FirstTries(ClusterTest):
         ours, theirs = pty.openpty()
         os.write(ours, typed.encode())
         subprocess.run([QUORATE, *words, "--admin", proxy.admin], stdin=theirs, stdout=theirs, stderr=theirs,
-                       env=self.env, timeout=60 * PATIENCE, check=False)
+                       env=self.env, timeout=60 * TIME_FACTOR, check=False)
         os.write(theirs, b"END")
         text = ""
         while not text.endswith("END"):
@@ -85,7 +85,7 @@ class FirstTries(ClusterTest):
         addresses = [server.address for server in servers]
         self.other_pools = {"cache": {"backends": addresses[4:6]}, "shard": {"consistency": "async", "backends": [addresses[6:]]}}
         member, = self.found("a", {"consistency": "quorum", "backends": addresses[:4]})
-        wait_until(lambda: all(pool["whole"] for pool in member.proxy.status()["pools"]), "whole pools", 40)
+        wait_until(lambda: all(pool["healthy"] for pool in member.proxy.status()["pools"]), "whole pools", 40)
         for server in (servers[0], servers[4], servers[6]):
             self.assertIn(f"{server.address} is drained (safe to stop)", member.cli("backend", "drain", server.address, "--yes").stderr)
             server.kill()
@@ -113,7 +113,7 @@ class FirstTries(ClusterTest):
         self.write(member.config, head + re.sub(r"\[pool\.(\w+)\]\n", lambda table: (
             f"{table[0]}listen = {toml(member.pools[table[1]]['listen'])}\n"), exported))
         self.assertEqual(member.cli("reload").stderr.replace("no changes\n", ""), "")
-        self.assertNotIn("differences", member.standing())
+        self.assertNotIn("differences", member.member_status())
 
     def test_check_warns_when_the_loss_of_one_zone_would_stop_keys(self):
         def warnings(consistency, *zones, **keys):

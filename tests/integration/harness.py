@@ -2,7 +2,7 @@
 prints each test as a sentence.
 
 QUORATE names the program under test, so the same tests run against every build. For slow sanitizer
-builds, QUORATE_PATIENCE multiplies timeouts and QUORATE_EFFORT the amount of work. With
+builds, QUORATE_TIME_FACTOR multiplies timeouts and QUORATE_EFFORT the amount of work. With
 QUORATE_TLS=1.2 or 1.3, pools listen with TLS, and connect() speaks it to them.
 
 Every child dies with this process. A child listens on a loopback address that no other run uses, or
@@ -28,7 +28,7 @@ import urllib.error
 import urllib.request
 
 QUORATE = os.path.abspath(os.environ.get("QUORATE", "build/quorate"))
-PATIENCE = float(os.environ.get("QUORATE_PATIENCE", "1"))
+TIME_FACTOR = float(os.environ.get("QUORATE_TIME_FACTOR", "1"))
 EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -46,7 +46,7 @@ def effort(count):
 
 def wait_until(condition, what, seconds=20):
     """Returns the first true value of condition()."""
-    deadline = time.monotonic() + seconds * PATIENCE
+    deadline = time.monotonic() + seconds * TIME_FACTOR
     while True:
         value = condition()
         if value:
@@ -82,7 +82,7 @@ def connect(address, timeout=30, tls=None):
         host, port = address.rsplit(":", 1)
         connection = socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
         target = (host.strip("[]"), int(port))
-    connection.settimeout(timeout * PATIENCE)
+    connection.settimeout(timeout * TIME_FACTOR)
     try:
         connection.connect(target)
         if not address.startswith("unix:"):
@@ -117,7 +117,7 @@ def toml(value):
     return json.dumps(str(value))
 
 
-def patient_connect(settings):
+def long_connect_timeout(settings):
     """Returns a connect_timeout setting for a busy machine, or {} if the test depends on timing."""
     if settings.get("request_timeout", "2s") == "2s":
         return {"connect_timeout": "2s"}
@@ -285,7 +285,7 @@ class Quorate(Child):
         request = urllib.request.Request(f"{'https' if self.admin_tls else 'http'}://{self.admin}{path}",
                                          headers={"Authorization": f"Bearer {token}"} if token else {})
         try:
-            with urllib.request.urlopen(request, timeout=30 * PATIENCE, context=self.admin_tls) as page:
+            with urllib.request.urlopen(request, timeout=30 * TIME_FACTOR, context=self.admin_tls) as page:
                 return page.status, page.read().decode()
         except urllib.error.HTTPError as error:
             return error.code, error.read().decode()
@@ -333,7 +333,7 @@ class Quorate(Child):
             self.thaw()
             self.signal(number)
         try:
-            return self.process.wait(60 * PATIENCE)
+            return self.process.wait(60 * TIME_FACTOR)
         except subprocess.TimeoutExpired:
             self.kill()
             raise AssertionError(f"quorate did not end on signal {number}") from None
@@ -352,7 +352,7 @@ def run(*command, stdin=None, env=None, timeout=60, cwd=None):
     """Returns the result of running a program: .returncode, and .stdout and .stderr as text."""
     return subprocess.run([str(word) for word in command], input=stdin, env=env, text=True, cwd=cwd,
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                          preexec_fn=die_with_parent, timeout=timeout * PATIENCE, check=False)
+                          preexec_fn=die_with_parent, timeout=timeout * TIME_FACTOR, check=False)
 
 
 class Test(unittest.TestCase):
@@ -439,7 +439,7 @@ class Test(unittest.TestCase):
         for pool, settings in pools.items():
             text += f"[pool.{pool}]\n"
             settings = {"protocol": "redis", "listen": f"{HOST}:{free_port()}",
-                        **patient_connect(settings), **settings}
+                        **long_connect_timeout(settings), **settings}
             text += "".join(f"{key} = {toml(value)}\n" for key, value in settings.items())
         return self.write(name, text)
 

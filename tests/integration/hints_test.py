@@ -6,7 +6,7 @@ import resource
 import time
 
 import harness
-from accounts import QUICK, AccountTest, wait_until
+from incident_checks import QUICK, IncidentTest, wait_until
 from certificates import Authority
 from harness import HOST, free_port
 from links import Links
@@ -24,7 +24,7 @@ def covers(*kinds):
     return lambda case: case
 
 
-class HintsTest(AccountTest):
+class HintsTest(IncidentTest):
     def answers(self, proxy, commands, pool="p"):
         with Resp(proxy.address(pool)) as client:
             return client.ask_all(commands)
@@ -33,8 +33,8 @@ class HintsTest(AccountTest):
         """Ignores that the host is overloaded, because other work on it may be the cause."""
         def is_well():
             status = proxy.status()
-            return all(one["whole"] for one in status["pools"]) and all(
-                one["why"] == "this host is overloaded" for one in status["account"]["incidents"])
+            return all(one["healthy"] for one in status["pools"]) and all(
+                one["why"] == "this host is overloaded" for one in status["incidents"]["active"])
         wait_until(is_well, "all to be well", 60)
 
     def fill(self, proxy, pool="p"):
@@ -45,12 +45,12 @@ class HintsTest(AccountTest):
     def hint(self, proxy, name, advice):
         """Returns the incident `name`, once its hint has the words that the case then obeys."""
         def found():
-            return next((one for one in proxy.status()["account"]["incidents"]
+            return next((one for one in proxy.status()["incidents"]["active"]
                          if re.fullmatch(name, one["id"]) and advice in one["next"]), None)
         try:
             return wait_until(found, f"the incident {name} with the hint '{advice}'", 30)
         except AssertionError as error:
-            raise AssertionError(f"{error}: {proxy.status()['account']}") from None
+            raise AssertionError(f"{error}: {proxy.status()['incidents']}") from None
 
     def obey(self, incident, *more, **placeholders):
         """Runs the hint's command. A cluster refuses changes while it elects a leader."""
@@ -64,7 +64,7 @@ class HintsTest(AccountTest):
         except AssertionError:
             self.ok(last[0])
 
-    def assert_mended(self, proxy, pool="p"):
+    def assert_repaired(self, proxy, pool="p"):
         self.wait_until_well(proxy)
         wait_until(lambda: self.answers(proxy, [("GET", key) for key in KEYS], pool) ==
                    [key.encode() for key in KEYS], "every key to be there")
@@ -100,7 +100,7 @@ class Servers(HintsTest):
         self.incident(proxy, "prefix_refused:p", "begin with 'k1'", "pool ledger, which refuses all")
         self.hint(proxy, "unavailable:ledger", "start the server again")
         ledger.start()
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
     @covers("silent")
     def test_a_silent_server_ends_its_long_command(self):
@@ -110,7 +110,7 @@ class Servers(HintsTest):
         self.incident(proxy, "silent:p", "no answer")
         self.assertEqual(self.hint(proxy, "silent:p", "long command")["backend"], servers[0].address)
         servers[0].thaw()
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
     @covers("writes_refused")
     def test_a_full_server_gets_more_memory(self):
@@ -121,7 +121,7 @@ class Servers(HintsTest):
                    proxy.metric("quorate_pool_incident", kind="writes_refused"), "the refusals to be told")
         self.hint(proxy, "writes_refused:p", "raise the server's maxmemory")
         ask(server, "CONFIG", "SET", "maxmemory", 0)
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
     @covers("commands_fail")
     def test_top_shows_the_server_whose_commands_fail(self):
@@ -137,7 +137,7 @@ class Servers(HintsTest):
         ask(server, "CLUSTER", "ADDSLOTSRANGE", 0, 16383)
         wait_until(lambda: proxy.events("commands succeed again"), "the end in the log")
         self.fill(proxy)
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
     @covers("discovery")
     def test_a_seed_is_started(self):
@@ -151,7 +151,7 @@ class Servers(HintsTest):
                                            f"sentinel monitor m {HOST} {primary.port} 1\n")
         self.spawn(["redis-server", file, "--sentinel"], self.path("sentinel.log"))
         self.obey(incident)
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
     @covers("certificate")
     def test_an_expired_certificate_is_renewed(self):
@@ -169,7 +169,7 @@ class Servers(HintsTest):
         incident = self.hint(proxy, "certificate", "put new certificates into the files")
         site.replace_with(ca.issue("renewed"))
         self.obey(incident)
-        self.assert_mended(proxy)
+        self.assert_repaired(proxy)
 
 
 class Copies(HintsTest):
@@ -188,7 +188,7 @@ class Copies(HintsTest):
         self.reload(member)
         self.assertIn("copies 33.3 %", self.ok(self.follow(incident, "--dry-run", NEW_ADDRESS=servers[3].address)))
         self.obey(incident, "--yes", NEW_ADDRESS=servers[3].address)
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("one_copy")
     def test_a_lost_primary_is_replaced(self):
@@ -199,7 +199,7 @@ class Copies(HintsTest):
         wait_until(lambda: self.primary_of(member, shards[0]) is not primary, "the failover")
         incident = self.hint(member.proxy, "one_copy:p", "if it is lost for good")
         self.obey(incident, "--yes", NEW_ADDRESS=self.shard_server().address)
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     def give_up_shard(self, member):
         incident = self.hint(member.proxy, "unavailable:p", "give up the shard's data")
@@ -232,7 +232,7 @@ class Copies(HintsTest):
             second.kill()
             self.incident(member.proxy, "unavailable:p", "2 of 2 servers are gone")
             if first is primary:
-                wait_until(lambda: "no follower counts that" in member.get("/api/v1/status")[1], "the obstacle")
+                wait_until(lambda: "no replica is in sync" in member.get("/api/v1/status")[1], "the refusal")
             self.give_up_shard(member)
             self.obey(self.hint(member.proxy, "one_copy:p", "lost for good"), "--yes",
                       NEW_ADDRESS=self.shard_server().address)
@@ -259,7 +259,7 @@ class Copies(HintsTest):
         absent = f"{HOST}:{free_port()}"
         self.assertIn("onnection refused", member.cli("backend", "replace", servers[0].address, absent, "--yes").stderr)
         self.assertIn("onnection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     def test_a_server_that_cannot_hold_copies_is_refused_with_its_reason(self):
         full = self.redis()
@@ -276,7 +276,7 @@ class Copies(HintsTest):
             twin = f"[::ffff:{HOST}]:{servers[0].port}", "is the same server as"
             for new, reason in *unfit, twin:
                 self.assert_refused(member, servers[1], new, reason, *["--shard", backends[0]] * (mode == "all"))
-            self.assert_mended(member.proxy)
+            self.assert_repaired(member.proxy)
 
     def test_a_server_that_lacks_only_one_feature_is_accepted_with_a_warning(self):
         servers, = self.shard_servers()
@@ -314,7 +314,7 @@ class Copies(HintsTest):
                       NEW_ADDRESS=self.redis().address)
             if is_first:
                 self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):
         servers = [self.redis() for _ in range(3)]
@@ -340,7 +340,7 @@ class Copies(HintsTest):
         incident = self.hint(member.proxy, "server_setup:p", "change the servers' configuration")
         ask(replica, "CONFIG", "SET", "replica-priority", 100)
         self.obey(incident)
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("backends_out")
     def test_an_ejected_server_is_put_back(self):
@@ -348,7 +348,7 @@ class Copies(HintsTest):
         member = self.one_member(servers, on_eject="rehash")
         self.ok(member.cli("backend", "eject", servers[0].address, "--yes"))
         self.obey(self.hint(member.proxy, "backends_out:p", "back into service"))
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("damage")
     def test_a_damaged_server_is_replaced(self):
@@ -358,7 +358,7 @@ class Copies(HintsTest):
         wait_until(lambda: self.answers(member.proxy, [("SET", KEYS[0], KEYS[0])]) and
                    member.proxy.metric("quorate_backend_damaged"), "the damage to be found")
         self.obey(self.hint(member.proxy, "damage:p", "replace it"), "--yes", NEW_ADDRESS=self.redis().address)
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("script_refused")
     def test_a_script_is_allowed_again(self):
@@ -368,7 +368,7 @@ class Copies(HintsTest):
             client.send("EVAL", "while true do end", 1, "k")
             wait_until(lambda: self.answers(member.proxy, [("SCRIPT", "KILL")]) == [b"OK"], "the kill")
         self.obey(self.hint(member.proxy, "script_refused:p", "correct the script"))
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("key_locked")
     def test_the_servers_allow_the_write_of_a_committed_transaction(self):
@@ -384,7 +384,7 @@ class Copies(HintsTest):
             self.hint(member.proxy, "key_locked:p", "remove the reason at the servers")
         for server in servers:
             ask(server, "ACL", "SETUSER", "default", "+pexpiretime")
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
         self.assertEqual(self.answers(member.proxy, [("SCARD", "a"), ("SCARD", "b")]), [2, 2])
 
 
@@ -395,15 +395,15 @@ class Members(HintsTest):
         self.fill(members[0].proxy)
         return members
 
-    @covers("no_quorum", "member_down")
+    @covers("no_leader", "member_down")
     def test_one_voter_is_started_again_and_the_other_is_removed(self):
         a, b, c = self.three()
         b.kill()
         c.kill()
-        self.hint(a.proxy, "no_quorum", "start the voters again")
+        self.hint(a.proxy, "no_leader", "start the voters again")
         b.start()
         self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
-        self.assert_mended(a.proxy)
+        self.assert_repaired(a.proxy)
 
     def test_no_voter_is_removed_if_the_rest_would_have_no_majority(self):
         members = self.three()
@@ -412,7 +412,7 @@ class Members(HintsTest):
         dead.kill()
         self.hint(leader.proxy, f"member_down:{dead.name}", "start it again")
         self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
-        self.assertTrue(leader.standing()["in_touch"])
+        self.assertTrue(leader.member_status()["has_leader"])
 
     def test_a_new_server_or_pool_does_not_make_the_fleet_unready(self):
         members = self.found("abc", {"backends": [self.redis().address], "probe_interval": "2s"})
@@ -437,9 +437,9 @@ class Members(HintsTest):
         self.fill(a.proxy)
         for member in b, *others:
             member.kill()
-        self.hint(a.proxy, "no_quorum", "start the voters")
+        self.hint(a.proxy, "no_leader", "start the voters")
         b.start()
-        self.incident(a.proxy, "no_quorum", "reaches 2 of 5")
+        self.incident(a.proxy, "no_leader", "reaches 2 of 5")
         server.kill()
         time.sleep(2)  # a voter's answers count only after a whole health check
         self.hint(a.proxy, "unavailable:p", "start the server")
@@ -451,13 +451,13 @@ class Members(HintsTest):
         c.cluster["secret"] = "another secret, which is wrong"
         c.write_config()
         advice = "the same [cluster] secret, and restart only those whose secret changes"
-        self.hint(c.start().proxy, "no_quorum", advice)
+        self.hint(c.start().proxy, "no_leader", advice)
         self.hint(a.proxy, "member_down:c", advice)
         c.end()
         c.cluster["secret"] = secret
         c.write_config()
         c.start()
-        self.assert_mended(a.proxy)
+        self.assert_repaired(a.proxy)
 
     @covers("no_descriptors")
     def test_a_proxy_gets_more_file_descriptors(self):
@@ -466,7 +466,7 @@ class Members(HintsTest):
         resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, (3, limit[1]))
         self.hint(a.proxy, "proxy_impaired:b", "raise that limit")
         resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, limit)
-        self.assert_mended(a.proxy)
+        self.assert_repaired(a.proxy)
 
     @covers("overloaded")
     def test_a_starved_proxy_gets_its_cpu_back(self):
@@ -480,8 +480,8 @@ class Members(HintsTest):
                 time.sleep(0.03)
             return "give the proxy more CPU" in self.cli(proxy, "status").stdout
         wait_until(is_told_while_starved, "the hint")
-        AccountTest.wait_until_well(self, proxy)
-        self.assert_mended(proxy)
+        IncidentTest.wait_until_well(self, proxy)
+        self.assert_repaired(proxy)
 
     @covers("disk_stalled")
     def test_the_stalled_disk_of_a_lone_voter_works_again(self):
@@ -490,7 +490,7 @@ class Members(HintsTest):
         with member.stalled_disk():
             member.change(timeout=2, do="member add", name="b", address="127.0.0.1:1")  # gets no reply
             self.hint(member.proxy, "disk_stalled", "repair the disk")
-        self.assert_mended(member.proxy)
+        self.assert_repaired(member.proxy)
 
     @covers("removed")
     def test_a_removed_member_is_stopped(self):
@@ -500,18 +500,18 @@ class Members(HintsTest):
         wait_until(lambda: leader.cli("member", "remove", removed.name, "--yes").returncode == 0, "the removal")
         self.hint(removed.proxy, "removed", "stop this proxy")
         removed.end()
-        self.assert_mended(leader.proxy)
+        self.assert_repaired(leader.proxy)
 
     @covers("outdated")
     def test_an_old_proxy_is_upgraded(self):
         voter = self.one_member([self.redis()])
-        wait_until(lambda: voter.proxy.metric("quorate_cluster_rules_version") > 1, "the newest rules")
-        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_rules=1)
+        wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 1, "the newest rules")
+        old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=1)
         self.hint(old.proxy, "outdated", "upgrade this proxy")
         old.end()
-        old.cluster["max_rules"] = None
+        old.cluster["max_cluster_version"] = None
         old.write_config()
-        self.assert_mended(old.start().proxy)
+        self.assert_repaired(old.start().proxy)
 
     @covers("stopped")
     def test_a_founder_that_has_lost_its_disk_joins(self):
@@ -528,8 +528,8 @@ class Members(HintsTest):
         c.lose_disk()
         c.cluster.update(bootstrap=None, join=[a.peer, b.peer])
         c.write_config()
-        self.assert_mended(c.start().proxy)
-        self.assert_mended(a.proxy)
+        self.assert_repaired(c.start().proxy)
+        self.assert_repaired(a.proxy)
 
     @covers("not_served")
     def test_a_voter_gets_the_pool_of_an_observer(self):
@@ -541,7 +541,7 @@ class Members(HintsTest):
         self.obey(self.hint(observer.proxy, "not_served:new", "a voter's file"))
         voter.pools["new"] = {**observer.pools["new"], "listen": f"{HOST}:{free_port()}"}
         self.reload(voter)
-        self.assert_mended(observer.proxy)
+        self.assert_repaired(observer.proxy)
 
     @covers("proxy_impaired")
     def test_another_proxy_gets_the_password(self):
@@ -557,11 +557,11 @@ class Members(HintsTest):
         observer.pools["p"]["password_hosts"] = [f"{HOST}/32"]
         observer.write_config()
         self.obey(incident)
-        self.assert_mended(observer.proxy)
-        self.assert_mended(voter.proxy)
+        self.assert_repaired(observer.proxy)
+        self.assert_repaired(voter.proxy)
 
     @covers("link_down", "owner_unreachable")
-    def test_the_network_between_two_members_is_mended(self):
+    def test_the_network_between_two_members_is_repaired(self):
         links = Links()
         self.addCleanup(links.close)
         members = self.found("abc", {"consistency": "quorum", "replicas": 3,
@@ -575,7 +575,7 @@ class Members(HintsTest):
         self.hint(one.proxy, "owner_unreachable:p", "check the network")
         links.heal()
         for member in members:
-            self.assert_mended(member.proxy)
+            self.assert_repaired(member.proxy)
 
     @covers("pool_missing")
     def test_a_voter_gets_the_pool_that_needs_tls(self):
@@ -592,7 +592,7 @@ class Members(HintsTest):
         self.hint(a.proxy, "pool_missing:b", "add the pool to that file and reload")
         b.pools["t"] = {**pool, "listen": f"{HOST}:{free_port()}"}
         self.reload(b)
-        self.assert_mended(a.proxy, "t")
+        self.assert_repaired(a.proxy, "t")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Runs many clients against a replicated pool and records each key's history for linearizable.py.
+"""Runs many clients against a quorum pool and records each key's history for linearizable.py.
 
 Every write has a unique value. An operation that was certainly not applied (-TRYAGAIN,
 -CLUSTERDOWN, a failed connect) is counted and left out. An operation with an unknown outcome
@@ -10,7 +10,7 @@ import random
 import threading
 import time
 
-from harness import PATIENCE
+from harness import TIME_FACTOR
 from linearizable import UNKNOWN, GaveUp, Operation, explain
 from resp import Error, Resp
 
@@ -134,7 +134,7 @@ class Record:
     def stop(self):
         self.stopping.set()
         for client in self.clients:
-            client.join(60 * PATIENCE)
+            client.join(60 * TIME_FACTOR)
             if client.is_alive():
                 self.failures.append(f"client {client.number} does not end")
 

@@ -6,7 +6,7 @@ import socket
 import threading
 import time
 
-from harness import PATIENCE, connect
+from harness import TIME_FACTOR, connect
 
 MIB = 1 << 20
 
@@ -50,7 +50,7 @@ class Hoarder:
 def attack(hoarders, is_over, seconds=120, replace=None):
     """Runs the hoarders until is_over(), and closes them. `replace` makes a new hoarder for each one
     that the proxy has closed."""
-    deadline = time.monotonic() + seconds * PATIENCE
+    deadline = time.monotonic() + seconds * TIME_FACTOR
     with selectors.DefaultSelector() as selector:
         try:
             for hoarder in hoarders:

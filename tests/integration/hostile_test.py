@@ -127,18 +127,18 @@ class Hostile(ClusterTest):
             return self.memcached("-C", "-F", "-I", "2m", "-m", "512")
 
         self.liars = []
-        patient = {"connect_timeout": "60s", "request_timeout": "100s", "busy_timeout": "100s"}
+        long_timeouts = {"connect_timeout": "60s", "request_timeout": "100s", "busy_timeout": "100s"}
         hasty = {"connect_timeout": "1s", "request_timeout": "1s", "reconnect_backoff": "2ms",
                  "reconnect_backoff_max": "20ms"}
         cache = {"protocol": "memcached", "operator_commands": True}
         self.other_pools = {
-            "redis": pool([self.newest_redis(), self.newest_redis()], patient),
-            "memcached": pool([memcached(), memcached()], patient, **cache),
+            "redis": pool([self.newest_redis(), self.newest_redis()], long_timeouts),
+            "memcached": pool([memcached(), memcached()], long_timeouts, **cache),
             "bad_redis": pool([self.liar(self.redis()) for _ in range(2)], hasty),
             "bad_memcached": pool([self.liar(memcached()) for _ in range(2)], hasty, **cache),
             "bad_quorum": pool([self.liar(self.redis()), self.redis(), self.redis()], hasty,
                                consistency="quorum")}
-        quorum = pool([self.redis() for _ in range(3)], patient, consistency="quorum")
+        quorum = pool([self.redis() for _ in range(3)], long_timeouts, consistency="quorum")
         # No server may be ejected, whether the server is hostile or just slow.
         return self.found("a", quorum, probe_failures=0, probe_timeout="10s")[0].proxy
 

@@ -5,11 +5,11 @@ import subprocess
 import threading
 
 import harness
-from harness import PATIENCE, QUORATE, wait_until
-from moving import LATER, MovingTest, fill, must, picture
+from harness import TIME_FACTOR, QUORATE, wait_until
+from backups import LATER, BackupTest, fill, must, picture
 
 
-class Import(MovingTest):
+class Import(BackupTest):
     def following(self, proxy, address, *words, stdin=subprocess.PIPE, **variables):
         """Returns an import that has made its first copy."""
         child = self.spawn([QUORATE, "import", "redis", address, *words, "--admin", proxy.admin],
@@ -24,7 +24,7 @@ class Import(MovingTest):
         self.assertIn(text, child.log())
 
     def ends(self, child, code, text):
-        self.assertEqual(child.process.wait(60 * PATIENCE), code, child.log())
+        self.assertEqual(child.process.wait(60 * TIME_FACTOR), code, child.log())
         self.assertIn(text, child.log())
 
     @staticmethod
@@ -147,7 +147,7 @@ class Import(MovingTest):
         self.ends(child, 1, "has restarted")
         self.assertEqual(self.client(proxy.address()).ask("GET", "k"), b"v")
 
-    def test_the_comparison_names_keys_that_differ_and_replace_mends_them(self):
+    def test_the_comparison_names_keys_that_differ_and_replace_repairs_them(self):
         server = self.redis()
         proxy, (backend,) = self.redis_pool(1)
         source, pool = self.client(server.address), self.client(proxy.address())

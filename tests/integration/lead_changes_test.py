@@ -1,5 +1,5 @@
 """What clients see of a pool with shards on real servers: while the lead moves, when a primary
-dies, and of the view key. tests/conversation/relay/lead_changes.txt has each race in its order."""
+dies, and of the view key. tests/conversation/relay/primary_changes.txt has each race in its order."""
 
 import threading
 
@@ -162,14 +162,14 @@ class Failure(Case):
                          [1, b"1", b"1-1"])
         self.assertEqual(reader.read(), [[b"stream", [[b"1-1", [b"f", b"v"]]]]])
 
-    def test_a_follower_serves_reads_until_it_dies(self):
+    def test_a_replica_serves_reads_until_it_dies(self):
         self.pool(reads="replica", busy_timeout="30s")
-        client, follower = self.client(), self.servers[0][1]
-        direct = self.client(follower.address)
+        client, replica = self.client(), self.servers[0][1]
+        direct = self.client(replica.address)
         client.ask("HSET", "h", "f", "v")
         wait_until(lambda: client.ask("HGET", "h", "f") == b"v" and
-                   b"cmdstat_hget:" in direct.ask("INFO", "commandstats"), "a read at the follower")
-        follower.kill()
+                   b"cmdstat_hget:" in direct.ask("INFO", "commandstats"), "a read at the replica")
+        replica.kill()
         self.assertEqual([client.ask("HGET", "h", "f") for _ in range(50)], [b"v"] * 50)
 
 

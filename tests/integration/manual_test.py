@@ -5,7 +5,7 @@ import pty
 import re
 import subprocess
 
-from harness import PATIENCE, QUORATE, Test, die_with_parent, main, run
+from harness import TIME_FACTOR, QUORATE, Test, die_with_parent, main, run
 
 # What the user has typed, and the line after one Tab.
 LINES = {
@@ -84,7 +84,7 @@ class Shells(Test):
         self.addCleanup(drain.wait)
         self.addCleanup(drain.kill)
         subprocess.run(["setsid", "-cw", *shell], stdin=theirs, stdout=theirs, stderr=theirs, env=self.env,
-                       cwd=self.folder, timeout=120 * PATIENCE, check=True)
+                       cwd=self.folder, timeout=120 * TIME_FACTOR, check=True)
         with open(self.path("lines")) as file:
             self.assertEqual(file.read().splitlines(), list(LINES.values()))
 

@@ -97,7 +97,7 @@ class Pools:
     # -- pymemcache ------------------------------------------------------------------------------
 
     def pymemcache(self, **options):
-        client = Client((self.host, self.port), timeout=20 * harness.PATIENCE, **options)
+        client = Client((self.host, self.port), timeout=20 * harness.TIME_FACTOR, **options)
         self.addCleanup(client.close)
         return client
 
@@ -142,7 +142,7 @@ class Pools:
 
     def test_pymemcache_from_many_threads(self):
         pool = PooledClient((self.host, self.port), max_pool_size=16, default_noreply=False,
-                            timeout=20 * harness.PATIENCE)
+                            timeout=20 * harness.TIME_FACTOR)
         self.addCleanup(pool.close)
         pool.set("shared", b"0")
         problems = []

@@ -1,4 +1,4 @@
-"""memcached pools with followers, on real servers: what a follower has, and what clients see when it
+"""memcached pools with replicas, on real servers: what a replica has, and what clients see when it
 takes the lead."""
 
 import base64
@@ -118,36 +118,36 @@ class MemcachedShards(ShardsTest):
     def cache(self, where):
         return Cache(self, where.proxy.address() if hasattr(where, "proxy") else where.address)
 
-    def warm(self, proxy, follower, values):
-        """Writes `values` until the follower has checked copies of all."""
+    def warm(self, proxy, replica, values):
+        """Writes `values` until the replica has checked copies of all."""
         def is_warm():
-            cold = [key for key in values if follower.item(key) != (values[key], 0, -1)]
+            cold = [key for key in values if replica.item(key) != (values[key], 0, -1)]
             for key in cold:
                 self.assertEqual(proxy.set(key, values[key]), [b"STORED"])
             time.sleep(0.1 if cold else 0)
             return not cold
-        wait_until(is_warm, "the follower to be warm", 60)
+        wait_until(is_warm, "the replica to be warm", 60)
 
     def wait_for_lead(self, members, server):
         for member in members:
             wait_until(lambda: server.address in [one["primary"] for one in self.shards(member)],
                        "the lead to move")
 
-    def wait_for_same(self, proxy, primary, follower, key):
-        """Waits until the follower has the primary's item, with no longer a life."""
+    def wait_for_same(self, proxy, primary, replica, key):
+        """Waits until the replica has the primary's item, with no longer a life."""
         def is_same():
-            copy, original = follower.item(key), primary.item(key)
+            copy, original = replica.item(key), primary.item(key)
             if copy is None or original is None:
-                if original is not None:  # the follower may have been flushed on a slow machine
+                if original is not None:  # the replica may have been flushed on a slow machine
                     proxy.ask(b"\r\n".join([b"mg %s b q" % base64.b64encode(key)] * 20))
                 return copy == original
             ends_alike = copy[2] == -1 if original[2] == -1 else 3 < copy[2] <= original[2] + 1
             return copy[:2] == original[:2] and ends_alike
-        wait_until(is_same, f"the follower to have {key!r} as the primary has it")
+        wait_until(is_same, f"the replica to have {key!r} as the primary has it")
 
-    def test_every_writing_command_reaches_the_follower(self):
+    def test_every_writing_command_reaches_the_replica(self):
         (member,), servers = self.start(options=("-I", "4m"))
-        proxy, primary, follower = map(self.cache, (member, *servers))
+        proxy, primary, replica = map(self.cache, (member, *servers))
         binary = self.cache(member)
         large = b"x" * 300_000
         text = [b"set k 5 0 1\r\n8", b"set k 0 100 1 noreply\r\n8", b"replace k 0 0 1\r\n8",
@@ -163,28 +163,28 @@ class MemcachedShards(ShardsTest):
                    (TOUCH, b"k", struct.pack(">I", 100)), (FLUSH,)]
         for request in text + packets:
             with self.subTest(request=repr(request)[:40]):
-                self.warm(proxy, follower, {b"k": b"7"})
+                self.warm(proxy, replica, {b"k": b"7"})
                 if request in text:
                     proxy.ask(request)
                 else:
                     binary.binary(*request)
                 self.assertNotEqual(primary.item(b"k"), (b"7", 0, -1))
-                self.wait_for_same(proxy, primary, follower, b"k")
+                self.wait_for_same(proxy, primary, replica, b"k")
 
         # A key of the binary protocol may have any bytes, and may be too long for base64.
         binary.binary(SET, b"a key\r\n", bytes(8), b"1")
-        self.wait_for_same(proxy, primary, follower, b"a key\r\n")
+        self.wait_for_same(proxy, primary, replica, b"a key\r\n")
         direct = self.cache(servers[1])
         for key in b"a key\r\n", b" " * 250:
             direct.binary(SET, key, bytes(8), b"old")
             binary.binary(DELETE, key)
-            wait_until(lambda: direct.binary(GET, key)[0][0] == 1, "the follower to forget the key")
+            wait_until(lambda: direct.binary(GET, key)[0][0] == 1, "the replica to forget the key")
 
         # A stale item is not copied, and the right to recache it stays with the clients.
-        self.warm(proxy, follower, {b"k": b"7"})
+        self.warm(proxy, replica, {b"k": b"7"})
         proxy.ask(b"set k 0 0 1\r\n8\r\nmd k I")
-        self.warm(proxy, follower, {b"later": b"1"})
-        self.assertIsNone(follower.item(b"k"))
+        self.warm(proxy, replica, {b"later": b"1"})
+        self.assertIsNone(replica.item(b"k"))
         wait_until(lambda: b"W" in proxy.ask(b"mg k")[0].split(), "a client to win the item")
 
         # The pool shows its primaries only.
@@ -192,9 +192,9 @@ class MemcachedShards(ShardsTest):
 
     def test_a_failover_keeps_the_hits_and_shows_no_old_value(self):
         members, servers = self.start("abc")
-        proxy, follower = self.cache(members[0]), self.cache(servers[1])
+        proxy, replica = self.cache(members[0]), self.cache(servers[1])
         values = {b"quiet%d" % i: b"%d" % i for i in range(500)}
-        self.warm(proxy, follower, values)
+        self.warm(proxy, replica, values)
         writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
                    for one in members]
         for writer in writers:
@@ -216,9 +216,9 @@ class MemcachedShards(ShardsTest):
         self.assertIsNone(returned.item(b"stranger"))
         some = list(values)[:10]
         wait_until(lambda: proxy.get(some * 20) and len(returned.get(some)) == len(some),
-                   "hits to warm the follower")
+                   "hits to warm the replica")
 
-    def test_a_primary_that_restarts_empty_yields_to_its_follower(self):
+    def test_a_primary_that_restarts_empty_yields_to_its_replica(self):
         self.TIMES = {**self.TIMES, "probe_failures": 0}  # nobody ejects the primary
         (member,), servers = self.start()
         self.warm(self.cache(member), self.cache(servers[1]), {b"k": b"1"})
@@ -231,9 +231,9 @@ class MemcachedShards(ShardsTest):
 
     def test_a_hot_key_ends_alike_and_a_killed_proxy_leaves_nothing_old(self):
         members, servers = self.start("abc")
-        proxy, primary, follower = map(self.cache, (members[0], *servers))
+        proxy, primary, replica = map(self.cache, (members[0], *servers))
         keys = [b"k%d" % i for i in range(200)]
-        self.warm(proxy, follower, {key: b"0" for key in keys})
+        self.warm(proxy, replica, {key: b"0" for key in keys})
         hot = [Writer(self, one, [b"hot"]) for one in members]
         doomed = Writer(self, members[2], keys)
         doomed.go_on(20)
@@ -243,9 +243,9 @@ class MemcachedShards(ShardsTest):
             writer.end()
             self.assertEqual(writer.errors, [])
         doomed.end()
-        self.wait_for_same(proxy, primary, follower, b"hot")
+        self.wait_for_same(proxy, primary, replica, b"hot")
         wait_until(lambda: all(int(value) >= doomed.acknowledged[key]
-                               for key, value in follower.get(keys).items()),
+                               for key, value in replica.get(keys).items()),
                    "the unchecked copies to die")
 
     def test_a_drain_shows_no_error_and_a_pool_goes_back_to_none(self):
@@ -256,7 +256,7 @@ class MemcachedShards(ShardsTest):
                    for one in members]
         self.ok(members[0].cli("backend", "drain", servers[0].address, "-p", "p", "--yes"))
         self.wait_for_lead(members, servers[1])
-        wait_until(lambda: not self.shards(members[0])[0]["followers"], "the old primary to leave")
+        wait_until(lambda: not self.shards(members[0])[0]["replicas"], "the old primary to leave")
         for writer in writers:
             writer.go_on()
             writer.end()
@@ -266,21 +266,21 @@ class MemcachedShards(ShardsTest):
         self.ok(members[0].cli("backend", "ready", servers[0].address, "-p", "p", "--yes"))
         self.wait_for_copies(members[0], [servers])
         self.ok(members[0].cli("pool", "set", "-p", "p", "--consistency", "none", "--yes"))
-        wait_until(lambda: not self.shards(members[1])[0]["followers"], "the follower to leave")
+        wait_until(lambda: not self.shards(members[1])[0]["replicas"], "the replica to leave")
         self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
 
-    def test_a_proxy_that_cannot_reach_the_follower_has_it_flushed(self):
+    def test_a_proxy_that_cannot_reach_the_replica_has_it_flushed(self):
         (member,), servers = self.start(options=("-c", "100"))
-        follower = self.cache(servers[1])
-        self.warm(self.cache(member), follower, {b"k": b"1"})
-        # The follower takes no new connection, and so only the older proxy reaches it.
+        replica = self.cache(servers[1])
+        self.warm(self.cache(member), replica, {b"k": b"1"})
+        # The replica takes no new connection, and so only the older proxy reaches it.
         pool = {key: value for key, value in member.pools["p"].items() if key != "listen"}
         self.fill_connections(servers[1])
         late = self.join("late", [member], pool, role="observer")
         late.proxy.wait_until_ready()
         self.wait_for_copies(late, [servers])
         self.assertEqual(self.cache(late).set(b"k", b"2"), [b"STORED"])
-        wait_until(lambda: follower.get([b"k"]) != {b"k": b"1"}, "the old value to go")
+        wait_until(lambda: replica.get([b"k"]) != {b"k": b"1"}, "the old value to go")
 
     def fill_connections(self, server):
         for _ in range(200):
@@ -290,7 +290,7 @@ class MemcachedShards(ShardsTest):
                 return
         self.fail("the server takes any number of connections")
 
-    def test_a_proxy_with_an_old_map_has_the_new_follower_flushed(self):
+    def test_a_proxy_with_an_old_map_has_the_new_replica_flushed(self):
         links = Links()
         self.addCleanup(links.close)
         servers = [self.memcached(), self.memcached()]
@@ -302,11 +302,11 @@ class MemcachedShards(ShardsTest):
         links.isolate("c", "ab")
         servers[1].start()
         self.wait_for_copies(members[0], [servers])
-        follower = self.cache(servers[1])
-        self.warm(self.cache(members[0]), follower, {b"k": b"1"})
-        self.assertEqual(self.shards(members[2])[0]["followers"], [])
+        replica = self.cache(servers[1])
+        self.warm(self.cache(members[0]), replica, {b"k": b"1"})
+        self.assertEqual(self.shards(members[2])[0]["replicas"], [])
         self.assertEqual(self.cache(members[2]).set(b"k", b"2"), [b"STORED"])
-        wait_until(lambda: follower.item(b"k") is None, "the old value to go")
+        wait_until(lambda: replica.item(b"k") is None, "the old value to go")
 
     def test_servers_with_sasl_forget_and_fail_over(self):
         database = self.path("sasldb")
@@ -319,34 +319,34 @@ class MemcachedShards(ShardsTest):
         (member,) = self.found("a", {"protocol": "memcached", "consistency": "async",
                                      "backends": backends})
         self.wait_for_copies(member, [servers])
-        proxy, follower = self.cache(member), self.cache(servers[1])
-        self.assertEqual(follower.binary(SASL, b"PLAIN", value=b"\0me\0secret")[0][0], 0)
-        self.assertEqual(follower.binary(SET, b"k", bytes(8), b"old"), [(0, b"")])
+        proxy, replica = self.cache(member), self.cache(servers[1])
+        self.assertEqual(replica.binary(SASL, b"PLAIN", value=b"\0me\0secret")[0][0], 0)
+        self.assertEqual(replica.binary(SET, b"k", bytes(8), b"old"), [(0, b"")])
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"new") == [(0, b"")], "the write")
-        wait_until(lambda: follower.binary(GET, b"k")[0][0] == 1, "the follower to forget the key")
+        wait_until(lambda: replica.binary(GET, b"k")[0][0] == 1, "the replica to forget the key")
         servers[0].kill()
         self.wait_for_lead([member], servers[1])
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"3") == [(0, b"")], "the next write")
-        self.assertEqual(follower.binary(GET, b"k"), [(0, b"3")])
+        self.assertEqual(replica.binary(GET, b"k"), [(0, b"3")])
 
     def test_a_server_that_refuses_flush_all_never_counts(self):
         servers = [self.memcached(), self.memcached("-F")]
         (member,) = self.found_with_shards([servers], "async", wait=False, protocol="memcached")
-        wait_until(lambda: "refuses flush_all" in member.get("/api/v1/status")[1], "the objection")
+        wait_until(lambda: "refuses flush_all" in member.get("/api/v1/status")[1], "the refusal")
         self.assertEqual(self.counting(member), {servers[0].address})
 
     def test_large_values_are_forgotten_also_if_they_are_gathered_or_not_copied(self):
         servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]
         (member,) = self.found_with_shards([servers], "async", protocol="memcached", side_connections=1)
-        proxy, follower = self.cache(member), self.cache(servers[1])
+        proxy, replica = self.cache(member), self.cache(servers[1])
         # A stalled upload takes the only side connection, so the next large value is gathered.
-        self.warm(proxy, follower, {b"stalled": b"1"})
+        self.warm(proxy, replica, {b"stalled": b"1"})
         self.cache(member).socket.sendall(b"set stalled 0 0 900000\r\n" + b"x" * 100_000)
-        wait_until(lambda: follower.item(b"stalled") is None, "the upload to begin")
-        self.warm(proxy, follower, {b"k": b"1"})
+        wait_until(lambda: replica.item(b"stalled") is None, "the upload to begin")
+        self.warm(proxy, replica, {b"k": b"1"})
         self.assertEqual(proxy.set(b"k", b"x" * 200_000), [b"STORED"])
-        self.warm(proxy, follower, {b"later": b"1"})
-        self.assertIsNone(follower.item(b"k"))
+        self.warm(proxy, replica, {b"later": b"1"})
+        self.assertIsNone(replica.item(b"k"))
 
 
 if __name__ == "__main__":

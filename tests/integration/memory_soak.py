@@ -10,11 +10,11 @@ from cluster import ClusterTest
 from discovery_test import RedisNodes
 from harness import wait_until
 from hoarders import MIB, Hoarder, Neighbour, attack
-from memory_test import PATIENT, beginning, bulks
+from memory_test import LONG_TIMEOUTS, beginning, bulks
 from resp import Resp, encode
 
 SECONDS = float(os.environ.get("SOAK_MEMORY_SECONDS", "5"))
-POOL = {**PATIENT, "max_clients": 15_000, "backlog": 4096}
+POOL = {**LONG_TIMEOUTS, "max_clients": 15_000, "backlog": 4096}
 
 
 class Sieges:

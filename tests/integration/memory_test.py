@@ -16,7 +16,7 @@ LIMIT = 128 * MIB
 TOP = {"max_memory": f"{LIMIT // MIB}MiB"}
 CROWD = 1000
 # The backends may be slow beside a thousand clients on two cores. That is not the subject here.
-PATIENT = {"busy_timeout": "60s", "connect_timeout": "10s"}
+LONG_TIMEOUTS = {"busy_timeout": "60s", "connect_timeout": "10s"}
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
 
@@ -61,7 +61,7 @@ class RedisAttacks(Attacks, Test):
     def setUp(self):
         super().setUp()
         servers = [self.redis("--client-output-buffer-limit", "pubsub 0 0 0") for _ in range(3)]
-        self.proxy = self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT}},
+        self.proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
                                   top=TOP)
         self.client = Resp(self.proxy.address(), 60)
 
@@ -111,7 +111,7 @@ class OtherPools(Attacks, ClusterTest):
 
     def test_memcached_lines_that_never_end_and_replies_that_are_never_read(self):
         servers = [self.memcached() for _ in range(3)]
-        proxy = self.quorate({"p": {"protocol": "memcached", **PATIENT,
+        proxy = self.quorate({"p": {"protocol": "memcached", **LONG_TIMEOUTS,
                                     "backends": [one.address for one in servers]}}, top=TOP)
         client = connect(proxy.address(), 60).makefile("rwb")
 
@@ -129,7 +129,7 @@ class OtherPools(Attacks, ClusterTest):
     def test_large_writes_transactions_and_unread_values_in_a_quorum_pool(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"backends": [one.address for one in servers],
-                                     "consistency": "quorum", **PATIENT})
+                                     "consistency": "quorum", **LONG_TIMEOUTS})
         proxy = members[0].proxy
         client = Resp(proxy.address(), 60)
         wait_until(lambda: client.ask_all([("SET", i, b"x" * 50_000) for i in range(30)]) == [b"OK"] * 30,
@@ -151,7 +151,7 @@ class SlowBackends(Attacks, Test):
     def frozen_attack(self, protocol, make_bytes):
         start = self.memcached if protocol == "memcached" else self.redis
         servers = [start() for _ in range(3)]
-        proxy = self.quorate({"p": {"protocol": protocol, **PATIENT,
+        proxy = self.quorate({"p": {"protocol": protocol, **LONG_TIMEOUTS,
                                     "backends": [one.address for one in servers]}},
                              workers=4, top={"max_memory": "64MiB"})
         servers[0].freeze()
@@ -174,7 +174,7 @@ class SlowBackends(Attacks, Test):
 
     def test_split_commands_that_wait_do_not_keep_the_buffers_of_earlier_replies(self):
         servers = [self.redis() for _ in range(3)]
-        proxy = self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT}},
+        proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
                              workers=1, top={"max_memory": "64MiB"})
         (silent, _), (one, absent), (two, _) = self.keys_by_owner(proxy, servers, 2)
         client = Resp(proxy.address())
@@ -188,7 +188,7 @@ class SlowBackends(Attacks, Test):
         self.assertLess(proxy.peak(), 64 * MIB)
 
     def test_the_end_of_thousands_of_clients_with_half_answered_commands_takes_little_work(self):
-        proxy, servers = self.redis_pool(2, 1, **PATIENT)
+        proxy, servers = self.redis_pool(2, 1, **LONG_TIMEOUTS)
         (silent,), (answered,) = self.keys_by_owner(proxy, servers, 1)
         work = lambda: sum(map(int, proxy.stat()[11:13]))
         open_clients = lambda: proxy.metric("quorate_clients")
@@ -234,7 +234,7 @@ class SlowBackends(Attacks, Test):
 class OneClient(Test):
     def pool(self, max_memory, workers=2, **settings):
         servers = [self.redis() for _ in range(3)]
-        return self.quorate({"p": {"backends": [one.address for one in servers], **PATIENT, **settings}},
+        return self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS, **settings}},
                             workers, top={"max_memory": max_memory})
 
     def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):

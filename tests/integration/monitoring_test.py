@@ -12,7 +12,7 @@ import yaml
 
 from certificates import Authority
 from cluster import ClusterTest
-from harness import HERE, HOST, PATIENCE, QUORATE, Test, connect, free_port, listens, main, run, tls_listener, wait_until
+from harness import HERE, HOST, TIME_FACTOR, QUORATE, Test, connect, free_port, listens, main, run, tls_listener, wait_until
 
 CONF = os.path.join(HERE, "..", "..", "conf")
 ALERTS = os.path.join(CONF, "prometheus", "alerts.yml")
@@ -25,7 +25,7 @@ def read(*path):
         return file.read()
 
 
-RULES = [rule for group in yaml.safe_load(read(ALERTS))["groups"] for rule in group["rules"]]
+RULES = [rule for group in yaml.safe_load(read(ALERTS))["groups"] for rule in group["cluster_version"]]
 ALERT_RULES = {rule["alert"]: rule for rule in RULES if "alert" in rule}
 
 
@@ -64,7 +64,7 @@ class Files(Test):
 class Scraped(ClusterTest):
     def ask(self, path, **arguments):
         url = f"http://{self.prometheus}/api/v1/{path}?{urllib.parse.urlencode(arguments)}"
-        with urllib.request.urlopen(url, timeout=30 * PATIENCE) as page:
+        with urllib.request.urlopen(url, timeout=30 * TIME_FACTOR) as page:
             return json.load(page)["data"]
 
     def answers(self, query):
@@ -127,7 +127,7 @@ class Scraped(ClusterTest):
         expected = {("QuoratePoolDown", "cache"), ("QuorateCommandsFail", "cache"), ("QuorateBackendErrorReplies", "cache"),
                     ("QuorateBackendDown", "p"), ("QuorateCopiesMissing", "p")}
         wait_until(lambda: active() >= expected, "the alerts of a full and of a dead server", 40)
-        self.assertEqual({rule["health"] for group in self.ask("rules")["groups"] for rule in group["rules"]}, {"ok"})
+        self.assertEqual({rule["health"] for group in self.ask("rules")["groups"] for rule in group["cluster_version"]}, {"ok"})
 
 
 if __name__ == "__main__":

@@ -349,7 +349,7 @@ class Quorum(QuorumTest):
         servers = [self.redis(program=program) for program in (newer_redis("7.4"), newer_redis("8.8"), valkey())]
         members = self.found("abc", {"backends": [one.address for one in servers],
                                      "consistency": "quorum", "replicas": 3})
-        wait_until(lambda: all(self.serves(one) and one.standing()["rules"] >= 2 for one in members),
+        wait_until(lambda: all(self.serves(one) and one.member_status()["cluster_version"] >= 2 for one in members),
                    "the pool to serve", 30)
         plain = self.redis(program=newer_redis("8.8"))
         ranks = [("ZRANK", "z", "m", "WITHSCORE"), ("ZREVRANK", "z", "m", "withscore"),

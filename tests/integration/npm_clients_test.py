@@ -55,7 +55,7 @@ class CachingInOtherPools(NodeTest, QuorumTest, RedisNodes):
             with self.subTest(version=version, client=client):
                 self.run_node("caching.js", version, *proxy.host_and_port(), client)
 
-    def test_node_redis_caches_the_keys_of_a_replicated_pool(self):
+    def test_node_redis_caches_the_keys_of_a_quorum_pool(self):
         members, _ = self.quorum(emulate_cluster=True)
         self.caching(members[0].proxy)
 

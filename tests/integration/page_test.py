@@ -74,14 +74,14 @@ class PageTest(ClusterTest):
         tab.wait_for("#backends-view", "zone-0", "zone-2", "in use")
         client = Resp(members[0].proxy.address())
         wait_until(lambda: client.ask_all([["GET", "k"]] * 100) and tab.texts("#pools .highest"), "a curve")
-        wait_until(lambda: tab.texts("#cluster td:last-child") == [str(members[0].standing()["epoch"])] * 3,
+        wait_until(lambda: tab.texts("#cluster td:last-child") == [str(members[0].member_status()["epoch"])] * 3,
                    "all members at one epoch")
         self.check_sound(tab)
 
         servers[0].kill()
         servers[1].kill()
         tab.wait_for("#sentence", "p refuses", "2 of 3")
-        wait_until(lambda: tab.text("#sentence").strip() == members[0].proxy.status()["account"]["headline"],
+        wait_until(lambda: tab.text("#sentence").strip() == members[0].proxy.status()["incidents"]["headline"],
                    "the sentence of the status")
         self.assertIn("p refuses", tab.run("document.title"))
         tab.wait_for("#incidents .command", "quorate ")
@@ -103,7 +103,7 @@ class PageTest(ClusterTest):
         tab.wait_for("#sentence", "All is well")
         self.assertTrue(tab.run("document.getElementById('old').hidden"))
         again.freeze()
-        tab.wait_for("#account", "The proxy does not answer", "no answer within")
+        tab.wait_for("#health", "The proxy does not answer", "no answer within")
 
     def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
         proxy, servers = self.redis_pool(3, on_eject="rehash", hash_tag="{}")
@@ -114,7 +114,7 @@ class PageTest(ClusterTest):
             done = run(QUORATE, "ring", "where", key, "--admin", proxy.admin, "-o", "json")
             address = json.loads(done.stdout)[0]["address"]
             self.assertEqual(tab.texts("#where .holder"), [address])
-        heir = re.search(r"The key goes to ([\d.:]+),", tab.text("#where")).group(1)
+        target = re.search(r"The key goes to ([\d.:]+),", tab.text("#where")).group(1)
 
         tab.resize(360, 400)
         tab.run("""getSelection().selectAllChildren(document.querySelector('#backends-view code'));
@@ -122,7 +122,7 @@ class PageTest(ClusterTest):
         top = "Math.round(document.getElementById('ring').getBoundingClientRect().top)"
         before = tab.run(top)
         next(server for server in servers if server.address == address).kill()
-        tab.wait_for("#where .holder", heir)
+        tab.wait_for("#where .holder", target)
         tab.wait_for("#incidents", address)
         self.assertEqual(tab.run("[getSelection().toString(), document.activeElement.id]"),
                          [servers[0].address, "key"])

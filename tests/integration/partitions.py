@@ -6,7 +6,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 from firewall import Firewall
-from harness import PATIENCE, QUORATE, wait_until
+from harness import TIME_FACTOR, QUORATE, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -32,7 +32,7 @@ def is_ready(member):
 
 
 def headline(member):
-    return member.proxy.status()["account"]["headline"]
+    return member.proxy.status()["incidents"]["headline"]
 
 
 class PartitionsTest(ShardsTest):
@@ -102,17 +102,17 @@ class PartitionsTest(ShardsTest):
         try:
             wait_until(lambda: condition() or time.sleep(0.05), what, seconds)
         except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.accounts()}") from None
+            raise AssertionError(f"{error}\n{self.headlines()}") from None
         return time.monotonic() - began
 
     def keeps(self, condition, what, seconds=3):
         end = time.monotonic() + seconds
         while time.monotonic() < end:
             if not condition():
-                self.fail(f"it is no longer true that {what}\n{self.accounts()}")
+                self.fail(f"it is no longer true that {what}\n{self.headlines()}")
             time.sleep(0.1)
 
-    def accounts(self):
+    def headlines(self):
         return "\n".join(f"--- {one.name}: ready={is_ready(one)}: {headline(one)}\n{one.proxy.log()[-1500:]}"
                          for one in self.members if one.runs())
 
@@ -129,7 +129,7 @@ class PartitionsTest(ShardsTest):
             for member in members:
                 if member.name not in pauses:
                     threads.submit(attempt, member)
-            time.sleep(0.15 * PATIENCE)
+            time.sleep(0.15 * TIME_FACTOR)
             return len(pauses) == len(members)
         with ThreadPoolExecutor(16 * len(members)) as threads:
             self.wait_for(all_have_served, f"{[one.name for one in members]} to serve after {after}")

@@ -11,7 +11,7 @@ from harness import connect
 
 HELLO, PROOF, REFUSAL, PING, RECORD = range(1, 6)
 MEMBER, FOLLOW, REQUEST, RESPONSE, FORWARD, FORWARD_REPLY, PIECE, ASK_TIME, TIME = range(16, 25)
-DRILL_NOTE = 25
+DRILL_MESSAGE = 25
 RECORD_BYTES = 16 << 10
 
 
@@ -26,18 +26,18 @@ def frame(kind, payload):
 class Peer:
     """A connection to a peer port. Raises PermissionError if the handshake is refused. With
     `restricted`, `secret` is the observer_secret. `program` is (rules, release), or None for the
-    hello of release 0.1.0. A `drill_line` carries only notes about drills. `tls` is an ssl
+    hello of release 0.1.0. A `drill_link` carries only notes about drills. `tls` is an ssl
     context."""
 
     def __init__(self, address, secret, member=0, restricted=False, program=(0xFFFF, b"hostile"),
-                 drill_line=False, tls=None, name=b"hostile"):
+                 drill_link=False, tls=None, name=b"hostile"):
         self.socket = connect(address, tls=tls)
         self.tls = tls
         self.file = self.socket.makefile("rb")
         self.sent = 0
         self.received = b""
         own = X25519PrivateKey.generate()
-        hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted | drill_line << 1, member) +
+        hello = (b"QUORATE\n" + struct.pack("<HHI16xQ", 1, 3, restricted | drill_link << 1, member) +
                  own.public_key().public_bytes(Encoding.Raw, PublicFormat.Raw) +
                  counted(b"quorate") + counted(name) + counted(b""))
         if program:

@@ -15,7 +15,7 @@ from streaming_test import MiB, peak
 MB = bytes(range(250)) * 4000
 SMALL = b"v" * 100
 OK = b"+OK\r\n"
-PATIENT = {"request_timeout": "60s", "busy_timeout": "60s", "eject_after": 0}
+LONG_TIMEOUTS = {"request_timeout": "60s", "busy_timeout": "60s", "eject_after": 0}
 
 
 def bulk(value):
@@ -85,7 +85,7 @@ def joined(steps):
 class Pipelines(ClusterTest):
     def pool(self, protocol=Redis, backends=1, unix=True, **settings):
         """Returns a proxy. A unix socket is the harder case, as its kernel buffers are small."""
-        settings = {**PATIENT, **settings}
+        settings = {**LONG_TIMEOUTS, **settings}
         if unix:
             settings["listen"] = "unix:" + self.path(f"proxy-{len(self.proxies)}")
         if protocol is Redis:
@@ -178,7 +178,7 @@ class Pipelines(ClusterTest):
         self.read_all(client, gets)
 
     def test_large_replies_arrive_in_the_middle_of_an_upload(self):
-        proxy, servers = self.redis_pool(2, 1, max_client_output="16MiB", **PATIENT)
+        proxy, servers = self.redis_pool(2, 1, max_client_output="16MiB", **LONG_TIMEOUTS)
         (absent,), (large,) = self.keys_by_owner(proxy, servers, 1)
         self.client(proxy).ask("SET", large, MB)
         client, upload = self.client(proxy), encode("SISMEMBER", absent, bytes(140_000))

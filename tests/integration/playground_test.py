@@ -58,13 +58,13 @@ class Playground(harness.Test):
         self.assertIn("sessions", said[3])
         self.assertIn("2 of 3 copies", said[4])
         child.signal(signal.SIGINT)
-        self.assertEqual(child.process.wait(60 * harness.PATIENCE), 0)
+        self.assertEqual(child.process.wait(60 * harness.TIME_FACTOR), 0)
         self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
         self.assertFalse(os.path.exists(facts["config"]))
 
     def test_the_tour_kills_and_cuts_and_loses_nothing(self):
         child, _ = self.playground("--tour")
-        self.assertEqual(child.process.wait(600 * harness.PATIENCE), 0, child.log())
+        self.assertEqual(child.process.wait(600 * harness.TIME_FACTOR), 0, child.log())
         shown = child.log()
         for told in (r"server \d is out", r"server \d is in use again", r"k: ", r"p: ", r"z: ", r"n: "):
             self.assertRegex(shown, told)
@@ -75,7 +75,7 @@ class Playground(harness.Test):
 
     def test_it_ends_by_itself(self):
         child, facts = self.playground("--for", "1s")
-        self.assertEqual(child.process.wait(60 * harness.PATIENCE), 0, child.log())
+        self.assertEqual(child.process.wait(60 * harness.TIME_FACTOR), 0, child.log())
         self.assertNotIn("\x1b", child.log())
         self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
 
@@ -120,7 +120,7 @@ class Playground(harness.Test):
         wait_until(lambda: press_until(b"k", "a majority must stay"), "a refused key", 60)
         os.write(ours, b"q")
         wait_until(lambda: shows(r"(?s)\x1b\[\?1049l.*" + SCORE), "the result", 60)
-        self.assertEqual(process.wait(60 * harness.PATIENCE), 0, shown)
+        self.assertEqual(process.wait(60 * harness.TIME_FACTOR), 0, shown)
         self.assertEqual(termios.tcgetattr(its), before)
 
 

@@ -1,5 +1,5 @@
 """Tests rules by prefix on real servers: keys that live in another pool, and keys with another
-promise on the same servers."""
+consistency on the same servers."""
 
 import json
 import select
@@ -242,7 +242,7 @@ class OtherPool(PrefixesTest):
                               "ledger": {"backends": [node.address], "discovery": "cluster"}})
         self.use_both_pools(proxy.address())
 
-    def test_the_other_pool_may_have_followers(self):
+    def test_the_other_pool_may_have_replicas(self):
         shards = self.shard_servers()
         self.other_pools = {"ledger": {"consistency": "all", "backends": [[s.address for s in shards[0]]]}}
         member, = self.found("a", {"backends": [self.redis().address], "rule": [MONEY]})
@@ -279,22 +279,22 @@ class OtherPool(PrefixesTest):
         wait_until(lambda: client.ask("GET", "money:1") == b"old", "the rule to end")
 
 
-class OtherPromise(PrefixesTest):
-    def check_frozen_follower(self, consistency, rule, waiting, prompt):
+class OtherConsistency(PrefixesTest):
+    def check_frozen_replica(self, consistency, rule, waiting, prompt):
         shards = self.shard_servers()
         a, b = self.found_with_shards(shards, consistency, "ab", rule=[rule],
                                       request_timeout="60s", busy_timeout="60s")
 
         def freeze_the_group():
-            """Without a majority, the group cannot drop the follower."""
+            """Without a majority, the group cannot drop the replica."""
             b.proxy.thaw()
             self.wait_for_copies(a, shards)
             b.proxy.freeze()
-            wait_until(lambda: not a.standing()["in_touch"], "the majority to be gone")
+            wait_until(lambda: not a.member_status()["has_leader"], "the majority to be gone")
             return len(self.counting(a)) == 2
-        wait_until(freeze_the_group, "a follower that counts", 60)
-        follower = next(s for s in shards[0] if s is not self.primary_of(a, shards[0]))
-        follower.freeze()
+        wait_until(freeze_the_group, "a replica that is in sync", 60)
+        replica = next(s for s in shards[0] if s is not self.primary_of(a, shards[0]))
+        replica.freeze()
         held = [self.client(a.proxy.address()) for _ in range(3)]
         held[0].send("SET", waiting, 1)
         held[1].send("MSET", prompt + "2", 1, waiting + "2", 1)
@@ -305,15 +305,15 @@ class OtherPromise(PrefixesTest):
         self.assertEqual(client.ask_all([("MULTI",), ("INCR", prompt), ("EXEC",)])[-1], [1])
         self.assertEqual(client.ask("SET", prompt, b"x" * 300_000), b"OK")
         self.assertEqual(select.select([one.socket for one in held], [], [], 0.2)[0], [])
-        follower.thaw()
+        replica.thaw()
         self.assertEqual([one.read() for one in held], [b"OK", b"OK", [1, 1]])
         b.proxy.thaw()
 
-    def test_a_frozen_follower_holds_only_the_keys_of_an_all_rule(self):
-        self.check_frozen_follower("async", {"prefix": "session:", "consistency": "all"}, "session:1", "page")
+    def test_a_frozen_replica_holds_only_the_keys_of_an_all_rule(self):
+        self.check_frozen_replica("async", {"prefix": "session:", "consistency": "all"}, "session:1", "page")
 
-    def test_a_frozen_follower_does_not_hold_the_keys_of_an_async_rule(self):
-        self.check_frozen_follower("all", {"prefix": "page", "consistency": "async"}, "session:1", "page")
+    def test_a_frozen_replica_does_not_hold_the_keys_of_an_async_rule(self):
+        self.check_frozen_replica("all", {"prefix": "page", "consistency": "async"}, "session:1", "page")
 
 
 if __name__ == "__main__":

@@ -96,7 +96,7 @@ class ManyBackends(harness.Test):
         self.host, self.port = self.proxy.host_and_port()
 
     def client(self):
-        return redis.Redis(self.host, self.port, socket_timeout=30 * harness.PATIENCE)
+        return redis.Redis(self.host, self.port, socket_timeout=30 * harness.TIME_FACTOR)
 
     def test_every_subscriber_gets_every_message_once_and_in_order(self):
         count, rounds = effort(20), effort(200)

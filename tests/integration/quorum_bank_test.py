@@ -12,7 +12,7 @@ import time
 
 import harness
 from bank import Bank
-from harness import PATIENCE, wait_until
+from harness import TIME_FACTOR, wait_until
 from links import Links
 from quorum_moves_test import META, MovesTest
 from resp import Resp
@@ -99,7 +99,7 @@ class BankUnderFaults(MovesTest, NetworkTest):
               f"(at worst {writes[-1]:.1f} s), transfers within {transfers[middle]:.1f} s "
               f"({transfers[-1]:.1f} s)")
         if IS_SOAK:
-            self.assertLess(transfers[middle], 2 * writes[middle] + PATIENCE)
+            self.assertLess(transfers[middle], 2 * writes[middle] + TIME_FACTOR)
 
     def wait_until_nothing_is_left(self):
         """No server has a record, a list of locks, or a locked key."""

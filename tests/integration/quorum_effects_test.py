@@ -64,7 +64,7 @@ class RandomChanges(EffectsTest):
         # No repair has hidden a difference: only a forgotten tombstone may have been a stale base.
         metrics = member.proxy.metrics()
         stale, forgotten = [metrics[f'quorate_replication_{name}_total{{pool="p"}}']
-                            for name in ("stale_bases", "forgotten_deletes")]
+                            for name in ("stale_bases", "tombstones_dropped")]
         print(f"{stale:.0f} stale bases, {forgotten:.0f} forgotten tombstones")
         self.assertLessEqual(stale, forgotten)
 
@@ -113,7 +113,7 @@ class LargeValues(EffectsTest):
                                         "i .. string.rep('x', 2 ^ 20)) end return 9", 1, "set"), 9)
             self.expect_equal(servers, ["set", "stream"])
 
-    def test_a_server_whose_value_differs_is_found_by_its_length_and_mended(self):
+    def test_a_server_whose_value_differs_is_found_by_its_length_and_repaired(self):
         member, servers = self.pool_of("redis-server", "redis-server", newer_redis("8.8"))
         sizes = {"longer": LARGE, "longer, in parts": 7000, "other": LARGE, "other, in parts": 7000}
         with Resp(member.proxy.address(), 120) as client, Resp(servers[2].address) as damaged:

@@ -276,7 +276,7 @@ class Moves(MovesTest):
                 with Resp(server.address) as direct:
                     direct.ask("CONFIG", "RESETSTAT")
             wait_until(lambda: all("only copy" in self.replication(members[0])[1][one.address]
-                                   .get("objection", "") for one in servers), "them to be spared", 30)
+                                   .get("refusal", "") for one in servers), "them to be spared", 30)
             self.ok(members[0].cli("pool", "recover", "--yes"))
             wait_until(lambda: client.ask("SET", "new", "x") == b"OK", "the pool to serve")
             self.wait_until_settled(members)
@@ -307,7 +307,7 @@ class Moves(MovesTest):
                 server.start()
 
             def why(member, server):
-                return self.replication(member)[1][server.address].get("objection", "")
+                return self.replication(member)[1][server.address].get("refusal", "")
             for member in members:
                 wait_until(lambda member=member: all("only copy" in why(member, one)
                                                      for one in servers), "them to be spared", 30)

@@ -84,7 +84,7 @@ class Replies(OwnersTest):
                     *_, reply, after = client.ask_all([*commands, ("ECHO", "next")])
                     self.assertRegex(repr(reply), f"INDETERMINATE|{MARK.decode()}", commands)
                     self.assertEqual(after, b"next")
-        self.assertGreater(members[0].proxy.metric("quorate_replication_unknown_ends_total"), 0)
+        self.assertGreater(members[0].proxy.metric("quorate_replication_unknown_outcomes_total"), 0)
 
     def test_an_error_with_a_line_break_is_one_reply(self):
         members, _ = self.quorum(proxies="a")
@@ -197,7 +197,7 @@ class OneBadServer(OwnersTest):
         self.assertEqual([self.client.ask("GET", "k") for _ in range(30)], [b"v"] * 30)
 
 
-class SlowWitness(OwnersTest):
+class SlowTiebreaker(OwnersTest):
     def test_a_false_floor_deletes_no_value_while_a_slow_server_is_passed_over(self):
         (member,), (bad, _, slow) = self.quorum(proxies="a", busy_timeout="120s")
         with Resp(member.proxy.address()) as client:

@@ -251,18 +251,18 @@ class Faults(QuorumTest):
         address = servers[0].address
         record = self.record(members)
 
-        def objection():
+        def refusal():
             done = self.leader(members).cli("backend", "list", "-o", "json")
             rows = json.loads(done.stdout) if done.returncode == 0 else []
-            return next((row for row in rows if row["address"] == address), {}).get("objection", "")
+            return next((row for row in rows if row["address"] == address), {}).get("refusal", "")
         with Resp(address) as server:
             server.ask("CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory", "1")
-            wait_until(lambda: "has evicted" in objection(), "it to be dismissed")
+            wait_until(lambda: "has evicted" in refusal(), "it to be dismissed")
             self.assertTrue(all(one.state(address) != "up" for one in members))
             self.go_on(record)
             server.ask("CONFIG", "SET", "maxmemory-policy", "noeviction", "maxmemory", "0")
             self.go_on(record)
-            self.assertIn("CONFIG RESETSTAT", objection())
+            self.assertIn("CONFIG RESETSTAT", refusal())
             server.ask("CONFIG", "RESETSTAT")
         wait_until(lambda: all(one.state(address) == "up" for one in members), "it to be filled", 60)
         self.go_on(record)

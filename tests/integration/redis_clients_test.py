@@ -63,7 +63,7 @@ class Pools:
             file.write(data)
         with open(path, "rb") as file:
             done = subprocess.run(["redis-cli", "-h", self.host, "-p", str(self.port), "--pipe"],
-                                  stdin=file, stdout=subprocess.PIPE, timeout=60 * harness.PATIENCE,
+                                  stdin=file, stdout=subprocess.PIPE, timeout=60 * harness.TIME_FACTOR,
                                   check=True)
         self.assertIn(b"errors: 0, replies: %d" % count, done.stdout)
         with Resp(self.proxy.address()) as client:

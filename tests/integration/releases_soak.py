@@ -27,23 +27,23 @@ def release_of(program):
 class Soak(Faults):
     program = BEFORE
 
-    def install(self, member, program, max_rules=None):
+    def install(self, member, program, max_cluster_version=None):
         if self.draw.random() < 0.3:
             member.kill()
         member.end()
         member.program = program
-        member.cluster["max_rules"] = max_rules
+        member.cluster["max_cluster_version"] = max_cluster_version
         member.write_config()
         member.start()
 
-    def change_release(self, member, program, max_rules=None):
-        self.install(member, program, max_rules)
+    def change_release(self, member, program, max_cluster_version=None):
+        self.install(member, program, max_cluster_version)
         wait_until(lambda: self.serves(member), f"{member.name} to serve again", 30)
 
     def proxy_changes_release(self):
         member = self.draw.choice([*self.all, self.observer])
         if member.program == BEFORE:
-            self.change_release(member, QUORATE, self.old_rules)
+            self.change_release(member, QUORATE, self.old_version)
         else:
             self.change_release(member, BEFORE)
 
@@ -61,13 +61,13 @@ class Soak(Faults):
         self.observer = self.join("o", self.all, pool, role="observer")
         everybody = [*self.all, self.observer]
         wait_until(lambda: all(self.serves(one) for one in everybody), "the pool to serve", 30)
-        self.old_rules = self.all[0].standing().get("known_rules", 1)
+        self.old_version = self.all[0].member_status().get("known_cluster_version", 1)
         if release_of(BEFORE) == "0.1.0":
-            self.assertIn("runs release 0.1.0", self.all[0].cli("member", "raise-rules", "--yes").stderr)
+            self.assertIn("runs release 0.1.0", self.all[0].cli("member", "raise-version", "--yes").stderr)
         self.load = self.record(everybody, clients=CLIENTS)
 
-        # max_rules keeps the way back open, even when all proxies happen to be new.
-        self.change_release(self.all[0], QUORATE, self.old_rules)
+        # max_cluster_version keeps the way back open, even when all proxies happen to be new.
+        self.change_release(self.all[0], QUORATE, self.old_version)
         wait_until(lambda: [self.all[0].members().get(name, {}).get("release") for name in "abc"] ==
                    [release_of(one.program) for one in self.all], "each member's release")
         faults = [*self.faults(), self.leader_changes]
@@ -86,25 +86,25 @@ class Soak(Faults):
             self.change_release(self.observer, BEFORE)
         for member in self.all:
             self.change_release(member, QUORATE)
-        new_rules = self.all[0].standing()["known_rules"]
-        if new_rules > self.old_rules:
+        new_version = self.all[0].member_status()["known_cluster_version"]
+        if new_version > self.old_version:
             self.go_on(self.load, 15)
             self.assertIn("because of observer o", self.all[0].cli("member", "list").stderr)
         self.change_release(self.observer, QUORATE)
-        wait_until(lambda: all(one.standing()["rules"] == new_rules for one in everybody),
+        wait_until(lambda: all(one.member_status()["cluster_version"] == new_version for one in everybody),
                    "the rules to rise", 60)
         wait_until(lambda: {row["release"] for row in self.all[0].members().values()} ==
                    {release_of(QUORATE)}, "each proxy's release")
         for proxy in self.proxies:
             self.assertIsNone(MISUNDERSTANDINGS.search(proxy.log()), proxy.log_path)
 
-        if new_rules > self.old_rules:
+        if new_version > self.old_version:
             for member in (self.observer, self.all[2]):
                 self.install(member, BEFORE)
                 wait_until(lambda member=member: "is too old for this cluster" in member.proxy.log(),
                            f"{member.name} to be refused")
                 self.go_on(self.load, 2)
-                self.assertNotIn("stopped", member.standing())
+                self.assertNotIn("stopped", member.member_status())
                 self.change_release(member, QUORATE)
         self.go_on(self.load, 2)
         self.judge(self.load, self.all, 0.8)

@@ -1,5 +1,5 @@
 """Tests upgrades: this program starts from the files of recorded releases (record_release.py), and
-a cluster raises its rules when all its proxies know them. Here max_rules stands for an older
+a cluster raises its rules when all its proxies know them. Here max_cluster_version stands for an older
 release; releases_soak.py runs the older program itself."""
 
 import json
@@ -20,7 +20,7 @@ READS = [("GET", "string"), ("GET", "number"), ("GET", "deleted"), ("PEXPIRETIME
          ("HGETALL", "hash"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"),
          ("ZRANGE", "sorted", "0", "-1", "WITHSCORES"), ("XRANGE", "stream", "-", "+"),
          ("GET", "scripted"), ("GET", "queued")]
-TOO_OLD = "with rules 1 is too old for this cluster, which uses rules "
+TOO_OLD = "with cluster version 1 is too old for this cluster, which uses cluster version "
 
 
 def read_values(client, reads=READS):
@@ -66,7 +66,7 @@ class Recorded(QuorumTest):
                        address=address)
         b.start()
         self.wait_for_voters([a, b], "abc")
-        self.assertEqual(a.standing()["rules"], facts["rules"])
+        self.assertEqual(a.member_status()["cluster_version"], facts["rules"])
 
         # The servers have restarted, so their data counts only when an operator says so.
         wait_until(lambda: "4096 of 4096 slots have a majority again" in
@@ -74,7 +74,7 @@ class Recorded(QuorumTest):
         self.ok(a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait"))
         self.ok(a.cli("member", "remove", "c", "--yes"))
         self.wait_for_voters([a, b], "ab")
-        self.ok(a.cli("member", "raise-rules", "--yes"))
+        self.ok(a.cli("member", "raise-version", "--yes"))
         for member in (a, b):
             wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
             self.assertEqual(placement(member), facts["cache"])
@@ -89,9 +89,9 @@ for one in sorted(os.listdir(RELEASES)):
 
 
 class Rules(QuorumTest):
-    def restart(self, member, max_rules):
+    def restart(self, member, max_cluster_version):
         member.end()
-        member.cluster["max_rules"] = max_rules
+        member.cluster["max_cluster_version"] = max_cluster_version
         member.write_config()
         return member.start()
 
@@ -99,7 +99,7 @@ class Rules(QuorumTest):
         wait_until(lambda: text in member.cli("member", "list").stderr, text)
 
     def wait_until_too_old(self, member):
-        wait_until(lambda: TOO_OLD in member.standing().get("outdated", ""), "the refusal")
+        wait_until(lambda: TOO_OLD in member.member_status().get("outdated", ""), "the refusal")
         self.assertIn(TOO_OLD, member.get("/readyz?verbose")[1])
         self.assertIn(TOO_OLD, member.cli("status").stderr)
         wait_until(lambda: TOO_OLD in member.proxy.log(), "the line in the log")
@@ -108,54 +108,54 @@ class Rules(QuorumTest):
     def test_the_rules_wait_for_members_and_observers_and_then_refuse_who_is_too_old(self):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
                 "replicas": 3}
-        members = a, b, c = self.found("abc", pool, max_rules=1)
-        observer = self.join("o", members, pool, role="observer", max_rules=1)
+        members = a, b, c = self.found("abc", pool, max_cluster_version=1)
+        observer = self.join("o", members, pool, role="observer", max_cluster_version=1)
         release = run(QUORATE, "--version").stdout.split()[1]
         self.restart(a, None)
-        newest = self.restart(b, None).standing()["known_rules"]
-        self.wait_for_note(a, f"stays at rules 1 because of member c (release {release} with rules 1)")
-        refused = observer.cli("member", "raise-rules", "--yes")
-        self.assertIn(f"every member must know rules {newest} first", refused.stderr)
+        newest = self.restart(b, None).member_status()["known_cluster_version"]
+        self.wait_for_note(a, f"stays at rules 1 because of member c (release {release} with cluster version 1)")
+        refused = observer.cli("member", "raise-version", "--yes")
+        self.assertIn(f"every member must know cluster version {newest} first", refused.stderr)
         self.assertEqual(refused.returncode, 1)
-        refused = observer.cli("member", "raise-rules", "--dry-run")
+        refused = observer.cli("member", "raise-version", "--dry-run")
         self.assertEqual((refused.returncode, "because of member c" in refused.stderr), (1, True))
 
         self.restart(c, None)
-        wait_until(lambda: self.leader(members).standing().get("rules_wait_for") ==
-                   [f"observer o (release {release} with rules 1)"], "only the observer to be old")
-        wait_until(lambda: self.leader(members).proxy.metric("quorate_cluster_rules_held") == 1, "the metric")
-        wait_until(lambda: {name: (row["release"], row["known_rules"])
+        wait_until(lambda: self.leader(members).member_status().get("version_waits_for") ==
+                   [f"observer o (release {release} with cluster version 1)"], "only the observer to be old")
+        wait_until(lambda: self.leader(members).proxy.metric("quorate_cluster_version_held") == 1, "the metric")
+        wait_until(lambda: {name: (row["release"], row["known_cluster_version"])
                             for name, row in b.members().items()} ==
                    {**dict.fromkeys("abc", (release, newest)), "o": (release, 1)}, "the releases")
         self.assertRegex(self.ok(a.cli("member", "list")), rf"(?m)^o\s.*\s{release}\s+1\s+-$")
         self.assertRegex(a.cli("status").stdout, rf"\nquorate +a .* {release} +1\n")
         wait_until(lambda: self.serves(observer), "the old observer to serve", 30)
 
-        self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-rules", "--dry-run")))
-        self.ok(a.cli("member", "raise-rules", "--yes"))
+        self.assertIn("cut off: observer o", self.ok(a.cli("member", "raise-version", "--dry-run")))
+        self.ok(a.cli("member", "raise-version", "--yes"))
         for member in members:
-            wait_until(lambda member=member: member.proxy.metric("quorate_cluster_rules_version") ==
+            wait_until(lambda member=member: member.proxy.metric("quorate_cluster_version") ==
                        newest, "the newest rules")
         self.wait_until_too_old(observer)
         with Resp(observer.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
-        self.wait_until_too_old(self.join("d", members, pool, max_rules=1))
+        self.wait_until_too_old(self.join("d", members, pool, max_cluster_version=1))
         self.assertNotIn("d", a.members())
         with self.assertRaisesRegex(PermissionError, "release 0.1.0 " + TOO_OLD):
-            Peer(a.peer, SECRET, member=c.standing()["id"], program=None)
+            Peer(a.peer, SECRET, member=c.member_status()["id"], program=None)
         self.restart(observer, None)
         wait_until(lambda: self.serves(observer), "the upgraded observer to serve", 30)
 
     def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_rules(self):
-        a, b = self.found("ab", {"backends": [self.redis().address]}, max_rules=1)
+        a, b = self.found("ab", {"backends": [self.redis().address]}, max_cluster_version=1)
         a.pools["p2"] = {**a.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}",
                          "distribution": "libmemcached-consistent"}
         self.restart(a, None)
-        why = "pool p2: not served, because its settings need rules 2 and the cluster uses rules 1"
+        why = "pool p2: not served, because its settings need cluster version 2 and the cluster uses version 1"
         wait_until(lambda: "[-]" + why in a.get("/readyz?verbose")[1], "the reason")
         self.assertIn(why, a.cli("status").stderr)
         self.restart(b, None)
-        wait_until(lambda: a.cli("member", "raise-rules", "--yes").returncode == 0, "the raise")
+        wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
         a.proxy.wait_until_ready()
         with Resp(a.pools["p2"]["listen"]) as client:
             self.assertEqual(client.ask("SET", "k", "v"), b"OK")
@@ -163,9 +163,9 @@ class Rules(QuorumTest):
     def test_a_voter_that_is_downgraded_too_late_still_votes(self):
         members, _ = self.quorum()
         a, b, c = members
-        self.ok(a.cli("member", "raise-rules", "--yes"))
+        self.ok(a.cli("member", "raise-version", "--yes"))
         for member in members:  # the raise has closed no connection between the founders
-            wait_until(lambda member=member: member.standing()["rules"] > 1, "the raise")
+            wait_until(lambda member=member: member.member_status()["cluster_version"] > 1, "the raise")
             self.assertEqual(member.proxy.events("peer refused"), [])
         self.wait_until_too_old(self.restart(c, 1))
         wait_until(lambda: a.members().get("c", {}).get("state") == "voter (outdated)", "its state")
@@ -175,21 +175,21 @@ class Rules(QuorumTest):
         self.assertIn(TOO_OLD, c.cli("pool", "set", "--min-up", "3", "--yes").stderr)
         self.restart(c, None)
         wait_until(lambda: self.serves(c), "the upgraded voter to serve", 30)
-        self.assertEqual(c.proxy.status()["pools"][0]["rules"]["min_up"], 2)
+        self.assertEqual(c.proxy.status()["pools"][0]["settings"]["min_up"], 2)
 
     def test_a_recovery_keeps_the_rules_and_they_rise_by_themselves_after_the_upgrade(self):
-        a, = self.found("a", {"backends": [self.redis().address]}, max_rules=1)
+        a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
 
         def rules_after_recovery():
             a.end()
             self.ok(run(QUORATE, "member", "recover", "--config", a.config, "--force"))
-            generation = a.start().standing()["generation"]
+            generation = a.start().member_status()["generation"]
             self.assertGreater(generation, 1)
-            return a.standing()["rules"]
+            return a.member_status()["cluster_version"]
 
         self.assertEqual(rules_after_recovery(), 1)
-        newest = self.restart(a, None).standing()["known_rules"]
-        wait_until(lambda: time.sleep(0.2) or a.standing()["rules"] == newest, "the raise", 30)
+        newest = self.restart(a, None).member_status()["known_cluster_version"]
+        wait_until(lambda: time.sleep(0.2) or a.member_status()["cluster_version"] == newest, "the raise", 30)
         self.assertEqual(rules_after_recovery(), newest)
         self.wait_until_too_old(self.restart(a, 1))
 

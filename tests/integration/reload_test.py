@@ -10,7 +10,7 @@ import threading
 import urllib.request
 
 import harness
-from harness import HOST, PATIENCE, QUORATE, connect, free_port, listens, run, toml, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, listens, run, toml, wait_until
 from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from shards import ShardsTest
@@ -123,7 +123,7 @@ class Alone(harness.Test):
         self.write_file()
         request = urllib.request.Request(f"http://{self.proxy.admin}/api/v1/reload", data=b"",
                                          headers={"Authorization": f"Bearer {self.proxy.token()}"})
-        with urllib.request.urlopen(request, timeout=30 * PATIENCE) as page:
+        with urllib.request.urlopen(request, timeout=30 * TIME_FACTOR) as page:
             return json.load(page)["changes"]
 
     def wait_for_removals(self, count):
@@ -500,7 +500,7 @@ class InCluster(ShardsTest):
         wait_until(lambda: "run quorate pool rule remove first" in first.cli("pool", "remove", "-p", "ledger", "--dry-run").stderr,
                    "the refusal")
 
-    def test_pools_with_followers_come_and_go(self):
+    def test_pools_with_replicas_come_and_go(self):
         shards = {mode: self.shard_servers() for mode in ("all", "async")}
         caches = [self.memcached(), self.memcached()]
         pools = {mode: {"consistency": mode, "backends": [[server.address for server in one[0]]]}
@@ -514,8 +514,8 @@ class InCluster(ShardsTest):
                 for mode, servers in shards.items():
                     self.wait_for_copies(first, servers, mode)
                     wait_until(lambda: self.fill(first, mode, str(turn)) == {b"OK"}, "the pool to serve")
-                    with Resp(servers[0][1].address) as follower:
-                        wait_until(lambda: follower.ask("GET", "k59") == b"%d" % turn, "the copy")
+                    with Resp(servers[0][1].address) as replica:
+                        wait_until(lambda: replica.ask("GET", "k59") == b"%d" % turn, "the copy")
                 self.wait_for_copies(first, [caches], "mc")
                 self.assertEqual(memcached_says(first.pools["mc"]["listen"], b"set k%d 0 0 1\r\nv\r\n" % turn), b"STORED\r\n")
                 wait_until(lambda: memcached_says(caches[1].address, b"get k%d\r\n" % turn) != b"END\r\n", "the copy")

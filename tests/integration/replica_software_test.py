@@ -16,7 +16,7 @@ class ReplicaSoftware(FaultsTest):
         return member.proxy.status()["pools"][0]["failovers"]["newest"]
 
     def assert_is_told(self, member, replica, words):
-        self.wait_for_objection(member, replica, words)
+        self.wait_for_refusal(member, replica, words)
         self.assertIsNone(self.stage(member, replica))
         status = " ".join(member.cli("status").stdout.split())
         self.assertIn("only one copy", status)
@@ -27,7 +27,7 @@ class ReplicaSoftware(FaultsTest):
 
     def assert_is_not_promoted(self, member, primary):
         primary.kill()
-        wait_until(lambda: "no follower has taken the lead" in member.cli("status").stdout, "the incident")
+        wait_until(lambda: "no replica has been promoted" in member.cli("status").stdout, "the incident")
         with Resp(member.proxy.address()) as client:
             self.assertIsInstance(client.ask("HGET", "acct", "balance"), Error)
 
@@ -87,7 +87,7 @@ class ReplicaSoftware(FaultsTest):
         wait_until(lambda: info(replica)["unexpected_error_replies"] == "1", "the skipped command")
         primary.kill()
         member.proxy.thaw()
-        self.wait_for_objection(member, replica, "has skipped replicated commands")
+        self.wait_for_refusal(member, replica, "has skipped replicated commands")
         self.assertIsNone(self.stage(member, replica))
         primary.start()  # with the snapshot of the full resync, which lacks the command, too
         loss, = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")

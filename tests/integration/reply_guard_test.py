@@ -231,7 +231,7 @@ class PlainCommands(Guarded):
                     self.assertEqual([reply for reply in victim.wrong if b"unavailable" not in reply], [])
 
 
-class ReplicatedPools(Guarded, ClusterTest):
+class QuorumPools(Guarded, ClusterTest):
     workers = 1
 
     def test_miscounted_reads_shift_nothing(self):

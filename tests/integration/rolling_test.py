@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import harness
 from counting_load import CountingLoad
-from harness import HOST, PATIENCE, free_port, wait_until
+from harness import HOST, TIME_FACTOR, free_port, wait_until
 from quorum_moves_test import MovesTest
 from resp import Resp
 from upgrades import try_upgrade, upgrade
@@ -17,7 +17,7 @@ from upgrades import try_upgrade, upgrade
 class RollingTest(MovesTest):
     workers = 2
     # No session may end, and no command may time out, only because the machine is busy.
-    TIMES = {**MovesTest.TIMES, "election_timeout": f"{max(1000, int(400 * PATIENCE))}ms"}
+    TIMES = {**MovesTest.TIMES, "election_timeout": f"{max(1000, int(400 * TIME_FACTOR))}ms"}
 
     def owned(self, member):
         return self.replication(member)[0]["owned_slots"]
@@ -30,7 +30,7 @@ class RollingTest(MovesTest):
         wait_until(spread, "every member to own its share of the slots", 40)
 
     def cluster(self, names):
-        members, _ = self.quorum(proxies=names, request_timeout=f"{int(20 * PATIENCE)}s")
+        members, _ = self.quorum(proxies=names, request_timeout=f"{int(20 * TIME_FACTOR)}s")
         self.wait_for_transactions(members)
         self.wait_for_shares(members)
         return members
@@ -78,9 +78,9 @@ class Restarts(RollingTest):
 class Upgrades(RollingTest):
     def upgrade(self, member):
         """Returns the old process, once the new one has the same place in the cluster."""
-        before = member.standing()
+        before = member.member_status()
         old = upgrade(self, member.proxy).old
-        after = member.standing()
+        after = member.member_status()
         self.assertEqual(after["role"], before["role"])
         self.assertTrue(before["role"] == "observer" or after["id"] == before["id"], after)
         return old
@@ -91,7 +91,7 @@ class Upgrades(RollingTest):
         first = self.leader(members)
         load = CountingLoad(self, everybody)
         for member in sorted(everybody, key=lambda one: one is not first):
-            self.assertEqual(self.upgrade(member).wait(60 * PATIENCE), 0)
+            self.assertEqual(self.upgrade(member).wait(60 * TIME_FACTOR), 0)
             load.goes_on()
         self.wait_for_shares(members)
         self.wait_for_voters(members, "abc")
@@ -104,9 +104,9 @@ class Upgrades(RollingTest):
         self.other_pools = {mode: {"consistency": mode, "backends": pair()}
                             for mode in ("async", "all")}
         (member,) = self.cluster("a")
-        wait_until(lambda: all(one["shards"][0]["followers"][0]["stage"] == "counts"
+        wait_until(lambda: all(one["shards"][0]["replicas"][0]["stage"] == "in-sync"
                                for one in member.proxy.status()["pools"] if one["name"] != "p"),
-                   "the followers to count", 40)
+                   "the replicas to be in sync", 40)
         load = CountingLoad(self, [member])
         with Resp(member.proxy.address()) as blocked, Resp(member.proxy.address()) as client:
             blocked.ask("PING")
@@ -118,7 +118,7 @@ class Upgrades(RollingTest):
             self.assertIsNone(oldest.poll())
             self.assertEqual(client.ask("RPUSH", "jobs", "job"), 1)
             self.assertEqual(blocked.read(), [b"jobs", b"job"])
-            self.assertEqual(oldest.wait(60 * PATIENCE), 0)
+            self.assertEqual(oldest.wait(60 * TIME_FACTOR), 0)
             self.assertEqual(blocked.ask("LLEN", "jobs"), 0)
         load.finish()
 
@@ -141,7 +141,7 @@ class Upgrades(RollingTest):
             running = threads.submit(try_upgrade, proxy)
             wait_until(lambda: "log closed" in proxy.log(), "the old process to close its log", 40)
             self.assertEqual(client.ask("INCR", "n"), 2)  # only the new process can own the slot
-            self.assertEqual(member.standing()["role"], "observer")
+            self.assertEqual(member.member_status()["role"], "observer")
             # The old process cannot open the data_dir at first.
             os.rename(member.data_dir, self.path("away"))
             os.symlink("/dev/null", member.data_dir)
@@ -152,7 +152,7 @@ class Upgrades(RollingTest):
             os.symlink(self.path("away"), self.path("link"))
             os.replace(self.path("link"), member.data_dir)
             self.wait_for_shares([member])
-            self.assertEqual(member.standing()["role"], "voter")
+            self.assertEqual(member.member_status()["role"], "voter")
             self.assertEqual(client.ask("INCR", "n"), 3)
 
             del member.pools["never"]

@@ -70,8 +70,8 @@ class Shards(IdentityTest):
         exchange_files(b, c)
         for server in (a, b, c, d):
             server.start()
-        self.wait_for_objection(member, b, f"has the data of {c.address} of pool p")
-        self.wait_for_objection(member, c, f"has the data of {a.address} of pool p")
+        self.wait_for_refusal(member, b, f"has the data of {c.address} of pool p")
+        self.wait_for_refusal(member, c, f"has the data of {a.address} of pool p")
         return member, a, b, c, d
 
     def test_an_adoption_does_not_take_the_size_of_another_shard_for_a_loss(self):
@@ -85,7 +85,7 @@ class Shards(IdentityTest):
         for server in (a, b, c, d):
             server.start()
         for server in (a, c):
-            self.wait_for_objection(member, server, "has the data of")
+            self.wait_for_refusal(member, server, "has the data of")
         time.sleep(1.5)  # for a look at the other shard's sizes
         self.adopt(member)
         self.assert_serves_keys(member)
@@ -123,7 +123,7 @@ class Shards(IdentityTest):
         member, = self.found_with_shards([[d, c], [b, a]], wait=False, busy_timeout="200ms")
         self.wait_for_status(member, "of another cluster", "quorate pool adopt -p p")
         for server in (a, b, c, d):
-            self.wait_for_objection(member, server, "of another cluster")
+            self.wait_for_refusal(member, server, "of another cluster")
         self.assert_never_misses(member)
         self.adopt(member)
         self.assert_serves_keys(member)
@@ -157,7 +157,7 @@ class Shards(IdentityTest):
         c.start()
         d.start()
         member.proxy.thaw()
-        self.wait_for_objection(member, d, f"has the data of {a.address}")
+        self.wait_for_refusal(member, d, f"has the data of {a.address}")
         a.start()
         b.start()
         self.wait_for_status(member, f"lacks the shard's newest data, which is at {d.address}")
@@ -212,11 +212,11 @@ class Shards(IdentityTest):
                     stop(primary)
                 replica.start()
                 member, = self.found_with_shards([[replica, primary]], wait=False)
-                self.wait_for_objection(member, replica, "of another cluster")
+                self.wait_for_refusal(member, replica, "of another cluster")
                 if options:
                     self.assertIn("may have newer keys", member.cli("pool", "adopt", "--yes").stderr)
                     primary.start()
-                self.wait_for_objection(member, primary, "of another cluster")
+                self.wait_for_refusal(member, primary, "of another cluster")
                 self.adopt(member)
                 self.assert_serves_keys(member)
                 self.lose_cluster(member)
@@ -283,9 +283,9 @@ class FirstStart(IdentityTest):
         member, = self.found_with_shards([[empty, full]], wait=False)
         self.through(member, "SET", "job", 1)
         full.start()
-        self.wait_for_objection(member, full, "has other keys")
+        self.wait_for_refusal(member, full, "has other keys")
         self.through(member, "DEL", "job")
-        self.wait_for_objection(member, full, "has 200 keys, and its primary has none")
+        self.wait_for_refusal(member, full, "has 200 keys, and its primary has none")
         self.assertEqual((self.stage(member, empty), keys_at(full)), ("primary", set(KEYS)))
 
     def test_the_advice_to_empty_a_server_has_the_number_of_its_keys(self):
@@ -332,7 +332,7 @@ class Quorum(IdentityTest):
         self.lose_cluster(member)
         member = self.found_quorum(servers)
         for server in servers:
-            self.wait_for_objection(member, server, "of another cluster")
+            self.wait_for_refusal(member, server, "of another cluster")
         self.assert_never_misses(member)
         self.adopt(member)
         self.assert_serves_keys(member)
@@ -347,7 +347,7 @@ class Memcached(IdentityTest):
         self.assertEqual(Cache(self, member.proxy.address()).set(b"k", b"v"), [b"STORED"])
         self.lose_cluster(member)
         member, = self.found_with_shards([[servers[2], servers[0]]], "async", wait=False, protocol="memcached")
-        self.wait_for_objection(member, servers[0], "of another cluster")
+        self.wait_for_refusal(member, servers[0], "of another cluster")
         time.sleep(4)  # a new replica is flushed after 3 s
         self.assertEqual(Cache(self, servers[0].address).get([b"k"]), {b"k": b"v"})
         self.assertIsNone(self.stage(member, servers[0]))

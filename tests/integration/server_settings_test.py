@@ -25,7 +25,7 @@ class SettingsTest(FaultsTest):
     def servers(self, mode, options):
         return [self.shard_server(*options) for _ in range({"none": 1, "quorum": 3}.get(mode, 2))]
 
-    def wait_until_whole(self, member, mode, servers):
+    def wait_until_healthy(self, member, mode, servers):
         def is_whole():
             self.readmit(member, servers)
             if mode in SHARDS:
@@ -49,11 +49,11 @@ class SettingsTest(FaultsTest):
         for n in range(KEYS):
             self.through(member, "SET", f"k{n}", n)
         for server in servers[:2] if mode != "none" else ():
-            self.wait_until_whole(member, mode, servers)
+            self.wait_until_healthy(member, mode, servers)
             server.kill()
             self.through(member, "INCR", "k0")
             restart_empty(server)
-        self.wait_until_whole(member, mode, servers)
+        self.wait_until_healthy(member, mode, servers)
         self.assertEqual([self.through(member, "GET", f"k{n}") for n in range(1, KEYS)],
                          [b"%d" % n for n in range(1, KEYS)])
         self.assertEqual(len(self.through(member, "KEYS", "*")), KEYS)
@@ -90,7 +90,7 @@ class Lines(SettingsTest):
         ask(servers[0], "EVAL", "for i = 1, 30000 do redis.call('SET', 'stale' .. i, i) end", 0)
         servers[0].kill()
         servers[0].start()
-        self.wait_until_whole(member, "quorum", servers)
+        self.wait_until_healthy(member, "quorum", servers)
         self.assertEqual((ask(servers[0], "KEYS", "stale*"), ask(servers[0], "GET", "k")), ([], b"v"))
 
     def test_min_replicas_to_write(self):
@@ -145,7 +145,7 @@ class Differences(SettingsTest):
         self.wait_until_follows(member, servers[1], servers[2])
         wait_until(lambda: "replica-priority 0" in member.cli("status").stdout, "a warning")
         servers[2].kill()
-        wait_until(lambda: "no follower has taken the lead" in member.cli("status").stdout, "the incident")
+        wait_until(lambda: "no replica has been promoted" in member.cli("status").stdout, "the incident")
         self.assertEqual(info(servers[1])["role"], "slave")
         ask(servers[1], "CONFIG", "SET", "replica-priority", 100)
         self.assertEqual(self.through(member, "GET", "k7"), b"7")

@@ -1,7 +1,7 @@
 """Helpers for tests of joining and failing over: a client that counts what was acknowledged, and
 ways to look at servers and to break them.
 
-On a slow machine a follower can be dropped and join again at any time. So a test waits for the
+On a slow machine a replica can be dropped and join again at any time. So a test waits for the
 copies directly before each fault, and checks the data, not the steps.
 """
 
@@ -136,11 +136,11 @@ class FaultsTest(ShardsTest):
                          [b"%d" % n for n in range(count)])
 
     def stage(self, member, server):
-        """Returns "primary", the stage of a follower, or None."""
+        """Returns "primary", the stage of a replica, or None."""
         for shard in self.shards(member):
             if shard["primary"] == server.address:
                 return "primary"
-            for one in shard["followers"]:
+            for one in shard["replicas"]:
                 if one["address"] == server.address:
                     return one["stage"]
         return None
@@ -149,26 +149,26 @@ class FaultsTest(ShardsTest):
         wait_until(lambda: self.stage(member, server) in stages,
                    f"{server.address} to be one of {stages}", 40)
 
-    def wait_until_follows(self, member, follower, primary):
-        """Waits until the map and the server agree that `follower` has a copy of `primary`."""
+    def wait_until_follows(self, member, replica, primary):
+        """Waits until the map and the server agree that `replica` has a copy of `primary`."""
         def follows():
-            seen = info(follower)
+            seen = info(replica)
             return (seen.get("master_link_status") == "up"
                     and seen["master_replid"] == info(primary)["master_replid"]
-                    and self.stage(member, follower) == "counts"
+                    and self.stage(member, replica) == "in-sync"
                     and self.stage(member, primary) == "primary")
-        wait_until(follows, f"{follower.address} to follow {primary.address}", 40)
+        wait_until(follows, f"{replica.address} to follow {primary.address}", 40)
 
-    def objection(self, member, server):
-        return next((one.get("objection", "") for pool in member.proxy.status()["pools"]
+    def refusal(self, member, server):
+        return next((one.get("refusal", "") for pool in member.proxy.status()["pools"]
                      for one in pool["backends"] if one["address"] == server.address), "")
 
-    def wait_for_objection(self, member, server, words):
-        wait_until(lambda: words in self.objection(member, server), f"an objection with {words!r}")
+    def wait_for_refusal(self, member, server, words):
+        wait_until(lambda: words in self.refusal(member, server), f"a refusal with {words!r}")
 
     def found_with_links(self, servers, **pool):
         """Returns (member, links) for one shard whose servers reach each other through `links`.
-        links.cut_both("", address) cuts the followers off from the server at that address."""
+        links.cut_both("", address) cuts the replicas off from the server at that address."""
         links = Links()
         self.addCleanup(links.close)
         backends = [[{"address": one.address, "replicate_from": links.front(one.address, one.address, {})}

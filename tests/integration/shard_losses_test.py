@@ -1,7 +1,7 @@
 """What a failover has lost is estimated, counted and kept; status, metrics and log know shards.
 
-A follower that lags is dropped within a second, and then nothing fails over. So these tests cut the
-members off from each other while the follower lags: without a leader, nobody is dropped.
+A replica that lags is dropped within a second, and then nothing fails over. So these tests cut the
+members off from each other while the replica lags: without a leader, nobody is dropped.
 """
 
 import json
@@ -38,12 +38,12 @@ class LossesTest(FaultsTest):
         return wait_until(newest, f"a failover that is {' or '.join(stages)}", 40)
 
     def found_pair(self, options=(), program="redis-server", **pool):
-        """Sets `members`, and `primary` and `follower` of their one shard."""
+        """Sets `members`, and `primary` and `replica` of their one shard."""
         self.peers, self.streams = Links(), Links()
         self.addCleanup(self.peers.close)
         self.addCleanup(self.streams.close)
         servers, = self.shard_servers(options=options, program=program)
-        self.primary, self.follower = servers
+        self.primary, self.replica = servers
         backends = [[{"address": one.address,
                       "replicate_from": self.streams.front(one.address, one.address, {})}
                      for one in servers]]
@@ -51,16 +51,16 @@ class LossesTest(FaultsTest):
                                           "busy_timeout": "1s", **pool}, self.peers)
 
     def stop_shipping(self):
-        """Returns a client of a proxy. The follower counts, but gets no more writes."""
+        """Returns a client of a proxy. The replica is in sync, but gets no more writes."""
         def is_ready():
             self.peers.heal()
             for member in self.members:
-                self.wait_for_copies(member, [[self.primary, self.follower]])
+                self.wait_for_copies(member, [[self.primary, self.replica]])
             for name in "abc":
                 self.peers.isolate(name, set("abc") - {name})
-            wait_until(lambda: not any(one.standing()["leads"] for one in self.members), "no leader")
-            return all(self.stage(one, self.follower) == "counts" for one in self.members)
-        wait_until(is_ready, "a follower that counts in a cluster without a leader", 60)
+            wait_until(lambda: not any(one.member_status()["is_leader"] for one in self.members), "no leader")
+            return all(self.stage(one, self.replica) == "in-sync" for one in self.members)
+        wait_until(is_ready, "a replica that is in sync in a cluster without a leader", 60)
         self.wait_until_shipped()
         self.streams.cut_both("", self.primary.address)
         client = Resp(self.members[0].proxy.address())
@@ -69,20 +69,20 @@ class LossesTest(FaultsTest):
 
     def wait_until_shipped(self):
         written = int(info(self.primary)["master_repl_offset"])
-        wait_until(lambda: int(info(self.follower)["slave_repl_offset"]) >= written, "the stream")
+        wait_until(lambda: int(info(self.replica)["slave_repl_offset"]) >= written, "the stream")
 
     def add(self, client, numbers):
         self.assertEqual(client.ask_all([("SADD", "added", one) for one in numbers]),
                          [1] * len(numbers))
 
     def wait_for_lag(self, least):
-        """Returns the follower's entry of the last member, once each member has seen this lag for more
+        """Returns the replica's entry of the last member, once each member has seen this lag for more
         than half a second. An estimate assumes that the writes of the last half second have gone on."""
-        def follower(member, after_ms):
-            one, = self.shards(member)[0]["followers"]
+        def replica(member, after_ms):
+            one, = self.shards(member)[0]["replicas"]
             return one if one.get("lag_bytes", 0) >= least and one["lag_ms"] > after_ms else None
-        first = [wait_until(lambda: follower(member, -1), "the lag") for member in self.members]
-        return [wait_until(lambda: follower(member, seen["lag_ms"] + 500), "a later look")
+        first = [wait_until(lambda: replica(member, -1), "the lag") for member in self.members]
+        return [wait_until(lambda: replica(member, seen["lag_ms"] + 500), "a later look")
                 for member, seen in zip(self.members, first)][-1]
 
     def fail_over(self, fault):
@@ -106,7 +106,7 @@ class LossesTest(FaultsTest):
 class ReadBack(LossesTest):
     def lose_and_replay(self, program):
         self.found_pair(program=program)
-        self.wait_for_copies(self.members[0], [[self.primary, self.follower]])
+        self.wait_for_copies(self.members[0], [[self.primary, self.replica]])
         self.through(self.members[0], "SADD", "added", *range(100))
         client = self.stop_shipping()
         self.add(client, range(100, 300))
@@ -114,7 +114,7 @@ class ReadBack(LossesTest):
                         ("SADD", "added", 300), ("SADD", "added", 301), ("EXEC",)])
         self.assertEqual(client.ask("EVAL", "return redis.call('SADD', KEYS[1], 302)", 1, "added"), 1)
         self.fail_over(self.primary.freeze)
-        self.assertEqual(members_of(self.follower), set(range(100)))
+        self.assertEqual(members_of(self.replica), set(range(100)))
 
         self.primary.thaw()
         loss = self.failover(self.members[0], "counted", "estimated")
@@ -124,8 +124,8 @@ class ReadBack(LossesTest):
         self.replay(loss, empty.port)
         self.assertEqual(members_of(empty), set(range(100, 303)))
         self.assertEqual(ask(empty, "DBSIZE"), 1)
-        self.replay(loss, self.follower.port)
-        self.wait_until_follows(self.members[0], self.primary, self.follower)
+        self.replay(loss, self.replica.port)
+        self.wait_until_follows(self.members[0], self.primary, self.replica)
         wait_until(lambda: members_of(self.primary) == set(range(303)), "the replayed writes")
         wait_until(lambda: setting(self.primary, "min-replicas-to-write") == "0", "writes again")
         return loss
@@ -214,12 +214,12 @@ class ReadBack(LossesTest):
 
 
 class Estimates(LossesTest):
-    def test_a_killed_primary_has_lost_about_what_the_follower_lacked(self):
+    def test_a_killed_primary_has_lost_about_what_the_replica_lacked(self):
         self.found_pair()
         self.add(self.stop_shipping(), range(1000, 2000))
         size = 1000 * len(encode("SADD", "added", 1000))
         self.assertLess(self.wait_for_lag(size)["lag_bytes"], size * 1.1)
-        self.assertGreaterEqual(self.members[1].proxy.metric("quorate_follower_lag_bytes"), size)
+        self.assertGreaterEqual(self.members[1].proxy.metric("quorate_replica_lag_bytes"), size)
         loss = self.fail_over(self.primary.kill)
         self.assertRegex(loss["lost"], r"^about \d+ writes \(\d+ bytes\)")
         self.assertAlmostEqual(loss["writes"], 1000, delta=100)
@@ -242,7 +242,7 @@ class Estimates(LossesTest):
         loss = self.failover(self.members[0], "counted", "estimated")
         self.assertRegex(loss["lost"], "^about .* backlog is too small")
         self.assertAlmostEqual(loss["writes"], 500, delta=100)
-        self.wait_until_follows(self.members[0], self.primary, self.follower)
+        self.wait_until_follows(self.members[0], self.primary, self.replica)
 
     def test_a_lone_primary_that_restarts_has_lost_its_keys(self):
         (server,), = shards = self.shard_servers(copies=1)
@@ -261,15 +261,15 @@ class Estimates(LossesTest):
 
 class Watching(LossesTest):
     def test_every_page_tells_of_one_copy_and_all_loses_no_acknowledged_write(self):
-        (primary, follower), = shards = self.shard_servers()
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "all")
         proxy = member.proxy
 
         def replicas():
             return self.ok(member.cli("pool", "list")).split("\t")[3]
         wait_until(lambda: replicas() == "2", "two copies")
-        wait_until(lambda: any(one.get("role") == "counts" and "lag_ms" in one for one in json.loads(
-            self.ok(member.cli("backend", "list", "-o", "json")))), "a follower with its lag")
+        wait_until(lambda: any(one.get("role") == "in-sync" and "lag_ms" in one for one in json.loads(
+            self.ok(member.cli("backend", "list", "-o", "json")))), "a replica with its lag")
         wait_until(lambda: "[+]pool p: 1 of 1 shards have a second copy"
                    in member.get("/readyz?verbose")[1], "readiness")
         if shutil.which("promtool"):
@@ -279,16 +279,16 @@ class Watching(LossesTest):
         self.wait_for_copies(member, shards)
         primary.kill()
         self.assertEqual(self.failover(member, "harmless")["lost"], "no acknowledged write")
-        warning = f"has only one copy, on {follower.address}"
+        warning = f"has only one copy, on {replica.address}"
         for command in (["backend", "list"], ["pool", "list"]):
             self.assertIn(warning, member.cli(*command).stderr)
         self.assertRegex(member.cli("status").stdout,
-                         rf"(?s)only one copy\n.*takeover +{primary.address} +{follower.address}")
+                         rf"(?s)only one copy\n.*takeover +{primary.address} +{replica.address}")
         self.assertEqual(replicas(), "1")
         code, ready = member.get("/readyz?verbose")
         self.assertEqual((code, warning in ready), (200, True))
         self.assertEqual(proxy.metric("quorate_shard_only_one_copy", pool="p"), 1)
-        self.assertEqual(proxy.metric("quorate_shard_role", backend=follower.address, role="primary"), 1)
+        self.assertEqual(proxy.metric("quorate_shard_role", backend=replica.address, role="primary"), 1)
         with Resp(proxy.address()) as client:
             wait_until(lambda: pairs(client.ask("QUORATE", "STATUS"))["failovers"] == 1, "the facts")
             status = pairs(client.ask("QUORATE", "STATUS"))
@@ -296,7 +296,7 @@ class Watching(LossesTest):
         self.assertIn(warning.encode(), status["warnings"][0])
 
         def lines():
-            return len(proxy.events("only one copy")) - len(proxy.events("second copy counts"))
+            return len(proxy.events("only one copy")) - len(proxy.events("second copy in sync"))
         wait_until(lambda: lines() == 1 and len(proxy.events("failover")) == 1, "the log")
         primary.start()
         wait_until(lambda: lines() == 0, "the second copy in the log", 40)
@@ -309,27 +309,27 @@ class Watching(LossesTest):
         self.assertEqual(member.proxy.events("failover"), [])
 
     def test_a_memcached_pool_shows_its_failover_and_why_a_server_cannot_follow(self):
-        primary, follower = servers = [self.memcached(), self.memcached()]
+        primary, replica = servers = [self.memcached(), self.memcached()]
         member, = self.found_with_shards([servers], "async", protocol="memcached")
         primary.kill()
         self.assertIn("are misses", self.failover(member, "harmless")["lost"])
-        self.assertIn(f"has only one copy, on {follower.address}", member.cli("backend", "list").stderr)
+        self.assertIn(f"has only one copy, on {replica.address}", member.cli("backend", "list").stderr)
         self.assertEqual(member.proxy.metric("quorate_shard_only_one_copy"), 1)
-        wait_until(lambda: self.objection(member, primary), "the reason")
+        wait_until(lambda: self.refusal(member, primary), "the reason")
 
     def test_an_observer_shows_why_a_server_is_not_admitted_and_then_its_lag(self):
-        (primary, follower), = shards = self.shard_servers()
+        (primary, replica), = shards = self.shard_servers()
         ask(primary, "SET", "k", "v")
-        ask(follower, "SET", "precious", 1)
+        ask(replica, "SET", "precious", 1)
         member, = self.found_with_shards(shards, "async", wait=False)
         pool = {key: value for key, value in member.pools["p"].items() if key != "listen"}
         observer = self.join("o", [member], pool, role="observer")
-        self.wait_for_objection(observer, follower, "keys")
-        self.assertEqual(observer.proxy.metric("quorate_shard_obstacle", backend=follower.address), 1)
+        self.wait_for_refusal(observer, replica, "keys")
+        self.assertEqual(observer.proxy.metric("quorate_shard_join_refused", backend=replica.address), 1)
         wait_until(lambda: observer.proxy.events("server cannot follow"), "the reason in the log")
-        ask(follower, "FLUSHALL")
-        wait_until(lambda: self.objection(observer, follower) == "" and any(
-            "lag_bytes" in one for one in self.shards(observer)[0]["followers"]), "the lag", 40)
+        ask(replica, "FLUSHALL")
+        wait_until(lambda: self.refusal(observer, replica) == "" and any(
+            "lag_bytes" in one for one in self.shards(observer)[0]["replicas"]), "the lag", 40)
 
 
 if __name__ == "__main__":

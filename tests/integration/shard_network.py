@@ -73,7 +73,7 @@ class Fronted:
 class NetworkTest(ShardsTest):
     def found_behind_links(self, count, copies=2, options=(), **pool):
         """Sets `links`, `groups` (the servers of each of `count` shards), `servers` and `members`.
-        All followers count on return."""
+        All replicas count on return."""
         self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
         sys.setswitchinterval(0.0002)  # a busy thread of the test must not delay the relay
         self.links = Links()
@@ -84,7 +84,7 @@ class NetworkTest(ShardsTest):
         self.servers = [server for servers in self.groups for server in servers]
         backends = [[server.address for server in servers] for servers in self.groups]
         self.members = self.found("abc", {"backends": backends, **pool}, self.links)
-        self.wait_until_whole()
+        self.wait_until_healthy()
 
     def name_of_dialer(self, accepted):
         inode = inode_of_dialer(accepted)
@@ -106,7 +106,7 @@ class NetworkTest(ShardsTest):
             os.remove(os.path.join(server.folder, file))
         server.start()
 
-    def wait_until_whole(self):
+    def wait_until_healthy(self):
         """Waits until every member knows that every server leads or counts, and the servers agree."""
         wanted = {server.address for server in self.servers}
 
@@ -116,7 +116,7 @@ class NetworkTest(ShardsTest):
             return (all(self.counting(member) >= wanted for member in self.members)
                     and all(self.are_linked(servers) for servers in self.groups))
         try:
-            wait_until(whole, "every follower to count", 90)
+            wait_until(whole, "every replica to be in sync", 90)
         except AssertionError as error:
             raise AssertionError(f"{error}\n" + "\n".join(
                 f"{one.name}: {self.shards(one)}\n{one.proxy.log()[-3000:]}"

@@ -73,18 +73,18 @@ class ShardedByClients(ClusterTest):
             self.finds_all_keys(member.proxy)
 
     def test_a_cluster_with_an_older_member_adopts_it_only_after_the_upgrade(self):
-        members = self.found("abc", self.pool(WEIGHTED), max_rules=1)
+        members = self.found("abc", self.pool(WEIGHTED), max_cluster_version=1)
         first = members[0]
         first.pools["new"] = {**self.pool(CONSISTENT), "listen": f"{HOST}:{free_port()}"}
         for member in members:
             member.end()
-            member.cluster["max_rules"] = None
+            member.cluster["max_cluster_version"] = None
             member.write_config()
             member.start()
             if member is first:
                 wait_until(lambda: re.search("pool new: .* rules 2", first.proxy.log()), "the refusal")
                 self.assertFalse(first.epoch("new"))
-        wait_until(lambda: first.cli("member", "raise-rules", "--yes").returncode == 0, "the raise")
+        wait_until(lambda: first.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
         wait_until(lambda: first.epoch("new"), "the pool")
         first.proxy.wait_until_ready()
         self.store_by_pylibmc({"ketama": True})

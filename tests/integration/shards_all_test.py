@@ -1,4 +1,4 @@
-"""Under consistency "all", no reply leaves before the followers have what it tells."""
+"""Under consistency "all", no reply leaves before the replicas have what it tells."""
 
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -27,7 +27,7 @@ class AllTest(ShardsTest):
 
 
 class WithoutTheGroup(AllTest):
-    """The clients use an observer, and the only voter is frozen. So nobody drops a follower."""
+    """The clients use an observer, and the only voter is frozen. So nobody drops a replica."""
 
     def start(self, count=1, database=0, **pool):
         self.groups = self.shard_servers(count)
@@ -40,7 +40,7 @@ class WithoutTheGroup(AllTest):
         self.addCleanup(self.voter.proxy.thaw)
         self.wait_for_copies(self.observer, self.groups)
 
-    def freeze_followers(self):
+    def freeze_replicas(self):
         wanted = {server.address for servers in self.groups for server in servers}
 
         def all_count_for_good():
@@ -48,15 +48,15 @@ class WithoutTheGroup(AllTest):
             self.wait_for_copies(self.observer, self.groups)
             self.voter.proxy.freeze()
             return self.counting(self.observer) >= wanted
-        wait_until(all_count_for_good, "a frozen group whose followers count")
-        self.followers = [server for servers in self.groups for server in servers
+        wait_until(all_count_for_good, "a frozen group whose replicas count")
+        self.replicas = [server for servers in self.groups for server in servers
                           if server is not self.primary_of(self.observer, servers)]
-        for follower in self.followers:
-            follower.freeze()
+        for replica in self.replicas:
+            replica.freeze()
 
-    def thaw_followers(self):
-        for follower in self.followers:
-            follower.thaw()
+    def thaw_replicas(self):
+        for replica in self.replicas:
+            replica.thaw()
 
     def held(self, client, *commands):
         """Returns the future of the last reply to `commands`, once one more reply waits."""
@@ -66,7 +66,7 @@ class WithoutTheGroup(AllTest):
                    f"the reply to {commands[-1][0]} to wait")
         return future
 
-    def test_every_kind_of_reply_waits_for_the_followers(self):
+    def test_every_kind_of_reply_waits_for_the_replicas(self):
         self.start(2)
         keys = [f"k{number}" for number in range(40)]  # some are on each shard
         setup = self.client(self.observer)
@@ -78,7 +78,7 @@ class WithoutTheGroup(AllTest):
         self.assertEqual(in_database.ask("SELECT", 3), b"OK")
         tracking.ask("HELLO", 3)
         self.assertEqual(tracking.ask("CLIENT", "TRACKING", "ON"), b"OK")
-        self.freeze_followers()
+        self.freeze_replicas()
 
         kinds = [
             (b"OK", ("SET", "a", "1")),
@@ -113,37 +113,37 @@ class WithoutTheGroup(AllTest):
         self.assertEqual([name for _, name, future in waiting if future.done()], [])
         self.assertFalse(scan.done())
 
-        self.thaw_followers()
+        self.thaw_replicas()
         for expected, name, future in waiting:
             self.assertTrue(future.result() == expected, f"{name}: {future.result()!r:.200}")
         self.assertIsInstance(scan.result(), list)
         self.assertEqual(self.observer.proxy.metric(WAITING), 0)
-        self.assertGreater(self.observer.proxy.metric("quorate_backend_echo_rounds_total"), 0)
+        self.assertGreater(self.observer.proxy.metric("quorate_backend_ack_rounds_total"), 0)
 
-        for follower in self.followers:
-            follower.freeze()
+        for replica in self.replicas:
+            replica.freeze()
         flush = self.held(setup, ("FLUSHALL",))
         self.assertFalse(flush.done())
-        self.thaw_followers()
+        self.thaw_replicas()
         self.assertEqual(flush.result(), b"OK")
 
     def test_early_reads_do_not_wait_and_a_pool_may_have_its_own_database(self):
         self.start(reads="early", database=2, connections=3)
-        self.freeze_followers()
+        self.freeze_replicas()
         writes = [self.held(self.client(self.observer), ("SET", f"k{number}", number))
                   for number in range(4)]
         self.assertEqual(self.client(self.observer).ask("GET", "k3"), b"3")
         self.assertFalse(any(write.done() for write in writes))
-        self.thaw_followers()
+        self.thaw_replicas()
         self.assertEqual([write.result() for write in writes], [b"OK"] * 4)
-        with Resp(self.followers[0].address) as follower:
-            self.assertEqual(follower.ask_all([("SELECT", 2), ("DBSIZE",)]), [b"OK", 4])
+        with Resp(self.replicas[0].address) as replica:
+            self.assertEqual(replica.ask_all([("SELECT", 2), ("DBSIZE",)]), [b"OK", 4])
 
     def test_nobody_sees_a_write_that_the_failover_takes_back(self):
         self.start()
         primary, _ = self.groups[0]
         self.assertEqual(self.client(self.observer).ask("SET", "a", "old"), b"OK")
-        self.freeze_followers()
+        self.freeze_replicas()
         with Resp(primary.address) as direct:
             self.assertEqual(direct.ask("CLIENT", "KILL", "TYPE", "replica"), 1)
         write = self.held(self.client(self.observer), ("SET", "a", "new"))
@@ -151,15 +151,15 @@ class WithoutTheGroup(AllTest):
         reads = [self.held(self.client(self.observer), *commands)
                  for commands in ([("GET", "a")], [("GET", "a"), ("GET", "a")])]
         primary.kill()
-        self.thaw_followers()
+        self.thaw_replicas()
         self.voter.proxy.thaw()
         self.assertRegex(write.result(), b"^INDETERMINATE")
         self.assertRegex(transaction.result(), b"^INDETERMINATE")
         self.assertEqual([read.result() for read in reads], [b"old", b"old"])
 
     def test_a_wait_has_a_deadline(self):
-        self.start(request_timeout=f"{int(500 * harness.PATIENCE)}ms")
-        self.freeze_followers()
+        self.start(request_timeout=f"{int(500 * harness.TIME_FACTOR)}ms")
+        self.freeze_replicas()
         write, read = self.client(self.observer).ask_all([("SET", "a", "1"), ("GET", "a")])
         self.assertRegex(write, b"^INDETERMINATE")
         self.assertRegex(read, b"^ERR backend")
@@ -174,7 +174,7 @@ class WithoutTheGroup(AllTest):
         readers = [self.client(self.observer) for _ in range(count)]
         for reader in readers:
             reader.ask_all([("GET", "none")] * 50)  # a pipeline with small replies opens the window
-        self.freeze_followers()
+        self.freeze_replicas()
         reads = [self.held(reader, *[("GET", "a")] * 16) for reader in readers]
         wait_until(lambda: self.observer.proxy.metric(WAITING) == 16 * count, "a full queue")
         late = self.client(self.observer)
@@ -183,7 +183,7 @@ class WithoutTheGroup(AllTest):
         with Resp(self.primary_of(self.observer, self.groups[0]).address) as primary:
             self.assertEqual(self.observer.proxy.metric(WAITING), 16 * count)
             self.assertIsNone(primary.ask("GET", "late"))
-        self.thaw_followers()
+        self.thaw_replicas()
         self.assertEqual(late.read(), b"OK")
         self.assertTrue(all(read.result() == value for read in reads))
 
@@ -191,15 +191,15 @@ class WithoutTheGroup(AllTest):
 class WithTheGroup(AllTest):
     workers = 2
 
-    def test_a_frozen_follower_holds_the_replies_until_it_is_dropped(self):
+    def test_a_frozen_replica_holds_the_replies_until_it_is_dropped(self):
         (servers,) = self.shard_servers()
         (member,) = self.found_with_shards([servers], busy_timeout="60s")
         client = self.client(member)
         self.assertEqual(client.ask("SET", "a", "1"), b"OK")
-        wait_until(lambda: client.ask("WAIT", 1, 100) == 1, "WAIT to count the follower")
+        wait_until(lambda: client.ask("WAIT", 1, 100) == 1, "WAIT to count the replica")
         servers[1].freeze()
         self.assertEqual(client.ask("SET", "a", "2"), b"OK")
-        stages = [follower["stage"] for follower in self.shards(member)[0]["followers"]]
+        stages = [replica["stage"] for replica in self.shards(member)[0]["replicas"]]
         self.assertIn(stages, ([], ["joining"]))
 
     def test_the_replies_of_a_long_pipeline_leave_before_its_last_reply_has_come(self):
@@ -217,7 +217,7 @@ class WithTheGroup(AllTest):
                      "redis.call('DEL', '~q:view') redis.call('LPUSH', '~q:view', 1)"):
             self.assertEqual(client.ask("EVAL", harm + " return 1", 0), 1)
 
-    def test_clients_see_no_echoes(self):
+    def test_clients_see_no_acks(self):
         (member,) = self.found_with_shards(self.shard_servers(), users="user default on nopass ~* &* +@all")
         client, subscriber, monitor = (self.client(member) for _ in range(3))
         self.assertEqual(subscriber.ask("PSUBSCRIBE", "*"), [b"psubscribe", b"*", 1])
@@ -233,7 +233,7 @@ class WithTheGroup(AllTest):
             if b'"news"' in line:
                 break
 
-    def test_the_promise_changes_under_load_without_an_error(self):
+    def test_the_consistency_changes_under_load_without_an_error(self):
         (member,) = self.found_with_shards(self.shard_servers(), "async", busy_timeout="60s")
         client = self.client(member)
         stop = threading.Event()
@@ -246,13 +246,13 @@ class WithTheGroup(AllTest):
                 self.assertEqual(replies, [done[0] + 1, b"OK", b"QUEUED", [done[0] + 2]])
                 done[0] += 2
         loading = self.in_background(load)
-        for promise in ("all", "async", "all", "none"):
-            self.ok(member.cli("pool", "set", "--consistency", promise, "--yes"))
+        for consistency in ("all", "async", "all", "none"):
+            self.ok(member.cli("pool", "set", "--consistency", consistency, "--yes"))
             wanted = done[0] + 40
             wait_until(lambda: loading.done() or done[0] >= wanted, "more commands")
         stop.set()
         loading.result()
-        self.assertGreater(member.proxy.metric("quorate_backend_echo_rounds_total"), 0)
+        self.assertGreater(member.proxy.metric("quorate_backend_ack_rounds_total"), 0)
 
     def test_histories_through_three_proxies_are_linearizable_while_primaries_are_killed(self):
         (servers,) = self.shard_servers(copies=3)
@@ -293,7 +293,7 @@ class WithTheGroup(AllTest):
         wait_until(lambda: len(acknowledged) >= 2000, "some writes")
         self.wait_for_copies(member, [servers])
         servers[0].kill()
-        wait_until(lambda: self.shards(member)[0]["primary"] == servers[1].address, "the follower to lead")
+        wait_until(lambda: self.shards(member)[0]["primary"] == servers[1].address, "the replica to lead")
         wanted = len(acknowledged) + 500
         wait_until(lambda: len(acknowledged) >= wanted, "more writes")
         stop.set()

@@ -7,7 +7,7 @@ from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, restart_em
 
 
 class Failing(FaultsTest):
-    def test_the_follower_leads_when_the_primary_is_killed_and_the_old_primary_follows(self):
+    def test_the_replica_leads_when_the_primary_is_killed_and_the_old_primary_follows(self):
         (first, second), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         adder = self.adder(member)
@@ -22,17 +22,17 @@ class Failing(FaultsTest):
         self.wait_until_follows(member, second, first)
         self.assert_nothing_lost(member, adder)
 
-    def test_writes_go_on_when_the_follower_is_killed_and_it_is_filled_again(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_writes_go_on_when_the_replica_is_killed_and_it_is_filled_again(self):
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         adder = self.adder(member)
-        follower.kill()
+        replica.kill()
         adder.goes_on()
-        self.assertIsNone(self.stage(member, follower))
+        self.assertIsNone(self.stage(member, replica))
         self.fill(member)
-        follower.start()
-        self.wait_until_follows(member, follower, primary)
-        self.assert_filled(follower)
+        replica.start()
+        self.wait_until_follows(member, replica, primary)
+        self.assert_filled(replica)
         self.assert_nothing_lost(member, adder)
 
     def test_a_frozen_primary_is_replaced_and_follows_when_it_thaws(self):
@@ -47,28 +47,28 @@ class Failing(FaultsTest):
         self.wait_until_follows(member, old, new)
         self.assert_nothing_lost(member, adder)
 
-    def test_a_frozen_follower_is_dropped_and_joins_when_it_thaws(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_a_frozen_replica_is_dropped_and_joins_when_it_thaws(self):
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
-        follower.freeze()
+        replica.freeze()
         self.fill(member)
-        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
-        follower.thaw()
-        self.wait_until_follows(member, follower, primary)
-        self.assert_filled(follower)
+        self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
+        replica.thaw()
+        self.wait_until_follows(member, replica, primary)
+        self.assert_filled(replica)
 
-    def test_a_follower_that_is_cut_off_from_its_primary_is_dropped_until_the_link_heals(self):
-        (primary, follower), = self.shard_servers()
-        member, links = self.found_with_links([primary, follower])
-        self.assertNotEqual(int(info(follower)["master_port"]), primary.port)
+    def test_a_replica_that_is_cut_off_from_its_primary_is_dropped_until_the_link_heals(self):
+        (primary, replica), = self.shard_servers()
+        member, links = self.found_with_links([primary, replica])
+        self.assertNotEqual(int(info(replica)["master_port"]), primary.port)
         links.cut_both("", primary.address)
         self.fill(member)
-        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
+        self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
         links.heal()
-        self.wait_until_follows(member, follower, primary)
-        self.assert_filled(follower)
+        self.wait_until_follows(member, replica, primary)
+        self.assert_filled(replica)
 
-    def test_two_followers_survive_two_primaries(self):
+    def test_two_replicas_survive_two_primaries(self):
         servers, = shards = self.shard_servers(copies=3)
         member, = self.found_with_shards(shards)
         adder = self.adder(member)
@@ -100,28 +100,28 @@ class Failing(FaultsTest):
         for adder in adders:
             self.assert_nothing_lost(other, adder)
 
-    def test_bounded_loss_stops_a_primary_that_has_no_follower_and_no_group(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_bounded_loss_stops_a_primary_that_has_no_replica_and_no_group(self):
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "async", bounded_loss=True)
         wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound")
         self.assertEqual(setting(primary, "min-replicas-max-lag"), "3")
         member.proxy.freeze()
-        follower.kill()
+        replica.kill()
         wait_until(lambda: ask(primary, "SET", "k", "v").startswith(b"NOREPLICAS"), "writes to stop")
         member.proxy.thaw()
         self.fill(member)
-        follower.start()
-        self.wait_until_follows(member, follower, primary)
+        replica.start()
+        self.wait_until_follows(member, replica, primary)
         wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound again")
         primary.kill()
-        self.wait_for_stage(member, follower, "primary")
+        self.wait_for_stage(member, replica, "primary")
         self.through(member, "SET", "k", "v")
-        self.assert_filled(follower)
+        self.assert_filled(replica)
 
 
 class Restarting(FaultsTest):
-    def test_a_primary_that_comes_back_empty_never_empties_its_follower(self):
-        """A primary that comes back empty never empties its follower, even after CONFIG REWRITE."""
+    def test_a_primary_that_comes_back_empty_never_empties_its_replica(self):
+        """A primary that comes back empty never empties its replica, even after CONFIG REWRITE."""
         servers = [self.server_with_file() for _ in range(2)]
         old, new = servers
         member, = self.found_with_shards([servers])
@@ -129,9 +129,9 @@ class Restarting(FaultsTest):
         self.wait_until_follows(member, new, old)
         for one in servers:
             self.assertEqual(ask(one, "CONFIG", "REWRITE"), b"OK")
-        member.proxy.freeze()  # nobody protects the follower now
+        member.proxy.freeze()  # nobody protects the replica now
         restart_empty(old)
-        wait_until(lambda: ask(old, "ACL", "LOG"), "the follower to be refused")
+        wait_until(lambda: ask(old, "ACL", "LOG"), "the replica to be refused")
         self.assert_filled(new)
         member.proxy.thaw()
         self.wait_until_follows(member, old, new)
@@ -152,15 +152,15 @@ class Restarting(FaultsTest):
         self.wait_until_follows(member, old, new)
         self.assertEqual(ask(old, "GET", "k"), b"new")
 
-    def test_a_follower_that_restarts_with_its_rewritten_file_joins_again(self):
-        primary, follower = servers = [self.server_with_file() for _ in range(2)]
+    def test_a_replica_that_restarts_with_its_rewritten_file_joins_again(self):
+        primary, replica = servers = [self.server_with_file() for _ in range(2)]
         member, = self.found_with_shards([servers])
-        self.assertEqual(ask(follower, "CONFIG", "REWRITE"), b"OK")
-        follower.kill()
+        self.assertEqual(ask(replica, "CONFIG", "REWRITE"), b"OK")
+        replica.kill()
         self.fill(member)
-        follower.start()
-        self.wait_until_follows(member, follower, primary)
-        self.assert_filled(follower)
+        replica.start()
+        self.wait_until_follows(member, replica, primary)
+        self.assert_filled(replica)
 
     def test_a_shard_serves_again_after_all_its_servers_have_restarted(self):
         servers, = shards = self.shard_servers()
@@ -177,29 +177,29 @@ class Restarting(FaultsTest):
         primary = self.primary_of(member, servers)
         self.wait_until_follows(member, next(one for one in servers if one is not primary), primary)
 
-    def restart_one_by_one(self, member, primary, follower):
-        """Kills both servers at once, and starts the follower when the primary serves again."""
+    def restart_one_by_one(self, member, primary, replica):
+        """Kills both servers at once, and starts the replica when the primary serves again."""
         member.proxy.freeze()
-        follower.kill()
+        replica.kill()
         primary.kill()
         primary.start()
         member.proxy.thaw()
         self.through(member, "SET", "afterwards", 1)
-        follower.start()
+        replica.start()
 
-    def test_a_follower_that_returns_with_a_newer_file_than_its_primary_is_not_emptied(self):
+    def test_a_replica_that_returns_with_a_newer_file_than_its_primary_is_not_emptied(self):
         for options in ((), ("--appendonly", "yes", "--appendfsync", "always")):
             with self.subTest(options):
-                primary, follower = self.shard_server(), self.shard_server(*options)
-                member, = self.found_with_shards([[primary, follower]], names=[f"a{len(options)}"])
-                wait_until(lambda: info(follower)["aof_rewrite_in_progress"] == "0", "the file")
+                primary, replica = self.shard_server(), self.shard_server(*options)
+                member, = self.found_with_shards([[primary, replica]], names=[f"a{len(options)}"])
+                wait_until(lambda: info(replica)["aof_rewrite_in_progress"] == "0", "the file")
                 self.assertEqual(ask(primary, "SAVE"), b"OK")
                 self.fill(member)
-                wait_until(lambda: ask(follower, "GET", "k99"), "the keys to be copied")
-                self.assertEqual(ask(follower, "SAVE"), b"OK")
-                self.restart_one_by_one(member, primary, follower)
-                self.wait_for_objection(member, follower, "lost in a restart")
-                self.assert_filled(follower)
+                wait_until(lambda: ask(replica, "GET", "k99"), "the keys to be copied")
+                self.assertEqual(ask(replica, "SAVE"), b"OK")
+                self.restart_one_by_one(member, primary, replica)
+                self.wait_for_refusal(member, replica, "lost in a restart")
+                self.assert_filled(replica)
                 member.end()
 
     def test_an_empty_primary_waits_for_a_stopped_replica_that_may_have_data(self):
@@ -216,27 +216,27 @@ class Restarting(FaultsTest):
                 member.end()  # the next leader has never seen the replica
                 restart_empty(primary)
                 member.start()
-                self.wait_for_objection(member, primary, "may have the shard's data")
+                self.wait_for_refusal(member, primary, "may have the shard's data")
                 replica.start()
                 self.assertEqual(self.through(member, "GET", "k7"), b"7")
                 self.wait_until_follows(member, primary, replica)
                 member.end()
 
-    def test_a_follower_that_returns_with_an_older_file_than_its_primary_joins(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_a_replica_that_returns_with_an_older_file_than_its_primary_joins(self):
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         self.fill(member)
-        for one in (follower, primary):
+        for one in (replica, primary):
             self.assertEqual(ask(one, "SAVE"), b"OK")
-        self.restart_one_by_one(member, primary, follower)
-        self.wait_until_follows(member, follower, primary)
+        self.restart_one_by_one(member, primary, replica)
+        self.wait_until_follows(member, replica, primary)
 
-    def test_a_follower_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_a_replica_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
+        (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "async")
-        self.assertEqual(ask(follower, "SAVE"), b"OK")
-        self.restart_one_by_one(member, primary, follower)
-        self.wait_until_follows(member, follower, primary)
+        self.assertEqual(ask(replica, "SAVE"), b"OK")
+        self.restart_one_by_one(member, primary, replica)
+        self.wait_until_follows(member, replica, primary)
 
 
 class Draining(FaultsTest):
@@ -263,19 +263,19 @@ class Draining(FaultsTest):
 
 class LosingTheLeader(FaultsTest):
     def test_the_next_leader_ends_a_join(self):
-        primary, follower = servers = [self.shard_server("--rdb-key-save-delay", "1000000")
+        primary, replica = servers = [self.shard_server("--rdb-key-save-delay", "1000000")
                                        for _ in range(2)]
         ask(primary, "MSET", *(word for n in range(2) for word in (f"k{n}", n)))
         members = self.found_with_shards([servers], names="abc", wait=False)
-        wait_until(lambda: info(follower)["role"] == "slave", "the join to begin")
+        wait_until(lambda: info(replica)["role"] == "slave", "the join to begin")
         leader = self.leader(members)
         leader.kill()
         other = next(one for one in members if one is not leader)
-        self.wait_until_follows(other, follower, primary)
-        self.assert_filled(follower, 2)
-        wait_until(lambda: setting(follower, "masterauth") == "forgotten", "the password to be forgotten")
+        self.wait_until_follows(other, replica, primary)
+        self.assert_filled(replica, 2)
+        wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
 
-    def test_the_next_leader_ends_a_failover_whose_follower_was_promoted(self):
+    def test_the_next_leader_ends_a_failover_whose_replica_was_promoted(self):
         (old, new), = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         leader = self.leader(members)

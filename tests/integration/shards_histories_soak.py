@@ -25,7 +25,7 @@ SEED = int(os.environ.get("SEED", "1"))
 class Soak(Faults, NetworkTest):
     def faults(self):
         return [self.server_dies, self.primary_restarts_at_once, self.server_freezes,
-                self.server_is_cut_off, self.follower_is_cut_from_primary,
+                self.server_is_cut_off, self.replica_is_cut_from_primary,
                 self.primary_dies_behind_a_cut,
                 self.server_is_drained, self.proxy_dies, self.proxy_freezes, self.proxy_is_cut_off,
                 self.primary_and_proxy_are_cut_off, self.primary_and_leader_die,
@@ -70,24 +70,24 @@ class Soak(Faults, NetworkTest):
         self.lasts()
         self.links.heal()
 
-    def cut_a_primary_from_its_followers(self):
+    def cut_a_primary_from_its_replicas(self):
         servers = self.draw.choice(self.groups)
         primary = self.primary_of(self.all[0], servers)
         self.links.isolate(primary.name, [one.name for one in servers if one is not primary])
         return primary
 
-    def follower_is_cut_from_primary(self):
-        self.cut_a_primary_from_its_followers()
+    def replica_is_cut_from_primary(self):
+        self.cut_a_primary_from_its_replicas()
         self.lasts()
         self.links.heal()
 
     def primary_dies_behind_a_cut(self):
-        """The primary has writes that no follower has. It dies before the followers are dropped."""
-        primary = self.cut_a_primary_from_its_followers()
+        """The primary has writes that no replica has. It dies before the replicas are dropped."""
+        primary = self.cut_a_primary_from_its_replicas()
         time.sleep(self.draw.uniform(0.02, 0.1))
         primary.kill()
         wait_until(lambda: all(one["primary"] != primary.address for one in self.shards(self.all[0])),
-                   "a follower to lead")
+                   "a replica to lead")
         self.links.heal()
         self.bring_back(primary)
 
@@ -125,10 +125,10 @@ class Soak(Faults, NetworkTest):
         member.proxy.thaw()
 
     def wait_until_healed(self):
-        self.wait_until_whole()
+        self.wait_until_healthy()
         wait_until(lambda: all(self.serves(one) for one in self.all), "all to serve again", 30)
         self.go_on(self.load, 0.3)
-        self.wait_until_whole()  # the cluster may have noticed a short fault only now
+        self.wait_until_healthy()  # the cluster may have noticed a short fault only now
 
     def are_equal(self, servers):
         digests = set()

@@ -13,14 +13,14 @@ RIGHTS = ("+@all", "-@admin", "+config|get", "+config|set", "+replicaof", "+fail
 
 
 class Joining(FaultsTest):
-    def test_the_first_primary_keeps_its_keys_and_the_follower_forgets_the_password(self):
-        (primary, follower), = shards = self.shard_servers()
+    def test_the_first_primary_keeps_its_keys_and_the_replica_forgets_the_password(self):
+        (primary, replica), = shards = self.shard_servers()
         ask(primary, "SET", "k", "v")
         member, = self.found_with_shards(shards)
-        self.assertEqual(ask(follower, "GET", "k"), b"v")
-        self.assertEqual(setting(follower, "masteruser"), "quorate-follower")
-        wait_until(lambda: setting(follower, "masterauth") == "forgotten", "the password to be forgotten")
-        wait_until(lambda: view_at(follower) == self.shards(member)[0]["view"],
+        self.assertEqual(ask(replica, "GET", "k"), b"v")
+        self.assertEqual(setting(replica, "masteruser"), "quorate-follower")
+        wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
+        wait_until(lambda: view_at(replica) == self.shards(member)[0]["view"],
                    "the view of the map")
         self.assertNotRegex(member.proxy.log(), "\\b[0-9a-f]{32}\\b")
 
@@ -48,7 +48,7 @@ class Joining(FaultsTest):
                      for n, one in enumerate(servers)]]
         member, = self.found("a", {"consistency": "all", "backends": backends})
         self.fill(member)
-        wait_until(lambda: len(self.counting(member)) == 2, "the follower to count")
+        wait_until(lambda: len(self.counting(member)) == 2, "the replica to be in sync")
         self.assert_filled(servers[1])
 
     def test_a_full_noeviction_server_joins_and_leads_with_its_own_limit(self):
@@ -64,13 +64,13 @@ class Joining(FaultsTest):
         self.assertEqual(setting(new, "maxmemory"), str(4 << 20))
         self.assertTrue(ask(new, "SET", "k", "v").startswith(b"OOM"))
 
-    def test_a_follower_with_a_full_disk_says_so_and_stops_no_write(self):
-        primary, follower = self.shard_server(), self.shard_server()
-        os.rmdir(follower.folder)
-        member, = self.found_with_shards([[primary, follower]], wait=False)
+    def test_a_replica_with_a_full_disk_says_so_and_stops_no_write(self):
+        primary, replica = self.shard_server(), self.shard_server()
+        os.rmdir(replica.folder)
+        member, = self.found_with_shards([[primary, replica]], wait=False)
         self.fill(member)
-        wait_until(lambda: self.objection(member, follower), "an objection", 40)
-        self.assertNotIn(self.stage(member, follower), ("awaited", "counts"))
+        wait_until(lambda: self.refusal(member, replica), "a refusal", 40)
+        self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
         self.through(member, "SET", "k", "v")
 
     def test_a_primary_with_a_full_disk_is_replaced(self):
@@ -86,46 +86,46 @@ class Joining(FaultsTest):
 
 class LargeData(FaultsTest):
     def slow_join(self):
-        """Returns (member, primary, follower). The follower takes 2 s to load, and says so."""
+        """Returns (member, primary, replica). The replica takes 2 s to load, and says so."""
         primary = self.shard_server("--enable-debug-command", "yes")
-        follower = self.shard_server("--key-load-delay", "20000",
+        replica = self.shard_server("--key-load-delay", "20000",
                                      "--loading-process-events-interval-bytes", "1024")
         ask(primary, "MSET", *(word for n in range(100) for word in (f"k{n}", os.urandom(1024))))
-        member, = self.found_with_shards([[primary, follower]], wait=False)
-        return member, primary, follower
+        member, = self.found_with_shards([[primary, replica]], wait=False)
+        return member, primary, replica
 
     def test_a_join_outlasts_the_health_checks_that_a_loading_server_fails(self):
-        member, primary, follower = self.slow_join()
-        wait_until(lambda: member.proxy.events("follower counts"), "the follower to count")
-        self.assertNotIn("follower dropped", member.proxy.log().split("follower counts")[0])
+        member, primary, replica = self.slow_join()
+        wait_until(lambda: member.proxy.events("replica in sync"), "the replica to be in sync")
+        self.assertNotIn("replica dropped", member.proxy.log().split("replica in sync")[0])
 
     def test_a_full_resync_that_never_suffices_is_told_and_pauses(self):
-        member, primary, follower = self.slow_join()
+        member, primary, replica = self.slow_join()
 
         def is_told():
-            if info(follower)["loading"] == "1":
+            if info(replica)["loading"] == "1":
                 ask(primary, "DEBUG", "CHANGE-REPL-ID")
                 ask(primary, "CLIENT", "KILL", "TYPE", "replica")
-            return "could not join" in self.objection(member, follower)
+            return "could not join" in self.refusal(member, replica)
         wait_until(is_told, "the join to fail")
 
-    def test_a_follower_that_lacks_more_than_the_backlog_catches_up_without_a_full_resync(self):
-        (primary, follower), = shards = self.shard_servers(options=("--maxmemory", "160mb"))
+    def test_a_replica_that_lacks_more_than_the_backlog_catches_up_without_a_full_resync(self):
+        (primary, replica), = shards = self.shard_servers(options=("--maxmemory", "160mb"))
         member, = self.found_with_shards(shards)
-        follower.freeze()
+        replica.freeze()
         with Resp(primary.address) as client:
             for _ in range(60):
                 client.ask("SET", "large", b"x" * (1 << 20))
-        self.wait_for_stage(member, follower, None)
-        follower.thaw()
-        self.wait_until_follows(member, follower, primary)
+        self.wait_for_stage(member, replica, None)
+        replica.thaw()
+        self.wait_until_follows(member, replica, primary)
         self.assertEqual(info(primary)["sync_full"], "1")
 
 
 class Refusing(FaultsTest):
     def refused(self, primary, other, words):
         member, = self.found_with_shards([[primary, other]], wait=False)
-        self.wait_for_objection(member, other, words)
+        self.wait_for_refusal(member, other, words)
         self.fill(member)
         wait_until(lambda: words in "".join(member.proxy.events("server cannot follow")), "the log line")
         self.assertEqual(info(other)["role"], "master")
@@ -139,7 +139,7 @@ class Refusing(FaultsTest):
             member = self.refused(primary, other, "keys")
             self.assertEqual(client.ask_all([("GET", "precious"), ("FLUSHALL",)]), [b"1", b"OK"])
         self.wait_until_follows(member, other, primary)
-        wait_until(lambda: not self.objection(member, other), "the objection to end")
+        wait_until(lambda: not self.refusal(member, other), "the refusal to end")
 
     def test_a_server_with_the_keys_of_another_shard_is_refused(self):
         (primary, other), = self.shard_servers()
@@ -155,7 +155,7 @@ class Refusing(FaultsTest):
         backends = [[first.address, shared.address],
                     [second.address, {"address": alias.address, "replicate_from": shared.address}]]
         member, = self.found("a", {"consistency": "all", "backends": backends})
-        wait_until(lambda: any("is the same server as p/" in self.objection(member, one)
+        wait_until(lambda: any("is the same server as p/" in self.refusal(member, one)
                                for one in (shared, alias)), "one address to be refused")
 
     def test_a_node_of_redis_cluster_is_refused(self):
@@ -194,40 +194,40 @@ class Meddling(FaultsTest):
     def setUp(self):
         super().setUp()
         acl = self.write("users.acl", "user default on nopass ~* &* +@all\n")
-        (self.primary, self.follower), = shards = self.shard_servers(options=("--aclfile", acl))
+        (self.primary, self.replica), = shards = self.shard_servers(options=("--aclfile", acl))
         self.proxy, = self.found_with_shards(shards)
         self.fill(self.proxy)
-        self.wait_until_follows(self.proxy, self.follower, self.primary)
+        self.wait_until_follows(self.proxy, self.replica, self.primary)
 
-    def assert_mended(self):
+    def assert_repaired(self):
         """The shard takes writes, and survives its primary."""
         self.through(self.proxy, "SET", "later", 1)
-        wait_until(lambda: ask(self.follower, "GET", "later") == b"1", "the follower to be filled", 40)
-        self.wait_until_follows(self.proxy, self.follower, self.primary)
+        wait_until(lambda: ask(self.replica, "GET", "later") == b"1", "the replica to be filled", 40)
+        self.wait_until_follows(self.proxy, self.replica, self.primary)
         self.primary.kill()
-        self.wait_for_stage(self.proxy, self.follower, "primary")
+        self.wait_for_stage(self.proxy, self.replica, "primary")
         self.assertEqual(self.through(self.proxy, "GET", "later"), b"1")
 
-    def test_acl_load_at_the_primary_ends_the_link_and_the_follower_joins_again(self):
+    def test_acl_load_at_the_primary_ends_the_link_and_the_replica_joins_again(self):
         self.assertEqual(ask(self.primary, "ACL", "LOAD"), b"OK")
-        self.assert_mended()
-        self.assert_filled(self.follower)
+        self.assert_repaired()
+        self.assert_filled(self.replica)
 
-    def test_a_follower_that_an_operator_has_promoted_joins_again(self):
-        self.assertEqual(ask(self.follower, "REPLICAOF", "NO", "ONE"), b"OK")
-        self.assert_mended()
-        self.assert_filled(self.follower)
+    def test_a_replica_that_an_operator_has_promoted_joins_again(self):
+        self.assertEqual(ask(self.replica, "REPLICAOF", "NO", "ONE"), b"OK")
+        self.assert_repaired()
+        self.assert_filled(self.replica)
 
-    def test_a_follower_that_an_operator_has_given_another_primary_does_not_lead(self):
+    def test_a_replica_that_an_operator_has_given_another_primary_does_not_lead(self):
         stranger = self.shard_server()
         ask(stranger, "SET", VIEW, ask(self.primary, "GET", VIEW))
         self.proxy.proxy.freeze()
-        ask(self.follower, "CONFIG", "SET", "masteruser", "", "masterauth", "")
-        ask(self.follower, "REPLICAOF", HOST, stranger.port)
-        wait_until(lambda: ask(self.follower, "GET", "k7") is None, "the follower to be emptied")
+        ask(self.replica, "CONFIG", "SET", "masteruser", "", "masterauth", "")
+        ask(self.replica, "REPLICAOF", HOST, stranger.port)
+        wait_until(lambda: ask(self.replica, "GET", "k7") is None, "the replica to be emptied")
         self.primary.kill()
         self.proxy.proxy.thaw()
-        self.wait_for_objection(self.proxy, self.primary, "no follower counts")
+        self.wait_for_refusal(self.proxy, self.primary, "no replica is in sync")
         with Resp(self.proxy.proxy.address()) as client:
             self.assertIsInstance(client.ask("GET", "k7"), Error)
         self.assertEqual(self.stage(self.proxy, self.primary), "primary")
@@ -236,7 +236,7 @@ class Meddling(FaultsTest):
         self.assertEqual(ask(self.primary, "REPLICAOF", HOST, free_port()), b"OK")
         self.through(self.proxy, "SET", "later", 1)
         self.assertEqual(self.through(self.proxy, "GET", "k7"), b"7")
-        self.wait_for_copies(self.proxy, [[self.primary, self.follower]])
+        self.wait_for_copies(self.proxy, [[self.primary, self.replica]])
 
     def wait_for_view(self, least):
         wait_until(lambda: view_at(self.primary) >= least, "the view to return")
@@ -249,11 +249,11 @@ class Meddling(FaultsTest):
             older = mark_with_view(self.primary, view - 1)
             client.ask_all([("SELECT", 1), ("SET", VIEW, older), ("SWAPDB", 0, 1)])
         self.wait_for_view(view)
-        self.assert_mended()
-        self.assert_filled(self.follower)
+        self.assert_repaired()
+        self.assert_filled(self.replica)
 
     def test_writes_go_on_while_eviction_takes_the_view(self):
-        for one in (self.primary, self.follower):
+        for one in (self.primary, self.replica):
             ask(one, "CONFIG", "SET", "maxmemory-policy", "allkeys-random", "maxmemory-eviction-tenacity", 100)
         for _ in range(3):
             view = view_at(self.primary)
@@ -263,12 +263,12 @@ class Meddling(FaultsTest):
             self.through(self.proxy, "SET", "k", "v")
             self.wait_for_view(view)
         self.assertGreater(int(info(self.primary)["evicted_keys"]), 100)
-        self.assert_mended()
+        self.assert_repaired()
 
-    def test_a_follower_leads_although_the_view_was_evicted_just_before(self):
+    def test_a_replica_leads_although_the_view_was_evicted_just_before(self):
         self.proxy.proxy.freeze()
         self.assertEqual(ask(self.primary, "DEL", VIEW), 1)
-        wait_until(lambda: ask(self.follower, "GET", VIEW) is None, "the follower to lose the view")
+        wait_until(lambda: ask(self.replica, "GET", VIEW) is None, "the replica to lose the view")
         self.primary.kill()
         self.proxy.proxy.thaw()
         self.assertEqual(self.through(self.proxy, "GET", "k7"), b"7")

@@ -1,4 +1,4 @@
-"""Tests an operator's commands on pools with shards: changing the promise, and adding, replacing and
+"""Tests an operator's commands on pools with shards: changing the consistency, and adding, replacing and
 removing servers and shards."""
 
 import threading
@@ -48,10 +48,10 @@ class Operating(ShardsTest):
 
     def set_consistency(self, member, consistency):
         self.ok(member.cli("pool", "set", "--consistency", consistency, "--yes"))
-        wait_until(lambda: member.proxy.status()["pools"][0]["rules"]["consistency"] == consistency,
-                   "the new promise")
+        wait_until(lambda: member.proxy.status()["pools"][0]["settings"]["consistency"] == consistency,
+                   "the new consistency")
 
-    def test_a_live_pool_gets_followers_and_changes_its_promise_without_losing_a_key(self):
+    def test_a_live_pool_gets_replicas_and_changes_its_consistency_without_losing_a_key(self):
         shards = self.shard_servers(2)
         a, = self.found("a", {"backends": [servers[0].address for servers in shards]})
         self.fill(a)
@@ -59,13 +59,13 @@ class Operating(ShardsTest):
             plan = self.ok(a.cli("pool", "set", "--consistency", "async", "--dry-run"))
             self.assertIn("2 of 2 shards have one server", plan)
             self.set_consistency(a, "async")
-            for primary, follower in shards:
-                self.ok(a.cli("backend", "add", "--yes", follower.address, "--shard", primary.address))
+            for primary, replica in shards:
+                self.ok(a.cli("backend", "add", "--yes", replica.address, "--shard", primary.address))
             self.set_consistency(a, "all")
             self.wait_for_copies(a, shards)
             self.ok(a.cli("backend", "drain", shards[0][0].address, "--yes"))
             self.set_consistency(a, "none")
-            wait_until(lambda: not any(shard["followers"] for shard in self.shards(a)), "no followers")
+            wait_until(lambda: not any(shard["replicas"] for shard in self.shards(a)), "no replicas")
             self.assertEqual(self.found_keys(a), len(KEYS))
             self.set_consistency(a, "all")
             self.ok(a.cli("backend", "ready", shards[0][0].address))
@@ -116,7 +116,7 @@ class Operating(ShardsTest):
         self.ok(a.cli(*adding, "--moves-keys-away", "--yes"))
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
-        self.ok(a.cli("backend", "strays", "--drop"))
+        self.ok(a.cli("backend", "orphans", "--delete"))
         self.fill(a)
         removing = ("backend", "remove", second[1].address, "--whole-shard", "--yes")
         refused = a.cli(*removing)
@@ -126,25 +126,25 @@ class Operating(ShardsTest):
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
     def test_a_server_with_other_keys_is_not_added_and_the_command_says_why(self):
-        (primary, follower, stranger), = self.shard_servers(copies=3)
+        (primary, replica, stranger), = self.shard_servers(copies=3)
         with Resp(stranger.address) as client:
             client.ask_all([("SELECT", "5"), ("SET", "precious", "1")])
-            a, = self.found_with_shards([[primary, follower]])
+            a, = self.found_with_shards([[primary, replica]])
             for unchecked in [], ["--skip-check"]:
-                refused = a.cli("backend", "replace", follower.address, stranger.address, "--yes", *unchecked)
+                refused = a.cli("backend", "replace", replica.address, stranger.address, "--yes", *unchecked)
                 self.assertEqual(refused.returncode, 1)
                 self.assertIn("keys", refused.stderr)
             self.ok(a.cli("backend", "remove", stranger.address, "--yes"))
-            refused = a.cli("backend", "add", stranger.address, "--shard", primary.address, "--drop-strays", "--yes")
+            refused = a.cli("backend", "add", stranger.address, "--shard", primary.address, "--delete-orphans", "--yes")
             self.assertEqual(refused.returncode, 1)
             self.assertEqual(client.ask("GET", "precious"), b"1")
-        self.wait_for_copies(a, [[primary, follower]])
+        self.wait_for_copies(a, [[primary, replica]])
 
     def test_the_only_copy_of_a_shard_is_given_up_only_by_force(self):
         (primary, successor), = self.shard_servers()
         a, = self.found_with_shards([[primary]])
         self.fill(a)
-        self.assertIn("no follower counts", a.cli("backend", "drain", primary.address, "--yes").stderr)
+        self.assertIn("no replica is in sync", a.cli("backend", "drain", primary.address, "--yes").stderr)
         primary.kill()
         self.ok(a.cli("backend", "replace", primary.address, successor.address, "--yes", "--force"))
         wait_until(lambda: self.found_keys_or_none(a) == 0, "an empty shard that serves")
@@ -171,15 +171,15 @@ class Checking(ShardsTest):
         done = run(QUORATE, "check", "--online", member.config)
         return done.returncode, [line.split("\t")[-1] for line in done.stdout.splitlines()]
 
-    def test_a_follower_may_be_empty_or_follow_already(self):
-        (primary, follower), = self.shard_servers()
+    def test_a_replica_may_be_empty_or_follow_already(self):
+        (primary, replica), = self.shard_servers()
         with Resp(primary.address) as client:
             client.ask("SET", "k", "v")
-        self.assertEqual(self.check(primary, follower), (0, ["ok", "ok"]))
-        self.found_with_shards([[primary, follower]])
-        self.assertEqual(self.check(follower, primary), (0, ["ok", "ok"]))
+        self.assertEqual(self.check(primary, replica), (0, ["ok", "ok"]))
+        self.found_with_shards([[primary, replica]])
+        self.assertEqual(self.check(replica, primary), (0, ["ok", "ok"]))
 
-    def test_each_missing_right_and_each_obstacle_is_named(self):
+    def test_each_missing_right_and_each_refusal_is_named(self):
         primary = self.redis("--maxmemory", "64mb")
         managed = self.redis("--maxmemory", "64mb", "--rename-command", "CONFIG", "", "--user",
                              "default", "on", "nopass", "~*", "&*", "+@all", "-replicaof", "-client|kill")

@@ -5,7 +5,7 @@ import os
 import time
 
 import harness
-from harness import PATIENCE
+from harness import TIME_FACTOR
 from shard_faults import FaultsTest
 
 KILLS = int(os.environ.get("QUORATE_KILLS", "300"))
@@ -30,7 +30,7 @@ class Killing(FaultsTest):
         pauses.sort()
         p50, p99 = (pauses[len(pauses) * percent // 100] for percent in (50, 99))
         print(f"{KILLS} kills: p50 {p50:.3f} s, p99 {p99:.3f} s, longest {pauses[-1]:.3f} s")
-        self.assertLess(p99, PATIENCE)
+        self.assertLess(p99, TIME_FACTOR)
 
 
 if __name__ == "__main__":

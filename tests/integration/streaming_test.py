@@ -6,7 +6,7 @@ import re
 import threading
 
 import harness
-from harness import PATIENCE, SANITIZED, connect, wait_until
+from harness import TIME_FACTOR, SANITIZED, connect, wait_until
 from resp import Error, Resp, encode
 
 MiB = 1 << 20

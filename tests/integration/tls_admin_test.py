@@ -6,7 +6,7 @@ import ssl
 
 import harness
 from certificates import Authority
-from harness import HOST, PATIENCE, QUORATE, Test, run, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, Test, run, wait_until
 from upgrades import upgrade
 
 
@@ -38,7 +38,7 @@ class AdminTls(Test):
 
     def connection(self, proxy, tls=None):
         kind, more = (http.client.HTTPSConnection, {"context": tls}) if tls else (http.client.HTTPConnection, {})
-        connection = kind(HOST, proxy.facts["admin"], timeout=30 * PATIENCE, **more)
+        connection = kind(HOST, proxy.facts["admin"], timeout=30 * TIME_FACTOR, **more)
         self.addCleanup(connection.close)
         return connection
 
@@ -77,11 +77,11 @@ class AdminTls(Test):
                       ["backend", "weight", self.pools["p"]["backends"][0], "2", "--yes"]):
             self.ok(*words, "--admin", proxy.admin)
         backend = self.pools["p"]["backends"][0]
-        for words in (["backup", "saved"], ["drill", "backend", backend, "--dry-run", "--beyond-quorum"]):
+        for words in (["backup", "saved"], ["drill", "backend", backend, "--dry-run", "--allow-outage"]):
             self.ok(*words, "--admin", f"https://{proxy.admin}/")
         self.ok("drill", "list", "-c", proxy.config)
         certificate.replace_with(self.ca.issue())
-        upgrade(self, proxy).old.wait(60 * PATIENCE)
+        upgrade(self, proxy).old.wait(60 * TIME_FACTOR)
         self.ok("health", "--admin", proxy.admin)
 
     def test_the_proxys_user_can_replace_a_certificate_that_has_expired(self):

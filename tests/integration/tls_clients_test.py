@@ -44,7 +44,7 @@ class RealClients(ListenerTest):
     def test_redis_py_pipelines_subscribes_and_blocks(self):
         self.serve(workers=2)
         client = redis.Redis(HOST, self.port(), ssl=True, ssl_ca_certs=self.ca.ca, ssl_check_hostname=True,
-                             socket_timeout=30 * harness.PATIENCE)
+                             socket_timeout=30 * harness.TIME_FACTOR)
         self.addCleanup(client.connection_pool.disconnect)
         for is_transaction in (False, True):
             pipeline = client.pipeline(is_transaction).delete("n")
@@ -75,7 +75,7 @@ class RealClients(ListenerTest):
     def test_pymemcache(self):
         self.serve(protocol="memcached")
         client = pymemcache.Client((HOST, self.port()), tls_context=self.context(), default_noreply=False,
-                                   timeout=30 * harness.PATIENCE)
+                                   timeout=30 * harness.TIME_FACTOR)
         self.addCleanup(client.close)
         values = {f"k{size}": LARGE[:size] for size in (0, 1, 16384, 900_000)}
         self.assertEqual(client.set_many(values), [])

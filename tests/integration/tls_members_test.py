@@ -9,7 +9,7 @@ import threading
 import harness
 from certificates import Authority
 from cluster import SECRET
-from harness import HOST, PATIENCE, QUORATE, connect, free_port, run, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, run, wait_until
 from peer import FOLLOW, REQUEST, RESPONSE, Peer, counted
 from quorum_test import QuorumTest
 from resp import Resp
@@ -126,7 +126,7 @@ class Serving(TlsCluster):
             with Resp(member.proxy.address()) as client:
                 return client.ask("SET", key, value) == b"OK" and client.ask("GET", key) == value
 
-        wait_until(lambda: observer.standing()["in_touch"], "the observer to follow", 60)
+        wait_until(lambda: observer.member_status()["has_leader"], "the observer to follow", 60)
         for member in (*members, observer):  # at most one of them owns the key
             wait_until(lambda: stores(member, "large"), "a large value to be stored", 60)
         wire = b"".join(tap.sent) + tap.answered
@@ -172,10 +172,10 @@ class Serving(TlsCluster):
         wait_until(lambda: all(one.proxy.events("member connected") for one in members), "both connections")
 
         def state():
-            return [(one.standing()["term"], one.proxy.events("member connected"),
+            return [(one.member_status()["term"], one.proxy.events("member connected"),
                      one.proxy.events("no connection to member")) for one in members]
 
-        wait_until(lambda: other.standing()["in_touch"], "the learner to follow")
+        wait_until(lambda: other.member_status()["has_leader"], "the learner to follow")
         before = state()
         old, new = self.ca, Authority(self.folder, "new CA")
         with open(old.ca) as first, open(new.ca) as second:
@@ -228,7 +228,7 @@ class Serving(TlsCluster):
     def test_an_upgrade_keeps_a_member_in_its_cluster(self):
         members = self.found("abc", self.pool)
         leader = self.leader(members)
-        upgrade(self, leader.proxy).old.wait(60 * PATIENCE)
+        upgrade(self, leader.proxy).old.wait(60 * TIME_FACTOR)
         self.leader(members)
         self.wait_for_voters(members, "abc")
 
@@ -279,7 +279,7 @@ class Impostors(TlsCluster):
         observer.write_config()
         observer.start()
         wait_until(lambda: failed(observer, "untrusted"), "the refusal")
-        self.assertFalse(observer.standing()["in_touch"])
+        self.assertFalse(observer.member_status()["has_leader"])
 
     def test_a_restricted_observer_stays_restricted_and_keeps_to_its_name(self):
         voter, = self.found("a", self.pool, observer_secret=OBSERVER_SECRET)

@@ -18,7 +18,7 @@ from shards import ShardsTest
 
 MUTUAL = ("--tls-auth-clients", "yes")
 ONLY_1_2 = ("--tls-protocols", "TLSv1.2")
-PATIENT = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "1s", "probe_interval": "1s"}
+LONG_TIMEOUTS = {"request_timeout": "60s", "connect_timeout": "10s", "probe_timeout": "1s", "probe_interval": "1s"}
 
 
 class TlsTest(ShardsTest):
@@ -36,7 +36,7 @@ class TlsTest(ShardsTest):
 
     def pool(self, *backends, **settings):
         addresses = [one.address if isinstance(one, Server) else one for one in backends]
-        return {"backends": addresses, "backend_tls": "servers", **PATIENT, **settings}
+        return {"backends": addresses, "backend_tls": "servers", **LONG_TIMEOUTS, **settings}
 
     def proxy(self, pool, **others):
         return self.quorate({"p": pool}, workers=1, tls=self.profiles, **others)
@@ -107,7 +107,7 @@ class Traffic(TlsTest):
         self.assertEqual([slow.read() for _ in range(20)][-1], 21 * len(value))
         self.assertTrue(slow.ask("GET", "k") == value * 21)
 
-    def test_memcached_and_its_follower(self):
+    def test_memcached_and_its_replica(self):
         servers = [self.memcached("-o", "ssl_verify_mode=2", tls=self.server_certificate) for _ in range(2)]
         member, = self.found_with_shards([servers], "async", protocol="memcached", backend_tls="servers",
                                          request_timeout="60s", connect_timeout="10s")
@@ -214,13 +214,13 @@ class Refusals(TlsTest):
 
 
 class UnlistedServers(TlsTest):
-    def test_an_added_backend_has_tls_and_so_has_the_search_for_strays(self):
+    def test_an_added_backend_has_tls_and_so_has_the_search_for_orphans(self):
         first, added = self.secured(), self.secured()
         proxy = self.proxy(self.pool(first))
         client = self.client(proxy)
         writes = [("SET", f"k{number}", 1) for number in range(100)]
         client.ask_all(writes)
-        self.assertRegex(self.ok(self.cli(proxy, "backend", "add", added.address, "--dry-run")), r" [1-9]\d keys become strays")
+        self.assertRegex(self.ok(self.cli(proxy, "backend", "add", added.address, "--dry-run")), r" [1-9]\d keys become orphans")
         self.ok(self.cli(proxy, "backend", "add", added.address, "--yes"))
         self.wait_until_up(proxy, added)
         on_added = self.direct(added)
@@ -290,12 +290,12 @@ class Copies(TlsTest):
         member, = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers], **self.SETTINGS})
         client = self.client(member.proxy)
         value = os.urandom(200_000)
-        wait_until(lambda: member.proxy.status()["pools"][0]["whole"], "all servers to be admitted")
+        wait_until(lambda: member.proxy.status()["pools"][0]["healthy"], "all servers to be admitted")
         wait_until(lambda: client.ask("SET", "k", value) == b"OK", "a write")
         servers[0].kill()
         wait_until(lambda: client.ask("GET", "k") == value, "a read from the two others")
 
-    def test_a_follower_takes_over_with_every_acknowledged_write(self):
+    def test_a_replica_takes_over_with_every_acknowledged_write(self):
         servers = [self.secured(*MUTUAL) for _ in range(2)]
         member, = self.found_with_shards([servers], "all", **self.SETTINGS)
         client = self.client(member.proxy)
@@ -345,7 +345,7 @@ class Strangers(TlsTest):
             self.assertNotRegex(server.child.log(), "wrong version number|did not return a certificate")
 
     def incident(self, member, name):
-        incidents = member.proxy.status()["account"]["incidents"]
+        incidents = member.proxy.status()["incidents"]["active"]
         return next((json.dumps(one) for one in incidents if one["id"] == f"pool_missing:{name}"), "")
 
     def test_the_voter_that_has_the_pool_judges_its_servers_alone(self):

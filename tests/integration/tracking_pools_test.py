@@ -1,4 +1,4 @@
-"""CLIENT TRACKING in a replicated pool and in front of a Redis Cluster: no client keeps a stale
+"""CLIENT TRACKING in a quorum pool and in front of a Redis Cluster: no client keeps a stale
 value for good, and clients keep the values that have not changed. QUORATE_SEED selects other random
 rounds, and QUORATE_EFFORT more of them."""
 
@@ -199,7 +199,7 @@ class Replicated(AnyPool, QuorumTest):
             while sleepers:
                 sleepers.pop().close()
 
-        def wait_until_whole():
+        def wait_until_healthy():
             wait_until(lambda: all(members[1].state(one.address) == "up" for one in servers) and
                        all(self.serves(one) for one in members), "the pool to be whole", 60)
 
@@ -218,7 +218,7 @@ class Replicated(AnyPool, QuorumTest):
             wait_until(lambda: members[1].state(server.address) != "up", "the loss to be known")
             server.start()
             rounds("a resync", 2)
-            wait_until_whole()
+            wait_until_healthy()
             members[2].kill()
             writers.pop()
             rounds("the end of an owner", 2)

@@ -50,7 +50,7 @@ class Frames(QuorumTest):
         with Peer(self.voter.peer, SECRET, member=9) as peer:
             peer.socket.sendall(frame(MEMBER, request_vote(1 << 62)))
             peer.wait_for_end()
-        self.assertLess(self.voter.standing()["term"], 1000)
+        self.assertLess(self.voter.member_status()["term"], 1000)
         self.assertEqual(refused(self.voter, "frame"), 1)
 
     def test_an_absurd_term_is_refused_even_from_a_holder_of_the_secret(self):
@@ -61,7 +61,7 @@ class Frames(QuorumTest):
                 with Peer(self.voter.peer, SECRET, member=9) as peer:
                     peer.send(MEMBER, message)
                     peer.wait_for_end()
-        self.assertLess(self.voter.standing()["term"], 1000)
+        self.assertLess(self.voter.member_status()["term"], 1000)
         self.assertEqual(self.voter.proxy.log().count("sent an absurd term"), 9)
 
     def test_pieces_that_announce_too_much_end_their_connection(self):
@@ -122,7 +122,7 @@ class Observers(QuorumTest):
                 self.assertIn(b"cannot change the cluster", propose(request), what)
             peer.send(MEMBER, request_vote(1000))
             peer.wait_for_end()
-        self.assertLess(voter.standing()["term"], 1000)
+        self.assertLess(voter.member_status()["term"], 1000)
 
     def test_an_observer_does_not_follow_a_holder_that_poses_as_its_voter(self):
         voter = self.voter()
@@ -133,7 +133,7 @@ class Observers(QuorumTest):
         voter.write_config()
         voter.start()
         wait_until(lambda: refused(observer, "secret"), "the impostor to be refused")
-        self.assertFalse(observer.standing()["in_touch"])
+        self.assertFalse(observer.member_status()["has_leader"])
 
     def test_a_holder_forwards_what_clients_may_send_and_nothing_else(self):
         voter = self.voter(backends=[self.redis().address for _ in range(3)], consistency="quorum")

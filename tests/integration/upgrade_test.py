@@ -383,7 +383,7 @@ class Failures(WithClients):
         self.rewrite(proxy, "workers = 1", "workers = 4")
         self.rewrite(proxy, "[pool.p]", f'[pool.lost]\nprotocol = "redis"\nlisten = "{HOST}:{free_port()}"\n'
                                         f'discovery = "cluster"\nbackends = ["{HOST}:{free_port()}"]\n[pool.p]')
-        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.PATIENCE)}s"],
+        command = self.spawn([QUORATE, "upgrade", "--admin", proxy.admin, "--timeout", f"{int(4 * harness.TIME_FACTOR)}s"],
                              self.path("command.log"), env=self.env)
 
         def has_ended():
@@ -396,7 +396,7 @@ class Failures(WithClients):
 
     def test_a_new_process_that_reaches_no_backend_does_not_take_over(self):
         self.rewrite(self.proxy, self.proxy.status()["pools"][0]["backends"][0]["address"], f"{HOST}:{free_port()}")
-        self.assertIn("was killed", self.refused("--timeout", f"{int(2 * harness.PATIENCE)}s"))
+        self.assertIn("was killed", self.refused("--timeout", f"{int(2 * harness.TIME_FACTOR)}s"))
 
     def test_a_new_process_ends_if_the_old_one_has_gone_after_its_offer(self):
         offer = b"\4" + bytes(2 + 3 * 4 + 1 + 4 * 4)
@@ -411,13 +411,13 @@ class Failures(WithClients):
         self.assertEqual(command.process.returncode, 1)
         self.assertIn("the old process has gone", command.log())
 
-    def test_a_sweep_for_strays_must_end_first(self):
+    def test_a_sweep_for_orphans_must_end_first(self):
         proxy, servers = self.redis_pool(2, request_timeout="30s")
         servers[0].freeze()
-        request = urllib.request.Request(f"http://{proxy.admin}/api/v1/strays", b'{"drop":true}',
+        request = urllib.request.Request(f"http://{proxy.admin}/api/v1/orphans", b'{"delete":true}',
                                          {"Authorization": f"Bearer {proxy.token()}"})
         urllib.request.urlopen(request).close()
-        self.assertIn("a sweep for strays is running", try_upgrade(proxy).stderr)
+        self.assertIn("a sweep for orphans is running", try_upgrade(proxy).stderr)
         servers[0].thaw()
 
     def test_the_request_needs_the_token_and_names_no_program(self):
@@ -476,7 +476,7 @@ class Surroundings(WithClients):
         config = self.config({"p": {"backends": [self.redis().address], "listen": [f"{HOST}:{port}", f"unix:{path}"]}})
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as systemd:
             systemd.bind(self.path("notify"))
-            systemd.settimeout(30 * harness.PATIENCE)
+            systemd.settimeout(30 * harness.TIME_FACTOR)
             self.env["NOTIFY_SOCKET"] = self.path("notify")
             activate = self.write("activate.py", f"""
 import os, socket, sys

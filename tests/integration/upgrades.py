@@ -14,7 +14,7 @@ from harness import QUORATE, run, wait_until
 ctypes.CDLL(None).prctl(36, 1)  # PR_SET_CHILD_SUBREAPER
 
 
-class Heir:
+class NewProcess:
     """A process that an upgrade has started, with the methods of subprocess.Popen."""
 
     def __init__(self, pid):
@@ -53,7 +53,7 @@ def follow(test, proxy):
     with open(proxy.ready_file) as file:
         proxy.facts = json.load(file)
     proxy.pid = proxy.facts["pid"]
-    proxy.process = Heir(proxy.pid)
+    proxy.process = NewProcess(proxy.pid)
     test.addCleanup(old.wait, 60)
     test.addCleanup(old.send_signal, signal.SIGTERM)
     return old

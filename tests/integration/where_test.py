@@ -83,15 +83,15 @@ class WhereTest(ShardsTest):
         self.assertEqual((answer["pool"], answer["by_rule_of"], addresses(answer)), ("q", "p", [other.address]))
         self.assertEqual(addresses(where(proxy, "r:1")), [own.address])
 
-    def test_the_follower_that_was_named_takes_the_lead(self):
+    def test_the_replica_that_was_named_takes_the_lead(self):
         shards = self.shard_servers(2)
         (member,) = self.found_with_shards(shards)
-        primary, follower = where(member, "k")["holders"]
-        self.assertEqual((primary["role"], follower["role"]), ("primary", "follower"))
+        primary, replica = where(member, "k")["holders"]
+        self.assertEqual((primary["role"], replica["role"]), ("primary", "replica"))
         self.assertEqual(primary["address"], self.ring(member, "where", "k")[0]["address"])
-        self.assertEqual(primary["if_dead"]["to"], follower["address"])
+        self.assertEqual(primary["if_dead"]["to"], replica["address"])
         next(one for servers in shards for one in servers if one.address == primary["address"]).kill()
-        wait_until(lambda: addresses(where(member, "k"))[0] == follower["address"], "the failover")
+        wait_until(lambda: addresses(where(member, "k"))[0] == replica["address"], "the failover")
         self.assertEqual(where(member, "k")["holders"][0]["if_dead"]["outcome"], "fails")
 
     def test_a_replicated_key_survives_one_death_and_not_two(self):

@@ -37,10 +37,10 @@ inline constexpr std::array kGroupFaults = {
           "a stand-in stays though the backend is back"),
     fault(cluster::Mutation::kForgetOwners, "forget_owners",
           "slots stay with a session that has ended"),
-    fault(cluster::Mutation::kForgetRules, "forget_rules",
+    fault(cluster::Mutation::kForgetVersion, "forget_version",
           "allows a change of newer rules than the cluster uses"),
     // Evidence.
-    fault(group::Mutation::kEjectByOneWitness, "eject_by_one_witness",
+    fault(group::Mutation::kEjectByOneVoter, "eject_by_one_voter",
           "ejects without a majority of voters"),
     fault(group::Mutation::kEjectAfterOneFailure, "eject_after_one_failure",
           "one slow answer is enough"),
@@ -55,7 +55,7 @@ inline constexpr std::array kGroupFaults = {
     // Observers.
     fault(group::Mutation::kFeedSkipsEntries, "feed_skips_entries",
           "an observer is not sent every change"),
-    fault(group::Mutation::kFollowerSkipsGaps, "follower_skips_gaps",
+    fault(group::Mutation::kObserverSkipsGaps, "observer_skips_gaps",
           "an observer takes changes though some before are missing"),
     // Requests.
     fault(group::Mutation::kUnknownMeansRefused, "unknown_means_refused",
@@ -78,7 +78,7 @@ inline constexpr std::array kGroupFaults = {
     fault(group::Mutation::kAdmitTooOld, "admit_too_old", "a proxy that is too old may connect"),
     fault(group::Mutation::kLeadThoughOutdated, "lead_though_outdated",
           "a leader that applies no changes keeps leading"),
-    fault(group::Mutation::kRosterToFirstRelease, "roster_to_first_release",
+    fault(group::Mutation::kVersionReportToFirstRelease, "version_report_to_first_release",
           "release 0.1.0 is sent a message that it does not know"),
     fault(group::Mutation::kSendUnreadableRequest, "send_unreadable_request",
           "a voter is sent a request that it cannot decode"),

@@ -4,7 +4,7 @@
 //                                         (N seeds of Raft; a third as many of the layer above)
 //
 // The test programs, built with -DQUORATE_MUTATIONS, must be in this program's directory; the path
-// of the conversations is compiled in. replicate/ covers the faults of versioned writes. A fault
+// of the conversations is compiled in. quorum/ covers the faults of quorum writes. A fault
 // counts as caught only if a test fails with the fault and passes without it.
 #include <cstdio>
 #include <filesystem>

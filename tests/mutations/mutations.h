@@ -23,7 +23,8 @@ inline constexpr std::array kFaults = {
     Fault{Mutation::kForgetPreVote, "forget_pre_vote", "campaigns without asking first"},
     Fault{Mutation::kForgetStickiness, "forget_stickiness",
           "helps candidates though it hears a leader"},
-    Fault{Mutation::kForgetCheckQuorum, "forget_check_quorum", "leads on without hearing a quorum"},
+    Fault{Mutation::kForgetCheckQuorum, "forget_check_quorum",
+          "leads on without hearing a majority"},
     Fault{Mutation::kVoteBeforePersist, "vote_before_persist",
           "the vote leaves before it is on disk"},
     Fault{Mutation::kCampaignBeforePersist, "campaign_before_persist",
@@ -46,7 +47,7 @@ inline constexpr std::array kFaults = {
     Fault{Mutation::kApplyUncommitted, "apply_uncommitted", "applies what is not committed"},
     Fault{Mutation::kForgetNoop, "forget_noop", "a new leader begins without an entry of its term"},
     // Membership.
-    Fault{Mutation::kCountLearners, "count_learners", "a learner's copy counts for the quorum"},
+    Fault{Mutation::kCountLearners, "count_learners", "a learner's copy counts for the majority"},
     Fault{Mutation::kJointByOneMajority, "joint_by_one_majority",
           "a joint configuration decides by the new majority alone"},
     Fault{Mutation::kOverlappingChanges, "overlapping_changes",

@@ -58,8 +58,8 @@ class Program {
     }
     // Each world reuses the previous world's memory. Returning memory to the kernel between worlds
     // took three quarters of the run time.
-    mallopt(M_MMAP_THRESHOLD, kMostKept);
-    mallopt(M_TRIM_THRESHOLD, kMostKept);
+    mallopt(M_MMAP_THRESHOLD, kMaxKept);
+    mallopt(M_TRIM_THRESHOLD, kMaxKept);
     // A failed ASSERT aborts the process, so the handler prints the seed.
     std::signal(SIGABRT, [](int) {
       the_->say_how_to_repeat();
@@ -168,7 +168,7 @@ class Program {
     return true;
   }
 
-  static constexpr int kMostKept = 32 << 20;  ///< bytes; the largest threshold that malloc accepts
+  static constexpr int kMaxKept = 32 << 20;  ///< bytes; the largest threshold that malloc accepts
 
   static inline Program* the_ = nullptr;
   const Simulation& simulation_;

@@ -84,7 +84,7 @@ def run_trial(program, name, setting, target):
         child = stage.spawn([program[0], os.path.join(HERE, "applications", program[1]), name, host,
                              port, *words], stage.path("trial.log"))
         try:
-            failed = child.process.wait(30 * harness.PATIENCE) != 0
+            failed = child.process.wait(30 * harness.TIME_FACTOR) != 0
             lines = child.log().splitlines() or [""]
         except subprocess.TimeoutExpired:
             failed, lines = True, [*child.log().splitlines(), "the work was not done in time"]

@@ -26,7 +26,7 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "../integration"))
-from harness import PATIENCE, wait_until  # noqa: E402
+from harness import TIME_FACTOR, wait_until  # noqa: E402
 from shards import ShardsTest  # noqa: E402
 
 PYTHON = (sys.executable, "python_queues.py")
@@ -99,13 +99,13 @@ class Trial(ShardsTest):
             self.readmit(member, servers)
             return self.counting(member) >= {server.address for server in servers}
         self.goes_on()
-        self.wait_for(whole, "every follower to count")
+        self.wait_for(whole, "every replica to be in sync")
         time.sleep(draw.uniform(0, 0.1))
         victims = [self.primary_of(member, group) for group in self.groups]
         for victim in victims:
             victim.kill()
         self.wait_for(lambda: not self.counting(member) & {one.address for one in victims},
-                      "the followers to lead")
+                      "the replicas to lead")
         for victim in victims:
             victim.start()
 
@@ -114,7 +114,7 @@ class Trial(ShardsTest):
 
     def work_until_idle(self):
         left, since = len(self.missing()), time.monotonic()
-        while left and time.monotonic() < since + IDLE_SECONDS * PATIENCE:
+        while left and time.monotonic() < since + IDLE_SECONDS * TIME_FACTOR:
             self.supervise()
             if len(self.missing()) < left:
                 left, since = len(self.missing()), time.monotonic()

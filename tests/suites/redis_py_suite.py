@@ -42,7 +42,7 @@ RUNS = {
 MARKS = "not onlycluster and not redismod and not ssl and not cp_integration and not replica"
 SETTINGS = f"""[pytest]
 asyncio_mode = auto
-timeout = {30 * harness.PATIENCE}
+timeout = {30 * harness.TIME_FACTOR}
 markers = redismod
     pipeline
     onlycluster
@@ -86,7 +86,7 @@ def run_file(tests, library, name, program, protocol, target, log):
                             f"redis://{address}/0", f"--protocol={protocol}", f"{path}.py"], cwd=tree,
                            env=dict(os.environ, PYTHONPATH=library),
                            stdout=transcript, stderr=subprocess.STDOUT, check=False,
-                           timeout=1800 * harness.PATIENCE, preexec_fn=harness.die_with_parent)
+                           timeout=1800 * harness.TIME_FACTOR, preexec_fn=harness.die_with_parent)
         cases = list(xml.etree.ElementTree.parse(found).iter("testcase"))
         for proxy in stage.proxies:
             proxy.check()

@@ -32,7 +32,7 @@ endfunction()
 quorate_unit_tests(consensus consensus simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
 quorate_unit_tests(backends backends quorate_backends quorate_tls)
 quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" quorate_relay)
-quorate_unit_tests(replicate "proxy/quorum|simulation" quorate_quorum serial_history)
+quorate_unit_tests(quorum "proxy/quorum|simulation" quorate_quorum serial_history)
 quorate_unit_tests(canary "proxy/drill/canary" quorate_canary)
 quorate_unit_tests(control ".*" quorate_cli simulated_disk)
 # The configuration tests read conf/.

@@ -230,12 +230,12 @@ struct Adopt {
   bool is_dump = false;  ///< the staged value is a list of the pieces of a dump
 };
 /// Declares that blank means deleted, up to `counter` of this term. Only complete members get it.
-struct RaiseFloor {
+struct RaiseWatermark {
   Term term;
   uint64_t counter = 0;
 };
 /// Forgets a tombstone at or below the floor, unless it is locked.
-struct Forget {
+struct DropTombstone {
   Term term;
 };
 /// Drops the slot's floor from a removed member, and also the key if the target has a key.
@@ -250,8 +250,8 @@ struct Scan {
 
 struct Request {
   Target target;
-  std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseFloor, Forget,
-               Purge, Scan, Piece>
+  std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseWatermark,
+               DropTombstone, Purge, Scan, Piece>
       what;
 };
 
@@ -264,8 +264,8 @@ enum class AnswerKind : uint8_t {
   kOk,                  ///< the request succeeded
   kDuplicate,           ///< the key already has this version (`meta`); Install: this term
   kNoFence,             ///< the incarnation differs or is missing, so the data does not count
-  kStale,               ///< another term is installed: `floor`; nothing changed
-  kOtherConfiguration,  ///< Read: `floor` is of another configuration than expected
+  kStale,               ///< another term is installed: `fence_term`; nothing changed
+  kOtherConfiguration,  ///< Read: `fence_term` is of another configuration than expected
   kOld,                 ///< a newer version exists, or a later copy is in progress: `version`
   /// The key is blank, and the counter is not above `high_water`, the highest counter that the slot
   /// has accepted or forgotten.
@@ -300,17 +300,17 @@ enum class Nack : uint8_t {
 struct Answer {
   AnswerKind kind = AnswerKind::kBroken;
   Nack nack = Nack::kNone;
-  /// kOk of Read and DumpAt: the key has no meta, and counts as deleted at `gc_floor`.
+  /// kOk of Read and DumpAt: the key has no meta, and counts as deleted at `gc_watermark`.
   bool blank = false;
   bool has_result = false;     ///< kOk of a runner's Delta: `form` and `state` are set
   Form form = Form::kDeleted;  ///< kOk of DumpAt, or has_result: the encoding of `state`
   uint32_t unstored = 0;  ///< has_result: the stored meta lacks this many last bytes of meta.reply
-  Term floor;             ///< kStale, kOtherConfiguration; kOk of Read: the installed term
+  Term fence_term;        ///< kStale, kOtherConfiguration; kOk of Read: the installed term
   Version version;        ///< kOld, kNeedState, kTorn: the key's version; zero if blank
   uint64_t elements = 0;  ///< DumpAt, kParts: its size. Part, kEffects: the number of bulks
   uint64_t memory = 0;    ///< DumpAt, kParts: the estimated memory, in bytes
-  Meta meta;         ///< kDuplicate; kOk of Delta (the new meta), and of Read, DumpAt unless blank
-  Version gc_floor;  ///< kOk, kDuplicate of Install; kOk of Read
+  Meta meta;  ///< kDuplicate; kOk of Delta (the new meta), and of Read, DumpAt unless blank
+  Version gc_watermark;     ///< kOk, kDuplicate of Install; kOk of Read
   uint64_t high_water = 0;  ///< kOldSequence; kOk, kDuplicate of Install: for the previous term
   /// The payload, in RESP3:
   ///   kOk of Delta   the command's reply, unless meta.reply has it (see finish_write())
@@ -353,8 +353,8 @@ struct Expected {
     kDumpAt,
     kPart,
     kStage,
-    kRaiseFloor,
-    kForget,
+    kRaiseWatermark,
+    kDropTombstone,
     kPurge,
     kScan,
   };
@@ -382,8 +382,8 @@ Answer decode(const Expected& expected, std::string_view replies);
 /// A batch of writes of one kind to one server.
 class Writes {
  public:
-  static constexpr size_t kMost = 64;                ///< requests
-  static constexpr size_t kMostBytes = 64UL * 1024;  ///< per batch, roughly
+  static constexpr size_t kMax = 64;                ///< requests
+  static constexpr size_t kMaxBytes = 64UL * 1024;  ///< per batch, roughly
   struct Place {
     uint16_t slot = 0;
     uint64_t counter = 0;
@@ -417,9 +417,9 @@ class Writes {
   Term term_;
   Kind kind_ = Kind::kStrings;
   size_t size_ = 0;
-  std::array<Place, kMost> places_{};
-  std::array<size_t, kMost> key_hashes_{};  ///< unused for kStrings
-  std::string bytes_;                       ///< the tail of the command
+  std::array<Place, kMax> places_{};
+  std::array<size_t, kMax> key_hashes_{};  ///< unused for kStrings
+  std::string bytes_;                      ///< the tail of the command
 };
 
 /// Iterates over the answers to Writes. Every answer is kBroken if the reply does not fit `size`.
@@ -460,8 +460,8 @@ enum class Script : uint8_t {
   kPart,
   kPiece,
   kStage,
-  kRaiseFloor,
-  kForget,
+  kRaiseWatermark,
+  kDropTombstone,
   kPurge,
   kScan,
 };

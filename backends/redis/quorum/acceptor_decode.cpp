@@ -104,7 +104,7 @@ class ScriptReply {
     if (word == "NOFENCE") return is(AnswerKind::kNoFence);
     if (word == "DUP") return duplicate(question, is(AnswerKind::kDuplicate));
     if (word == "STALE") {
-      answer.floor = must(base::parse_term(text()));
+      answer.fence_term = must(base::parse_term(text()));
       return is(AnswerKind::kStale);
     }
     if (word == "OLD" || word == "NEED" || word == "TORN") {
@@ -146,7 +146,7 @@ class ScriptReply {
   }
   Answer installed(Answer answer) {
     answer.high_water = must(base::parse_integer<uint64_t>(text()));
-    answer.gc_floor = version();
+    answer.gc_watermark = version();
     answer.reply = cursor_.rest();
     answer.elements = static_cast<uint64_t>(left_);
     while (left_ > 0 && !broken_) text();
@@ -308,7 +308,7 @@ class ReadReply {
     if (!head.is_array() || head.count != 3) return end(broken());
     const RespElement incarnation = next();
     const RespElement held = next();
-    const RespElement floor = next();
+    const RespElement watermark = next();
     if (outcome_) return;
     if (compares_high_water_ && held.text != high_water_) torn_ = true;
     const auto holds = parse_nonce(incarnation.text);
@@ -316,15 +316,15 @@ class ReadReply {
       return end(of(AnswerKind::kNoFence));
     }
     if (!held.is_nil()) {
-      take(base::parse_term(held.text.substr(0, held.text.find('|'))), answer.floor);
+      take(base::parse_term(held.text.substr(0, held.text.find('|'))), answer.fence_term);
     }
-    if (!floor.is_nil()) take(base::parse_version(floor.text), answer.gc_floor);
+    if (!watermark.is_nil()) take(base::parse_version(watermark.text), answer.gc_watermark);
     if (outcome_) return;
     const bool exact = expected_.term != Term{};
-    if (exact ? answer.floor != expected_.term
-              : answer.floor.configuration() != expected_.configuration) {
+    if (exact ? answer.fence_term != expected_.term
+              : answer.fence_term.configuration() != expected_.configuration) {
       Answer other = of(exact ? AnswerKind::kStale : AnswerKind::kOtherConfiguration);
-      other.floor = answer.floor;
+      other.fence_term = answer.fence_term;
       return end(other);
     }
     if (torn_) {

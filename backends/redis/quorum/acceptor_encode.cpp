@@ -57,9 +57,9 @@ class VersionText {
 };
 
 /// The name of the fence's field for a slot's floor, such as "g12".
-class FloorField {
+class WatermarkField {
  public:
-  explicit FloorField(uint16_t slot) {
+  explicit WatermarkField(uint16_t slot) {
     text_[0] = 'g';
     end_ = std::to_chars(text_ + 1, text_ + sizeof text_, slot).ptr;
   }
@@ -240,7 +240,7 @@ class Encoder {
     add(FenceKey(target_.pool));
     add("i");
     add(Digits(uint64_t{target_.slot}));
-    add(FloorField(target_.slot));
+    add(WatermarkField(target_.slot));
   }
   void operator()(const Adopt& it) {
     begin(Script::kAdopt, 4, 2 + 6);
@@ -290,13 +290,13 @@ class Encoder {
     add(Digits(it.offset));
     out_.append(it.elements);
   }
-  void operator()(const RaiseFloor& it) {
-    about_slot(Script::kRaiseFloor, 2);
+  void operator()(const RaiseWatermark& it) {
+    about_slot(Script::kRaiseWatermark, 2);
     add_term(it.term);
     add(Digits(it.counter));
   }
-  void operator()(const Forget& it) {
-    about_key(Script::kForget, 1);
+  void operator()(const DropTombstone& it) {
+    about_key(Script::kDropTombstone, 1);
     add_term(it.term);
   }
   void operator()(const Purge& it) {
@@ -443,8 +443,8 @@ struct Questions {
   Question operator()(const Part&) const { return Question::kPart; }
   Question operator()(const Piece&) const { return Question::kPart; }
   Question operator()(const Stage&) const { return Question::kStage; }
-  Question operator()(const RaiseFloor&) const { return Question::kRaiseFloor; }
-  Question operator()(const Forget&) const { return Question::kForget; }
+  Question operator()(const RaiseWatermark&) const { return Question::kRaiseWatermark; }
+  Question operator()(const DropTombstone&) const { return Question::kDropTombstone; }
   Question operator()(const Purge&) const { return Question::kPurge; }
   Question operator()(const Scan&) const { return Question::kScan; }
 };
@@ -477,7 +477,7 @@ bool only_reads(const Request& request) {
 
 bool Writes::takes(const Request& request) {
   const auto write = batchable(request);
-  return write && write->size <= kMostBytes;
+  return write && write->size <= kMaxBytes;
 }
 
 bool Writes::has_room_for(const Request& request) const {
@@ -487,7 +487,7 @@ bool Writes::has_room_for(const Request& request) const {
     const auto hashes = std::span(key_hashes_).first(size_);
     return std::ranges::count(hashes, std::hash<std::string_view>()(request.target.key)) != 0;
   };
-  return size_ < kMost && bytes_.size() + write.size <= kMostBytes && kind_ == write.kind &&
+  return size_ < kMax && bytes_.size() + write.size <= kMaxBytes && kind_ == write.kind &&
          pool_ == request.target.pool && incarnation_ == request.target.incarnation &&
          term_ == write.version.term && places_[size_ - 1].counter < write.version.counter &&
          (kind_ == Kind::kStrings || !has_key());

@@ -101,7 +101,7 @@ class StreamRewrite {
     for_each([this] { group(); });
     if (from_ >= kRdbStream86) since(kRdbStream86, [this] { producers(); });
     out_.append(uncopied_);
-    return in_.ok() && in_.rest().empty() ? obstacle_ : kDamagedDump;
+    return in_.ok() && in_.rest().empty() ? incompatibility_ : kDamagedDump;
   }
 
  private:
@@ -141,7 +141,8 @@ class StreamRewrite {
     });
     if (from_ < kRdbStream88) return;
     since(kRdbStream88, [this] {
-      if (skip_ids() != 0) obstacle_ = "a stream with entries released by XNACK needs Redis 8.8";
+      if (skip_ids() != 0)
+        incompatibility_ = "a stream with entries released by XNACK needs Redis 8.8";
     });
   }
 
@@ -154,7 +155,7 @@ class StreamRewrite {
         skip_numbers(2);
       });
       if (ids != 0 && to_ < kRdbStream86) {
-        obstacle_ = "a stream with idempotent producers (XADD IDMP) needs Redis 8.6";
+        incompatibility_ = "a stream with idempotent producers (XADD IDMP) needs Redis 8.6";
       }
     });
     skip_numbers(2);  // statistics
@@ -165,7 +166,7 @@ class StreamRewrite {
   const uint8_t from_;
   const uint8_t to_;
   std::string& out_;
-  std::string_view obstacle_;
+  std::string_view incompatibility_;
 };
 
 std::string_view rewrite_value(std::string_view value, uint16_t from, uint16_t to,
@@ -200,7 +201,7 @@ std::string_view rewrite_dump_for(uint32_t release, std::string& dump) {
   if (from <= wanted) return {};
   // A new checksum must not cover up damage.
   if (in.little_endian(8) != dump_checksum({dump.data(), value.size() + 2})) return kDamagedDump;
-  std::string_view obstacle;
+  std::string_view incompatibility;
   for (uint16_t to = wanted; to < from && to <= kFormat88; ++to) {
     std::string older;
     const std::string_view why = rewrite_value(value, from, to, older);
@@ -210,9 +211,9 @@ std::string_view rewrite_dump_for(uint32_t release, std::string& dump) {
       dump = std::move(older);
       break;
     }
-    obstacle = why;
+    incompatibility = why;
   }
-  return obstacle;
+  return incompatibility;
 }
 
 void append_dump_footer(uint16_t format, std::string& dump) {

@@ -37,16 +37,16 @@ void append_joined(RedisCommand id, std::span<const std::string_view> replies, s
 
 }  // namespace
 
-ExecPlan::ExecPlan(const ReplicatedCommand& exec) : TransactionPlan(exec) {
+ExecPlan::ExecPlan(const QuorumCommand& exec) : TransactionPlan(exec) {
   for (size_t at = 0; at < command().argument_count();) {
-    const ReplicatedCommand::Queued queued = command().next_queued(at);
+    const QuorumCommand::Queued queued = command().next_queued(at);
     const size_t before = pieces_.size();
     add_pieces(queued);
     calls_.push_back({queued.id, static_cast<uint32_t>(pieces_.size() - before)});
   }
 }
 
-void ExecPlan::add_pieces(const ReplicatedCommand::Queued& queued) {
+void ExecPlan::add_pieces(const QuorumCommand::Queued& queued) {
   const RedisCommand id = queued.id;
   const std::vector<std::string_view>& words = queued.arguments;
   if (id == RedisCommand::kPublish || id == RedisCommand::kSpublish) return add_message(words);
@@ -63,7 +63,7 @@ void ExecPlan::add_pieces(const ReplicatedCommand::Queued& queued) {
     } else if (id == RedisCommand::kMset) {
       const std::string_view value = words[position.index + 1];
       pieces_.push_back({key, {.id = RedisCommand::kSet, .arguments = {"SET", name, value}}});
-    } else if (class_of(spec) == ReplicationClass::kSplit) {
+    } else if (class_of(spec) == QuorumClass::kSplit) {
       pieces_.push_back({key, {.id = id, .arguments = {words.front(), name}}});
     } else {  // all its keys are the same
       return pieces_.push_back({key, queued});
@@ -76,7 +76,7 @@ TransactionPlan::Decision ExecPlan::decide(const Findings& findings) const {
   for (const Piece& piece : pieces_) {
     if (keys()[piece.key].is_written || !findings.replies.empty()) continue;
     decision.reads.push_back(
-        {piece.key, ReplicatedCommand::make_step(Step::Kind::kLook, piece.queued.arguments)});
+        {piece.key, QuorumCommand::make_step(Step::Kind::kRead, piece.queued.arguments)});
   }
   if (!decision.reads.empty()) return decision;
   std::vector<size_t> change_of(keys().size());

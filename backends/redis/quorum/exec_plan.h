@@ -16,7 +16,7 @@ namespace quorate::redis {
 
 class ExecPlan final : public TransactionPlan {
  public:
-  explicit ExecPlan(const ReplicatedCommand& exec);
+  explicit ExecPlan(const QuorumCommand& exec);
 
   Decision decide(const Findings& findings) const override;
   std::string reply_to(const Findings& findings,
@@ -26,7 +26,7 @@ class ExecPlan final : public TransactionPlan {
   /// A command on one key.
   struct Piece {
     uint32_t key = 0;
-    ReplicatedCommand::Queued queued;
+    QuorumCommand::Queued queued;
   };
   /// A command as the client has queued it. Its pieces follow each other in `pieces_`.
   struct Call {
@@ -34,7 +34,7 @@ class ExecPlan final : public TransactionPlan {
     uint32_t pieces = 0;
   };
 
-  void add_pieces(const ReplicatedCommand::Queued& queued);
+  void add_pieces(const QuorumCommand::Queued& queued);
 
   std::vector<Call> calls_;
   std::vector<Piece> pieces_;

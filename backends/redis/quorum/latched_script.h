@@ -1,8 +1,8 @@
-// LatchedScript: the unlock script of newer Redisson releases, in a replicated pool.
+// LatchedScript: the unlock script of newer Redisson releases, in a quorum pool.
 //
 // Its last key is a latch, "redisson_unlock_latch:{lock}:request". The script reads the latch first
 // and stores its result there, so that an unlock that is sent again does not count twice. A
-// replicated pool changes one key at a time, so this takes three operations:
+// quorum pool changes one key at a time, so this takes three operations:
 //
 //   GET latch ─► the script, on the lock alone ─► SET latch, if the script has asked for that
 //
@@ -16,7 +16,7 @@
 #include <string>
 #include <string_view>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 
 namespace quorate::redis {
 
@@ -28,7 +28,7 @@ class LatchedScript {
   std::optional<std::string> assign(std::string_view body, std::span<const std::string_view> keys,
                                     std::span<const std::string_view> args, std::string_view pool);
 
-  const ReplicatedCommand& command() const { return step_ == Step::kRun ? script_ : on_latch_; }
+  const QuorumCommand& command() const { return step_ == Step::kRun ? script_ : on_latch_; }
   /// Returns the client's reply, or nullopt if another command follows. `reply` is the reply to
   /// command(). Both replies are RESP3.
   std::optional<std::string> on_reply(std::string_view reply);
@@ -38,8 +38,8 @@ class LatchedScript {
 
   Step step_ = Step::kGet;
   std::string latch_;
-  ReplicatedCommand on_latch_;
-  ReplicatedCommand script_;
+  QuorumCommand on_latch_;
+  QuorumCommand script_;
   std::string reply_;  // the script's reply
 };
 

@@ -29,11 +29,11 @@ constexpr std::string_view kSamples = "10000";
 Decision without_change(std::string_view reply) { return {.reply = std::string(reply)}; }
 
 Task task_of(Step::Kind kind, uint32_t key, std::initializer_list<std::string_view> words) {
-  return {key, ReplicatedCommand::make_step(kind, std::span(words.begin(), words.size()))};
+  return {key, QuorumCommand::make_step(kind, std::span(words.begin(), words.size()))};
 }
 
 Decision reading(uint32_t key, std::initializer_list<std::string_view> words) {
-  return {.reads = {task_of(Step::Kind::kLook, key, words)}};
+  return {.reads = {task_of(Step::Kind::kRead, key, words)}};
 }
 
 /// Returns the text of a reply of this type (wire::RespElement), or nullopt for any other reply.
@@ -56,8 +56,7 @@ bool is_other_than(Type type, const BaseState& state) {
 
 }  // namespace
 
-MovePlan::MovePlan(const ReplicatedCommand& move)
-    : TransactionPlan(move), words_(command().words()) {
+MovePlan::MovePlan(const QuorumCommand& move) : TransactionPlan(move), words_(command().words()) {
   if (move.id() != RedisCommand::kMset && move.id() != RedisCommand::kMsetnx) {
     const bool is_same = words_[1] == words_[2];
     add_key(words_[1], !is_same && move.id() != RedisCommand::kCopy);
@@ -124,10 +123,10 @@ Decision MovePlan::copy_value(const Findings& findings) const {
   if (found->size() > kLargestTransaction) return without_change(kTooLargeToMove);
   std::string value(*found);
   if (!is_string && findings.oldest_release) {
-    const std::string_view obstacle = rewrite_dump_for(*findings.oldest_release, value);
-    if (!obstacle.empty()) {
+    const std::string_view incompatibility = rewrite_dump_for(*findings.oldest_release, value);
+    if (!incompatibility.empty()) {
       return without_change("-ERR the pool's oldest server could not hold the value: " +
-                            std::string(obstacle) + "\r\n");
+                            std::string(incompatibility) + "\r\n");
     }
   }
   Decision decision{.reply = is_rename ? "+OK\r\n" : ":1\r\n"};
@@ -176,7 +175,7 @@ Decision MovePlan::move_element(const Findings& findings) const {
 Task MovePlan::replacement(uint32_t key, Type type, int64_t expires_at_ms,
                            std::string_view value) const {
   const char letter = static_cast<char>(type);
-  return {key, ReplicatedCommand::make_step(
+  return {key, QuorumCommand::make_step(
                    {Step::Kind::kReplace},
                    {keys()[key].name, {&letter, 1}, std::to_string(expires_at_ms), value})};
 }

@@ -15,7 +15,7 @@ namespace quorate::redis {
 
 class MovePlan final : public TransactionPlan {
  public:
-  explicit MovePlan(const ReplicatedCommand& move);
+  explicit MovePlan(const QuorumCommand& move);
 
   Decision decide(const Findings& findings) const override;
   std::string reply_to(const Findings& /*findings*/,

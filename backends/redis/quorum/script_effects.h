@@ -1,4 +1,4 @@
-// The side effects of a client's script in a replicated pool: the messages that it publishes.
+// The side effects of a client's script in a quorum pool: the messages that it publishes.
 //
 // The server that runs the script publishes nothing (scripts/run.lua). It stores the messages in
 // the key's meta, before the recorded reply, so that the owner also gets them after a retry:

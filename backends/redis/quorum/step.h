@@ -1,8 +1,8 @@
-// Step: the role of a ReplicatedCommand that a proxy sends on behalf of a transaction. Each step is
-// about one key. proxy/quorum/transactions/transactions.h describes the protocol.
+// Step: the role of a QuorumCommand that a proxy sends on behalf of a transaction. Each step is
+// about one key. proxy/quorum/transactions/two_phase_commit.h describes the protocol.
 //
 //   kind       arguments                   reply
-//   kLook      a read command              the key's state, then the command's reply
+//   kRead      a read command              the key's state, then the command's reply
 //   kLock      key                         the key's state; nil if the key has changed since WATCH
 //   kConfirm   a write command or MULTI    its reply; nil if the lock has already ended
 //   kReplace   key, type, expiry, value    OK; nil if the lock has already ended
@@ -10,7 +10,7 @@
 //   kAsk       record key, locked key      1 if the transaction is over, else 0
 //   kCommit    record key, record          OK
 //   kRelease   record key                  OK
-//   kSettle    record key                  the record, or nil
+//   kRecover    record key                  the record, or nil
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@ struct Step {
   /// The order is part of the format of forwards and records.
   enum class Kind : uint8_t {
     kNone,
-    kLook,
+    kRead,
     kLock,
     kConfirm,
     kReplace,
@@ -31,7 +31,7 @@ struct Step {
     kAsk,
     kCommit,
     kRelease,
-    kSettle,
+    kRecover,
   };
   Kind kind = Kind::kNone;
   TransactionId transaction{};  ///< zero for the looks of a snapshot
@@ -41,10 +41,10 @@ struct Step {
   /// Returns true if waiting commands may depend on the step, so that it needs room before them.
   bool frees_keys() const { return ends_lock() || kind == Kind::kAsk; }
   /// Returns true if the step must not wait behind commands, which may wait for its transaction.
-  bool passes_queue() const { return kind == Kind::kLook || ends_lock(); }
+  bool passes_queue() const { return kind == Kind::kRead || ends_lock(); }
   /// Returns true if the step may go on although `holder` has locked its key.
   bool passes_lock(const TransactionId& holder) const {
-    return ends_lock() || (kind == Kind::kLook && transaction == holder);
+    return ends_lock() || (kind == Kind::kRead && transaction == holder);
   }
   /// Returns true if the step runs only at the home, and only under the term of `transaction`.
   bool is_bound_to_term() const { return kind >= Kind::kCommit; }

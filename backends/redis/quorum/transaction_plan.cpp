@@ -7,15 +7,15 @@
 
 namespace quorate::redis {
 
-std::shared_ptr<const TransactionPlan> TransactionPlan::of(const ReplicatedCommand& command) {
+std::shared_ptr<const TransactionPlan> TransactionPlan::of(const QuorumCommand& command) {
   ASSERT(command.has_several_keys());
-  if (command.kind() == ReplicatedCommand::Kind::kTransaction) {
+  if (command.kind() == QuorumCommand::Kind::kTransaction) {
     return std::make_shared<ExecPlan>(command);
   }
   return std::make_shared<MovePlan>(command);
 }
 
-TransactionPlan::TransactionPlan(const ReplicatedCommand& command) : command_(command) {
+TransactionPlan::TransactionPlan(const QuorumCommand& command) : command_(command) {
   for (const WatchedKey& watched : command_.watched_keys()) {
     const uint32_t index = add_key(watched.name, false);
     Key& key = keys_[index];

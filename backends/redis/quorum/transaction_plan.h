@@ -12,7 +12,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/redis/quorum/watched.h"
 
 namespace quorate::redis {
@@ -34,7 +34,7 @@ class TransactionPlan {
   /// A step without its transaction's id.
   struct Task {
     uint32_t key = 0;  ///< an index into keys()
-    ReplicatedCommand step;
+    QuorumCommand step;
   };
   struct Decision {
     std::vector<Task> reads;    ///< if there are any, the caller runs them and asks again
@@ -43,7 +43,7 @@ class TransactionPlan {
   };
 
   /// REQUIRES: command.has_several_keys().
-  static std::shared_ptr<const TransactionPlan> of(const ReplicatedCommand& command);
+  static std::shared_ptr<const TransactionPlan> of(const QuorumCommand& command);
   virtual ~TransactionPlan() = default;
   TransactionPlan(const TransactionPlan&) = delete;
   TransactionPlan& operator=(const TransactionPlan&) = delete;
@@ -61,15 +61,15 @@ class TransactionPlan {
                                std::span<const std::string> results) const = 0;
 
  protected:
-  explicit TransactionPlan(const ReplicatedCommand& command);
+  explicit TransactionPlan(const QuorumCommand& command);
 
-  const ReplicatedCommand& command() const { return command_; }
+  const QuorumCommand& command() const { return command_; }
   /// Returns the index of the key, which is added if it is new. `name` points into command().
   uint32_t add_key(std::string_view name, bool is_written);
   void add_message(std::span<const std::string_view> words);
 
  private:
-  const ReplicatedCommand command_;
+  const QuorumCommand command_;
   std::vector<Key> keys_;
   std::unordered_map<std::string_view, uint32_t> indexes_;
   std::string messages_;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"

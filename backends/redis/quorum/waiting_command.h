@@ -1,4 +1,4 @@
-// Blocking commands in a replicated pool: BLPOP and its relatives, and XREAD and XREADGROUP with
+// Blocking commands in a quorum pool: BLPOP and its relatives, and XREAD and XREADGROUP with
 // BLOCK. Such a pool never blocks on a server. These functions check the arguments as a server
 // would, and build the non-blocking form of a command.
 #pragma once

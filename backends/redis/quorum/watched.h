@@ -1,4 +1,4 @@
-// Watched: the state of a key in a replicated pool at the time of WATCH.
+// Watched: the state of a key in a quorum pool at the time of WATCH.
 #pragma once
 
 #include <string>

@@ -94,7 +94,7 @@ local function keep_message(...)
     if type(word) == 'number' then word = string.format('%.17g', word) end
     text = text .. '$' .. #word .. '\r\n' .. word .. '\r\n'
   end
-  if #text > room then return 'ERR a script on a replicated pool may publish at most 8 MiB' end
+  if #text > room then return 'ERR a script on a quorum pool may publish at most 8 MiB' end
   room = room - #text
   bulks[#bulks + 1] = text
 end
@@ -126,7 +126,7 @@ local function confined(call)
     local publishes = command == ' publish ' or command == ' spublish '
     if not allowed and not publishes and not string.find(' time echo ping ', command, 1, true) then
       must_undo = has_others
-      local text = 'ERR a script on a replicated pool may not call this, or not on another key:' ..
+      local text = 'ERR a script on a quorum pool may not call this, or not on another key:' ..
         command
       if call == real.call then error({err = text}) end
       return {err = text}

@@ -88,8 +88,8 @@ Word LineReader::next_unusual(std::string_view& word) {
 
 bool read_unusual_signed(std::string_view word, int64_t& value, bool& plain) {
   const Digits digits = read_any_digits(word);
-  const uint64_t most = static_cast<uint64_t>(INT64_MAX) + (digits.negative ? 1 : 0);
-  if (!digits.found || digits.overflow || digits.magnitude > most) return false;
+  const uint64_t max = static_cast<uint64_t>(INT64_MAX) + (digits.negative ? 1 : 0);
+  if (!digits.found || digits.overflow || digits.magnitude > max) return false;
   value = static_cast<int64_t>(digits.negative ? 0 - digits.magnitude : digits.magnitude);
   if (!is_shortest(word, value)) plain = false;
   return true;

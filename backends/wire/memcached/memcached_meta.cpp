@@ -17,7 +17,7 @@ constexpr std::string_view kUnprintableKey =
     "CLIENT_ERROR a key that holds a line feed cannot be returned";
 
 /// The most words that the server accepts in a meta line, the verb included.
-constexpr size_t kMostWords = limits::kMemcachedMetaFlags - 1;
+constexpr size_t kMaxWords = limits::kMemcachedMetaFlags - 1;
 
 // --- base64 ---
 
@@ -279,7 +279,7 @@ MemcachedStatus frame_meta(TextRequest& request) {
   const bool gets = request.verb == TextVerb::kMetaGet;
   if (request.words.empty()) return answer_with(request, "ERROR");
   if (request.words[0].size() > limits::kMemcachedKeyBytes) return answer_with(request, kBadFormat);
-  if (request.words.size() + 1 > kMostWords) {
+  if (request.words.size() + 1 > kMaxWords) {
     return answer_with(request, gets ? "CLIENT_ERROR options flags are too long"
                                      : "CLIENT_ERROR options flags too long");
   }
@@ -300,7 +300,7 @@ MemcachedStatus frame_meta_set(const char* begin, const char* end, const Memcach
   if (words[0].size() > limits::kMemcachedKeyBytes || words.size() < 2) {
     return refuse_meta_set(line, kBadFormat, request);
   }
-  if (words.size() + 1 > kMostWords) {
+  if (words.size() + 1 > kMaxWords) {
     return refuse_meta_set(line, "CLIENT_ERROR options flags too long", request);
   }
   if (!read_value_size(words[1], request, request.as_is)) {

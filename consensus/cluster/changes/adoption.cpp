@@ -13,7 +13,7 @@ namespace {
 /// A mark is up to a second old, so the lost cluster may have used higher configurations.
 constexpr uint32_t kConfigurationMargin = 100'000;
 
-const Origin& found_at(const Backend& backend) { return backend.obstacle.foreign.origin; }
+const Origin& found_at(const Backend& backend) { return backend.join_refusal.foreign.origin; }
 
 /// Returns a hash of where each key lies, or 0 while a slot moves or lacks a member.
 uint64_t layout_of(const ClusterMap& map, const Pool& pool) {
@@ -44,10 +44,10 @@ Backend* vacant_backend(ClusterMap& map, const Origin& found) {
   const auto urgency = [&](const Backend* one) {
     const bool is_foreign = found_at(*one) && found_at(*one) != found;
     // A primary that has restarted, and that its shard does not accept, may be an empty replica.
-    const bool is_refused = leads(map, *one) && !one->obstacle.text.empty() &&
+    const bool is_refused = is_primary(map, *one) && !one->join_refusal.text.empty() &&
                             one->run_id != shard_of(map, *one)->primary.run_id;
     if (!is_foreign && !is_refused && one->state != BackendState::kEjected) return 0;
-    return leads(map, *one) ? 2 : 1;
+    return is_primary(map, *one) ? 2 : 1;
   };
   const std::vector<const Backend*> backends = backends_of(map, found);
   const auto best = std::ranges::max_element(backends, {}, urgency);
@@ -64,20 +64,20 @@ void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
     std::swap(here.rules.address, there->rules.address);
     std::swap(here.rules.replicate_from, there->rules.replicate_from);
     std::swap(here.rules.zone, there->rules.zone);
-    here.obstacle = std::exchange(there->obstacle, {});
+    here.join_refusal = std::exchange(there->join_refusal, {});
     if (there->state == BackendState::kEjected && !there->by_operator) {
       there->state = BackendState::kUp;
     }
     for (Shard& shard : pool.shards) {
       for (const Backend* backend : {&here, there}) {
-        Enlisted* known = shard.find_enlisted(backend->serial);
+        ManagedServer* known = shard.find_managed(backend->serial);
         if (known == nullptr) continue;
         known->address = backend->rules.address;
         ++shard.index;
       }
     }
   }
-  map.backends.at(serial).obstacle = {};
+  map.backends.at(serial).join_refusal = {};
 }
 
 // ---- Servers of another cluster or pool. Each function returns a refusal, or "".
@@ -91,7 +91,7 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
   const bool is_redis = pool.rules.protocol == Protocol::kRedis;
   std::map<std::string, std::string> renamed;
   for (const Backend* backend : adopted) {
-    if (is_redis && backend->obstacle.foreign.view == 0) {
+    if (is_redis && backend->join_refusal.foreign.view == 0) {
       return backend->rules.address + " has the data of a quorum pool";
     }
     const Shard& shard = *shard_of(map, *backend);
@@ -130,7 +130,7 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
 std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
   uint32_t highest = 0;
   for (Backend* backend : adopted) {
-    const DataMark& mark = backend->obstacle.foreign;
+    const DataMark& mark = backend->join_refusal.foreign;
     if (mark.view != 0) return backend->rules.address + " has the data of a shard";
     if (!holds_slots(pool, backend->serial) || backend->incarnation) return has_begun(*backend);
     backend->rules.name = mark.origin.part;
@@ -140,7 +140,7 @@ std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>
   steps::lay_out_slots(map, pool);
   const uint64_t layout = layout_of(map, pool);
   for (const Backend* backend : adopted) {
-    if (backend->obstacle.foreign.layout == layout && layout != 0) continue;
+    if (backend->join_refusal.foreign.layout == layout && layout != 0) continue;
     return "the keys of " + backend->rules.address +
            " were placed in another way: the pool needs the same backends, weights, zones and "
            "replicas as before, and no slot may have been moving";
@@ -196,10 +196,10 @@ base::Result<ClusterMap, std::string> adopt_servers(const ClusterMap& before, Po
   if (sources.size() > 1) return base::Failure{std::string("the servers are of different pools")};
   if (!adopted.empty()) {
     if (!keeps_copies(pool.rules.consistency)) return base::Failure{has_begun(*adopted.front())};
-    std::string refusal = (pool.rules.versioned() ? adopt_slots : adopt_shards)(map, pool, adopted);
+    std::string refusal = (pool.rules.is_quorum() ? adopt_slots : adopt_shards)(map, pool, adopted);
     if (!refusal.empty()) return base::Failure{std::move(refusal)};
     for (Backend* backend : adopted)
-      backend->adopted = std::exchange(backend->obstacle, {}).foreign.origin;
+      backend->adopted = std::exchange(backend->join_refusal, {}).foreign.origin;
   }
   if (map == before) {
     return base::Failure{"no server of pool " + pool.rules.name + " has data that it can adopt"};

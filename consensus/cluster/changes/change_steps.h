@@ -4,7 +4,7 @@
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
-// pool_rules.cpp: the validation of settings.
+// pool_validation.cpp: the validation of settings.
 #pragma once
 
 #include <optional>
@@ -47,13 +47,13 @@ Verdict check(const ClusterMap& map, const Recover& change);
 Verdict check(const ClusterMap& map, const BeginMove& change);
 Verdict check(const ClusterMap& map, const EndMove& change);
 Verdict check(const ClusterMap& map, const ThawSlots& change);
-Verdict check(const ClusterMap& map, const RaiseRules& change);
+Verdict check(const ClusterMap& map, const RaiseVersion& change);
 Verdict check(const ClusterMap& map, const NoteRelease& change);
 Verdict check(const ClusterMap& map, const NotePools& change);
 Verdict check(const ClusterMap& map, const SetShard& change);
 Verdict check(const ClusterMap& map, const RemoveShard& change);
 Verdict check(const ClusterMap& map, const NoteLoss& change);
-Verdict check(const ClusterMap& map, const NoteObstacle& change);
+Verdict check(const ClusterMap& map, const NoteJoinRefusal& change);
 Verdict check(const ClusterMap& map, const AdoptServers& change);
 Verdict check(const ClusterMap& map, const NoteBusyScripts& change);
 Verdict check(const ClusterMap& map, const AllowScript& change);
@@ -61,7 +61,7 @@ Verdict check(const ClusterMap& map, const BeginDrill& change);
 Verdict check(const ClusterMap& map, const BeginFault& change);
 Verdict check(const ClusterMap& map, const EndDrill& change);
 
-/// Returns an objection to an allowed change, or nullopt. Called only before proposing the change.
+/// Returns a refusal to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
 Verdict advise(const ClusterMap& map, const AddBackend& change);
 Verdict advise(const ClusterMap& map, const EjectBackend& change);
@@ -92,13 +92,13 @@ Applied carry_out(ClusterMap& map, const Recover& change);
 Applied carry_out(ClusterMap& map, const BeginMove& change);
 Applied carry_out(ClusterMap& map, const EndMove& change);
 Applied carry_out(ClusterMap& map, const ThawSlots& change);
-Applied carry_out(ClusterMap& map, const RaiseRules& change);
+Applied carry_out(ClusterMap& map, const RaiseVersion& change);
 Applied carry_out(ClusterMap& map, const NoteRelease& change);
 Applied carry_out(ClusterMap& map, const NotePools& change);
 Applied carry_out(ClusterMap& map, const SetShard& change);
 Applied carry_out(ClusterMap& map, const RemoveShard& change);
 Applied carry_out(ClusterMap& map, const NoteLoss& change);
-Applied carry_out(ClusterMap& map, const NoteObstacle& change);
+Applied carry_out(ClusterMap& map, const NoteJoinRefusal& change);
 Applied carry_out(ClusterMap& map, const AdoptServers& change);
 Applied carry_out(ClusterMap& map, const NoteBusyScripts& change);
 Applied carry_out(ClusterMap& map, const AllowScript& change);
@@ -156,7 +156,7 @@ uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
   return settle_ring(map, serial, before);
 }
 
-// ---- Settings (pool_rules.cpp).
+// ---- Settings (pool_validation.cpp).
 
 /// Returns an error text if the rules are invalid.
 std::optional<std::string> problem_with(const PoolRules& rules);
@@ -178,7 +178,7 @@ bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backe
 /// Returns an error text if a pool with shards cannot have these settings.
 std::optional<std::string> shards_problem(const PoolRules& rules,
                                           const std::vector<BackendRules>& backends);
-/// Creates the shards that new backends name, led by the oldest of them. Forgets removed followers,
+/// Creates the shards that new backends name, led by the oldest of them. Forgets removed replicas,
 /// and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);
 /// Begins to fence the proxies that do not know the pool as it is now. Does nothing unless the pool

@@ -42,10 +42,10 @@ class Describer {
     return "add backend " + name_of(c.pool) + "/" + c.rules.name + " at " + c.rules.address;
   }
   std::string operator()(const EjectBackend& c) const {
-    return "eject " + name_of(c.backend) + because(c.cause, c.witnesses);
+    return "eject " + name_of(c.backend) + because(c.cause, c.agreeing_voters);
   }
   std::string operator()(const ReadyBackend& c) const {
-    return "put " + name_of(c.backend) + " into service" + because(c.cause, c.witnesses);
+    return "put " + name_of(c.backend) + " into service" + because(c.cause, c.agreeing_voters);
   }
   std::string operator()(const DrainBackend& c) const { return "drain " + name_of(c.backend); }
   std::string operator()(const RemoveBackend& c) const { return "remove " + name_of(c.backend); }
@@ -109,8 +109,9 @@ class Describer {
   std::string operator()(const ThawSlots& c) const {
     return "recover the frozen slots of " + name_of(c.pool) + " from the copies that are left";
   }
-  std::string operator()(const RaiseRules& c) const {
-    return "raise the rules from version " + plain(map_.rules) + " to " + plain(c.rules);
+  std::string operator()(const RaiseVersion& c) const {
+    return "raise the rules from version " + plain(map_.cluster_version) + " to " +
+           plain(c.cluster_version);
   }
   std::string operator()(const NoteRelease& c) const {
     return "member " + name_of(c.member) + " runs release " + c.release;
@@ -123,11 +124,12 @@ class Describer {
   std::string operator()(const SetShard& c) const {
     std::string text = "shard " + shown_shard_name(c.next.name) + " in view " + plain(c.next.view) +
                        ": " + name_of(c.next.primary.backend) + " leads";
-    for (const Follower& follower : c.next.followers) {
-      text += ", " + name_of(follower.server.backend) + " (" + to_string(follower.stage) + ")";
+    for (const ShardReplica& replica : c.next.replicas) {
+      text += ", " + name_of(replica.server.backend) + " (" + to_string(replica.stage) + ")";
     }
-    return c.next.heir == BackendSerial{} ? text
-                                          : text + "; " + name_of(c.next.heir) + " takes over";
+    return c.next.failover_target == BackendSerial{}
+               ? text
+               : text + "; " + name_of(c.next.failover_target) + " takes over";
   }
   std::string operator()(const RemoveShard& c) const {
     return "remove shard " + shown_shard_name(c.name) + " from " + name_of(c.pool);
@@ -148,9 +150,10 @@ class Describer {
   std::string operator()(const AllowScript& c) const {
     return "allow script " + c.name + " of " + c.pool;
   }
-  std::string operator()(const NoteObstacle& c) const {
-    return c.obstacle.text.empty() ? "nothing keeps " + name_of(c.backend) + " from following"
-                                   : name_of(c.backend) + " does not follow: " + c.obstacle.text;
+  std::string operator()(const NoteJoinRefusal& c) const {
+    return c.join_refusal.text.empty()
+               ? "nothing keeps " + name_of(c.backend) + " from following"
+               : name_of(c.backend) + " does not follow: " + c.join_refusal.text;
   }
 
  private:
@@ -168,11 +171,11 @@ class Describer {
     return "slots " + plain(first) + ".." + plain(first + std::max(count, 1u) - 1) + " of " +
            name_of(pool);
   }
-  std::string because(Cause cause, const std::vector<MemberId>& witnesses) const {
+  std::string because(Cause cause, const std::vector<MemberId>& agreeing_voters) const {
     if (cause == Cause::kOperator) return ", requested by an operator";
     if (cause == Cause::kOperatorForced) return ", forced by an operator";
     std::string text = ", after health checks by members";
-    for (const MemberId id : witnesses) text += " " + name_of(id);
+    for (const MemberId id : agreeing_voters) text += " " + name_of(id);
     return text;
   }
 

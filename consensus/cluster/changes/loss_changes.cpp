@@ -1,5 +1,5 @@
 // Changes that tell the operator about shards: what a failover lost (NoteLoss), and why a server
-// does not follow (NoteObstacle). None of them changes a ring.
+// does not follow (NoteJoinRefusal). None of them changes a ring.
 #include <algorithm>
 #include <utility>
 
@@ -22,13 +22,13 @@ void add_to_sum(uint64_t& sum, uint64_t more) { sum = std::min(sum + more, base:
 LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
   if (primary == before.primary) return LossCause::kDemotion;
   if (primary.backend == before.primary.backend) return LossCause::kRestart;
-  const Follower* follower = before.find_follower(primary.backend);
-  const bool counted = follower != nullptr && follower->server == primary &&
-                       follower->stage == FollowerStage::kCounts;
+  const ShardReplica* replica = before.find_replica(primary.backend);
+  const bool counted =
+      replica != nullptr && replica->server == primary && replica->stage == ReplicaStage::kInSync;
   return counted ? LossCause::kTakeover : LossCause::kGivenUp;
 }
 
-/// A cache may forget any key. Each acknowledged write of `all` is at the follower, once no proxy
+/// A cache may forget any key. Each acknowledged write of `all` is at the replica, once no proxy
 /// can acknowledge by an older consistency.
 bool is_harmless(const PoolRules& rules, const Shard& shard, LossCause cause) {
   const bool all_keys_wait =
@@ -56,9 +56,10 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
                        (before.since == next.since || pool.rules.protocol != Protocol::kRedis);
   if (goes_on || before.primary.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
-  // A memcached primary that drains needs no heir, because no command waits for the hand-over.
+  // A memcached primary that drains needs no failover target, because no command waits for the
+  // hand-over.
   const bool is_planned =
-      before.heir == next.primary.backend ||
+      before.failover_target == next.primary.backend ||
       (pool.rules.protocol == Protocol::kMemcached &&
        map.backends.at(before.primary.backend).state == BackendState::kDraining);
   if (cause == LossCause::kTakeover && is_planned) return;
@@ -73,13 +74,13 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
        .former_address = map.backends.at(before.primary.backend).rules.address,
        .successor_address = map.backends.at(next.primary.backend).rules.address});
   LossFindings& findings = pool.losses.records.back().findings;
-  const Enlisted* successor = before.find_enlisted(next.primary.backend);
+  const ManagedServer* successor = before.find_managed(next.primary.backend);
   if (successor != nullptr && successor->has_diverged) {
     // Its offset covers the commands that it has skipped, so no count can find them.
     findings = {.stage = LossStage::kEstimated,
                 .remark = "the new primary had failed to apply replicated commands"};
   } else if (cause == LossCause::kRestart &&
-             std::ranges::any_of(before.enlisted, &Enlisted::has_diverged)) {
+             std::ranges::any_of(before.managed, &ManagedServer::has_diverged)) {
     findings = {.stage = LossStage::kEstimated,
                 .remark =
                     "the primary has restarted, and a replica that may have newer data had "
@@ -147,19 +148,19 @@ Applied carry_out(ClusterMap& map, const NoteLoss& change) {
   return {number(change.pool), 0};
 }
 
-Verdict check(const ClusterMap& map, const NoteObstacle& change) {
+Verdict check(const ClusterMap& map, const NoteJoinRefusal& change) {
   if (!map.backends.contains(change.backend)) return no_such("backend");
-  const Obstacle& obstacle = change.obstacle;
-  if (std::max(obstacle.text.size(), obstacle.warning.size()) > kMaxTextBytes ||
-      obstacle.next_attempt > base::kMaxFieldNumber || !fits(obstacle.foreign.origin.pool) ||
-      !fits(obstacle.foreign.origin.part)) {
-    return refuse(RefusalKind::kInvalid, "the obstacle is too long");
+  const JoinRefusal& join_refusal = change.join_refusal;
+  if (std::max(join_refusal.text.size(), join_refusal.warning.size()) > kMaxTextBytes ||
+      join_refusal.next_attempt > base::kMaxFieldNumber ||
+      !fits(join_refusal.foreign.origin.pool) || !fits(join_refusal.foreign.origin.part)) {
+    return refuse(RefusalKind::kInvalid, "the refusal is too long");
   }
   return std::nullopt;
 }
 
-Applied carry_out(ClusterMap& map, const NoteObstacle& change) {
-  map.backends.at(change.backend).obstacle = change.obstacle;
+Applied carry_out(ClusterMap& map, const NoteJoinRefusal& change) {
+  map.backends.at(change.backend).join_refusal = change.join_refusal;
   return {number(change.backend), 0};
 }
 

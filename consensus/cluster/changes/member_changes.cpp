@@ -20,9 +20,9 @@ bool is_address(const std::string& text) {
 
 std::string in_quotes(const std::string& text) { return "\"" + text + "\""; }
 
-Verdict too_many(const char* what, size_t most) {
+Verdict too_many(const char* what, size_t max) {
   return refuse(RefusalKind::kLimit,
-                "there are " + std::to_string(most) + " " + what + " already, which is the most");
+                "there are " + std::to_string(max) + " " + what + " already, which is the most");
 }
 
 /// Erases a session and its leases. The caller reassigns its slots with assign_missing_owners().
@@ -91,7 +91,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   map.epoch += change.raise_epochs_by;
   for (auto& [serial, pool] : map.pools) {
     pool.epoch = ++map.epoch;
-    if (pool.rules.versioned()) {
+    if (pool.rules.is_quorum()) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
     raise_views(pool, change.raise_configurations_by);
@@ -99,18 +99,18 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   return {change.generation, map.epoch};
 }
 
-Verdict check(const ClusterMap& map, const RaiseRules& change) {
-  if (change.rules <= map.rules) {
+Verdict check(const ClusterMap& map, const RaiseVersion& change) {
+  if (change.cluster_version <= map.cluster_version) {
     return refuse(RefusalKind::kConflict,
-                  "the cluster uses rules " + std::to_string(map.rules) + " already");
+                  "the cluster uses version " + std::to_string(map.cluster_version) + " already");
   }
   // Only a proposer gets this refusal: read_committed() stops at a raise to unknown rules.
-  if (change.rules > kNewestRules) return no_such("version of the rules");
+  if (change.cluster_version > kNewestClusterVersion) return no_such("version of the rules");
   return std::nullopt;
 }
 
-Applied carry_out(ClusterMap& map, const RaiseRules& change) {
-  map.rules = change.rules;
+Applied carry_out(ClusterMap& map, const RaiseVersion& change) {
+  map.cluster_version = change.cluster_version;
   return {};
 }
 

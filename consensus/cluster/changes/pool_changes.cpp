@@ -2,7 +2,7 @@
 //
 // The floor: a pool keeps `min_up` places in service, unless an operator forces the change. A place
 // is in service if its backend is up or a spare stands in for it. In a pool with shards, a place is
-// a shard, which is in service while its primary is up or a follower can take the lead.
+// a shard, which is in service while its primary is up or a replica can be promoted.
 // The zone rule: health checks never eject the last backend that is up in a named zone, because a
 // partition between zones is more likely than the failure of a whole zone. So only an operator can
 // eject a backend that is alone in its zone. The rule spares no server whose shard serves without
@@ -18,7 +18,7 @@
 namespace quorate::cluster::steps {
 namespace {
 
-constexpr size_t kMaxWitnesses = 2 * raft::kMaxVoters;
+constexpr size_t kMaxAgreeingVoters = 2 * raft::kMaxVoters;
 
 const Backend* find(const ClusterMap& map, BackendSerial serial) {
   const auto found = map.backends.find(serial);
@@ -55,7 +55,7 @@ Backend* free_spare(ClusterMap& map, const Backend& target) {
 bool needs_stand_in(const ClusterMap& map, const Backend& backend) {
   const PoolRules& rules = rules_of(map, backend);
   return backend.state == BackendState::kEjected && !backend.rules.spare &&
-         rules.on_eject == OnEject::kSpare && !rules.versioned();
+         rules.on_eject == OnEject::kSpare && !rules.is_quorum();
 }
 
 /// Releases stand-ins that are no longer needed or usable, then assigns spares to vacant places.
@@ -82,7 +82,7 @@ size_t places_in_service(const ClusterMap& map, PoolSerial pool) {
     return static_cast<size_t>(std::ranges::count_if(shards, [&](const Shard& shard) {
       const BackendState state = map.backends.at(shard.primary.backend).state;
       return state == BackendState::kUp || state == BackendState::kDraining ||
-             has_successor(map, shard);
+             has_failover_target(map, shard);
     }));
   }
   return static_cast<size_t>(std::ranges::count_if(map.backends, [&](const auto& entry) {
@@ -121,7 +121,7 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
 /// Refuses if the pool would have fewer backends than replicas without `backend`.
 Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
   const PoolRules& rules = rules_of(map, backend);
-  if (!rules.versioned() || backend.rules.spare) return std::nullopt;
+  if (!rules.is_quorum() || backend.rules.spare) return std::nullopt;
   const auto others = std::ranges::count_if(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
     return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
@@ -163,7 +163,8 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
 Verdict check_zone(const ClusterMap& map, const Backend& backend) {
   if (backend.rules.zone.empty() || backend.rules.spare) return std::nullopt;
   const Shard* shard = shard_of(map, backend);
-  if (shard != nullptr && (!leads(map, backend) || has_successor(map, *shard))) return std::nullopt;
+  if (shard != nullptr && (!is_primary(map, backend) || has_failover_target(map, *shard)))
+    return std::nullopt;
   const bool another = std::ranges::any_of(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
     return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
@@ -175,14 +176,15 @@ Verdict check_zone(const ClusterMap& map, const Backend& backend) {
       name_of(map, backend) + " is the last backend that is up in zone " + backend.rules.zone);
 }
 
-Verdict check_witnesses(Cause cause, const std::vector<MemberId>& witnesses) {
-  if (witnesses.size() > kMaxWitnesses) return refuse(RefusalKind::kInvalid, "too many witnesses");
-  if (cause == Cause::kEvidence && witnesses.empty()) {
-    return refuse(RefusalKind::kInvalid, "an automatic change needs a witness");
+Verdict check_agreeing_voters(Cause cause, const std::vector<MemberId>& agreeing_voters) {
+  if (agreeing_voters.size() > kMaxAgreeingVoters)
+    return refuse(RefusalKind::kInvalid, "too many agreeing voters");
+  if (cause == Cause::kEvidence && agreeing_voters.empty()) {
+    return refuse(RefusalKind::kInvalid, "an automatic change needs a agreeing voter");
   }
   const bool ascending =
-      std::ranges::adjacent_find(witnesses, std::greater_equal<>()) == witnesses.end();
-  if (!ascending) return refuse(RefusalKind::kInvalid, "the witnesses are not sorted");
+      std::ranges::adjacent_find(agreeing_voters, std::greater_equal<>()) == agreeing_voters.end();
+  if (!ascending) return refuse(RefusalKind::kInvalid, "the agreeing voters are not sorted");
   return std::nullopt;
 }
 
@@ -240,7 +242,8 @@ Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const D
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
     const auto named = std::ranges::find(change.backends, backend.rules.name, &BackendRules::name);
     if (named == change.backends.end()) {
-      if (leads(map, backend)) return conflict(map, backend, "leads its shard: drain it first");
+      if (is_primary(map, backend))
+        return conflict(map, backend, "leads its shard: drain it first");
     } else if (named->address != backend.rules.address ||
                shard_name_of(*named) != shard_name_of(backend.rules)) {
       return conflict(map, backend, "belongs to a shard: replace it with a new backend");
@@ -252,16 +255,16 @@ Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const D
 Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const DefinePool& change) {
   const PoolRules& before = pool.rules;
   const PoolRules& after = change.rules;
-  const bool is_fixed = before.versioned() || after.versioned();
+  const bool is_fixed = before.is_quorum() || after.is_quorum();
   if (before.protocol != after.protocol || (is_fixed && before.consistency != after.consistency)) {
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
                                               " cannot change: create a new pool");
   }
-  if (!before.versioned()) return check_servers_of_shards(map, pool, change);
+  if (!before.is_quorum()) return check_servers_of_shards(map, pool, change);
   if (before.placement != after.placement) {
-    return refuse(RefusalKind::kConflict, "the placement of a replicated pool cannot change");
+    return refuse(RefusalKind::kConflict, "the placement of a quorum pool cannot change");
   }
-  // In a replicated pool, changes of weights, zones and the replica count are made by moving slots.
+  // In a quorum pool, changes of weights, zones and the replica count are made by moving slots.
   auto places = std::ranges::count(change.backends, false, &BackendRules::spare);
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
@@ -347,8 +350,8 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     pool.epoch = ++map.epoch;
     note_plain_text(map, pool);
   }
-  // A replicated pool's backends count only once they are admitted.
-  const bool first_up = created && !change.rules.versioned();
+  // A quorum pool's backends count only once they are admitted.
+  const bool first_up = created && !change.rules.is_quorum();
   const PoolRules& before = map.pools.at(serial).rules;
   const bool is_stronger =
       change.rules.consistency > before.consistency || change.rules.prefixes != before.prefixes;
@@ -378,10 +381,10 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     });
   });
   Pool& pool = map.pools.at(serial);
-  if (created && change.rules.versioned()) lay_out_slots(map, pool);
+  if (created && change.rules.is_quorum()) lay_out_slots(map, pool);
   for (Shard& shard : pool.shards) {
     // Without replicas a shard is never opened, and serves at once.
-    shard.is_new = (created || shard.is_new) && has_followers(change.rules.consistency);
+    shard.is_new = (created || shard.is_new) && has_shard_replicas(change.rules.consistency);
   }
   if (is_stronger) raise_fences(pool);
   return {number(serial), epoch};
@@ -455,8 +458,8 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
 
 Verdict advise(const ClusterMap& map, const AddBackend& change) {
   const PoolRules& pool = map.pools.at(change.pool).rules;
-  if (pool.versioned() && change.rules.spare) {
-    return refuse(RefusalKind::kInvalid, "a replicated pool cannot have spares");
+  if (pool.is_quorum() && change.rules.spare) {
+    return refuse(RefusalKind::kInvalid, "a quorum pool cannot have spares");
   }
   return check_address(map, pool, change.rules.address);
 }
@@ -472,7 +475,7 @@ Applied carry_out(ClusterMap& map, const AddBackend& change) {
 Verdict check(const ClusterMap& map, const EjectBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
-  if (Verdict refusal = check_witnesses(change.cause, change.witnesses)) return refusal;
+  if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool by_operator = change.cause != Cause::kEvidence;
   if (backend->state == BackendState::kEjected && by_operator && !backend->by_operator) {
     return std::nullopt;  // the backend now stays ejected until `backend ready`
@@ -510,21 +513,22 @@ Applied carry_out(ClusterMap& map, const EjectBackend& change) {
 Verdict check(const ClusterMap& map, const ReadyBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
-  if (Verdict refusal = check_witnesses(change.cause, change.witnesses)) return refusal;
+  if (Verdict refusal = check_agreeing_voters(change.cause, change.agreeing_voters)) return refusal;
   const bool waits =
       backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
   if (!waits && backend->state != BackendState::kDraining) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
-  const bool replicated = rules_of(map, *backend).versioned();
-  if (replicated && !backend->incarnation) {
+  const bool is_quorum_pool = rules_of(map, *backend).is_quorum();
+  if (is_quorum_pool && !backend->incarnation) {
     return conflict(map, *backend, "is not admitted yet");
   }
   if (change.cause != Cause::kEvidence) return std::nullopt;
   if (backend->by_operator || backend->state == BackendState::kDraining) {
     return conflict(map, *backend, "was taken out by an operator");
   }
-  if (replicated && backend->state == BackendState::kJoining && !holds_its_slots(map, *backend)) {
+  if (is_quorum_pool && backend->state == BackendState::kJoining &&
+      !holds_its_slots(map, *backend)) {
     return conflict(map, *backend, "must finish its resync first");
   }
   return std::nullopt;
@@ -545,13 +549,13 @@ Verdict check(const ClusterMap& map, const DrainBackend& change) {
   if (backend->state == BackendState::kDraining || backend->state == BackendState::kRemoved) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
-  if (leads(map, *backend)) {
-    if (backend->state == BackendState::kUp && has_successor(map, *shard_of(map, *backend))) {
+  if (is_primary(map, *backend)) {
+    if (backend->state == BackendState::kUp && has_failover_target(map, *shard_of(map, *backend))) {
       return std::nullopt;
     }
     return conflict(map, *backend,
                     backend->state == BackendState::kUp
-                        ? "leads its shard, and no follower counts that could take the lead"
+                        ? "leads its shard, and no replica is in sync"
                         : std::string("leads its shard, and is ") + to_string(backend->state));
   }
   if (change.force) return std::nullopt;
@@ -575,7 +579,7 @@ Verdict check(const ClusterMap& map, const RemoveBackend& change) {
   if (backend->state == BackendState::kUp) {
     return conflict(map, *backend, "is up: drain or eject it first");
   }
-  if (leads(map, *backend)) return conflict(map, *backend, "still leads its shard");
+  if (is_primary(map, *backend)) return conflict(map, *backend, "still leads its shard");
   if (const uint32_t slots = slots_with(map.pools.at(backend->pool), change.backend); slots > 0) {
     return conflict(map, *backend,
                     "holds replicas of " + std::to_string(slots) + " slots: drain it first");
@@ -637,7 +641,7 @@ Verdict check(const ClusterMap& map, const NoteIdentity& change) {
 Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
   Backend& backend = map.backends.at(change.backend);
   const bool another =
-      !backend.run_id.empty() && rules_of(map, backend).versioned() && !is_new(map, backend);
+      !backend.run_id.empty() && rules_of(map, backend).is_quorum() && !is_new(map, backend);
   const uint64_t epoch = change_ring(map, backend.pool, [&] {
     backend.run_id = change.run_id;
     if (another) forget_memory(map, backend);
@@ -649,7 +653,7 @@ Verdict check(const ClusterMap& map, const AdmitBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
   if (!change.incarnation) return refuse(RefusalKind::kInvalid, "the incarnation must not be zero");
-  if (!rules_of(map, *backend).versioned()) {
+  if (!rules_of(map, *backend).is_quorum()) {
     return conflict(map, *backend, "needs no admission: its pool has no replicas");
   }
   if (backend->state == BackendState::kRemoved) return conflict(map, *backend, "is removed");

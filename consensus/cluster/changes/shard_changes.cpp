@@ -19,28 +19,28 @@ bool is_server_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
          shard_name_of(backend.rules) == shard.name;
 }
 
-/// Forgets the followers that have left the pool. Returns false if the primary has left.
+/// Forgets the replicas that have left the pool. Returns false if the primary has left.
 bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shard) {
-  const size_t gone = std::erase_if(shard.followers, [&](const Follower& follower) {
-    return !is_server_of(map, pool, shard, follower.server.backend);
+  const size_t gone = std::erase_if(shard.replicas, [&](const ShardReplica& replica) {
+    return !is_server_of(map, pool, shard, replica.server.backend);
   });
   if (gone > 0) ++shard.index;
-  if (shard.find_follower(shard.heir) == nullptr) shard.heir = {};
+  if (shard.find_replica(shard.failover_target) == nullptr) shard.failover_target = {};
   return is_server_of(map, pool, shard, shard.primary.backend);
 }
 
 /// Lets other shards release the servers of a shard that goes, as far as their lists have room.
-void bequeath_enlisted(Pool& pool, const std::string& name) {
+void pass_on_managed(Pool& pool, const std::string& name) {
   const Shard& removed = *pool.find_shard(name);
-  for (Enlisted one : removed.enlisted) {
+  for (ManagedServer one : removed.managed) {
     const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
-      return shard.name != name && shard.enlisted.size() < kMaxEnlisted &&
+      return shard.name != name && shard.managed.size() < kMaxManaged &&
              shard.index < kMaxShardNumber;
     });
     if (other == pool.shards.end()) return;
     if (one.removed_shard.empty()) one.removed_shard = name;
     if (one.server == removed.primary) one.fence = removed.view + 1;
-    other->enlisted.push_back(std::move(one));
+    other->managed.push_back(std::move(one));
     ++other->index;
   }
 }
@@ -49,9 +49,9 @@ void bequeath_enlisted(Pool& pool, const std::string& name) {
 void fence_former_primary(const Shard& before, Shard& next) {
   if (next.since == before.since) return;
   next.fence = std::max(next.fence, next.since);
-  Enlisted* former = next.find_enlisted(before.primary.backend);
+  ManagedServer* former = next.find_managed(before.primary.backend);
   if (former != nullptr && former->server == before.primary) former->fence = next.fence;
-  if (Enlisted* primary = next.find_enlisted(next.primary.backend)) primary->fence = 0;
+  if (ManagedServer* primary = next.find_managed(next.primary.backend)) primary->fence = 0;
 }
 
 }  // namespace
@@ -59,7 +59,7 @@ void fence_former_primary(const Shard& before, Shard& next) {
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
                                         const Shard& shard) {
   if (std::max(shard.since, shard.fence) > shard.view) {
-    return "a reign or a fence cannot begin after the view";
+    return "a primary term or a fence cannot begin after the view";
   }
   if (shard.index > kMaxShardNumber || shard.view > kMaxShardNumber) {
     return "the numbers of the shard are used up";
@@ -70,34 +70,35 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
            seen.insert(server.backend).second;
   };
   if (!is_valid(shard.primary) ||
-      !std::ranges::all_of(shard.followers, is_valid, &Follower::server)) {
-    return "primary and followers must be different servers of the shard";
+      !std::ranges::all_of(shard.replicas, is_valid, &ShardReplica::server)) {
+    return "primary and replicas must be different servers of the shard";
   }
-  if (shard.heir != BackendSerial{} && shard.find_follower(shard.heir) == nullptr) {
-    return "only a follower can take over the lead";
+  if (shard.failover_target != BackendSerial{} &&
+      shard.find_replica(shard.failover_target) == nullptr) {
+    return "only a replica can take over the lead";
   }
-  const auto is_short = [](const Enlisted& one) {
+  const auto is_short = [](const ManagedServer& one) {
     return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
   };
-  if (!fits(shard.history) || shard.enlisted.size() > kMaxEnlisted ||
+  if (!fits(shard.replid) || shard.managed.size() > kMaxManaged ||
       shard.unverified.size() > kMaxShardServers || shard.rollbacks.size() > kRollbacksKept ||
-      !std::ranges::all_of(shard.enlisted, is_short)) {
+      !std::ranges::all_of(shard.managed, is_short)) {
     return "the notes about the servers of the shard are too long";
   }
   return std::nullopt;
 }
 
 bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends) {
-  return has_followers(rules.consistency) ||
+  return has_shard_replicas(rules.consistency) ||
          std::ranges::any_of(backends, [](const auto& one) { return !one.shard.empty(); });
 }
 
 std::optional<std::string> shards_problem(const PoolRules& rules,
                                           const std::vector<BackendRules>& backends) {
-  if (rules.versioned()) return "a pool with a quorum has no shards";
+  if (rules.is_quorum()) return "a pool with a quorum has no shards";
   if (rules.on_eject == OnEject::kSpare ||
       std::ranges::any_of(backends, std::identity(), &BackendRules::spare)) {
-    return "a pool with shards has no spares: a follower takes the place of its primary";
+    return "a pool with shards has no spares: a replica takes the place of its primary";
   }
   std::map<std::string_view, std::vector<const BackendRules*>> shards;
   for (const BackendRules& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
@@ -124,10 +125,10 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
     const std::string& name = shard_name_of(backend.rules);
     if (pool.find_shard(name) != nullptr) continue;
     const bool is_new =
-        has_followers(pool.rules.consistency) && backend.state == BackendState::kJoining;
+        has_shard_replicas(pool.rules.consistency) && backend.state == BackendState::kJoining;
     // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
     const bool opens = pool.rules.protocol == Protocol::kRedis &&
-                       !has_followers(pool.rules.consistency) &&
+                       !has_shard_replicas(pool.rules.consistency) &&
                        std::ranges::any_of(pool.shards, &Shard::is_open);
     Shard& shard =
         pool.shards.emplace_back(Shard{.name = name, .primary = {serial}, .is_new = is_new});
@@ -136,7 +137,8 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
 }
 
 void raise_fences(Pool& pool) {
-  if (pool.rules.protocol != Protocol::kRedis || !has_followers(pool.rules.consistency)) return;
+  if (pool.rules.protocol != Protocol::kRedis || !has_shard_replicas(pool.rules.consistency))
+    return;
   for (Shard& shard : pool.shards) {
     if (shard.is_new || std::max(shard.index, shard.view) >= kMaxShardNumber) continue;
     ++shard.index;
@@ -213,7 +215,7 @@ Verdict check(const ClusterMap& map, const RemoveShard& change) {
 
 Applied carry_out(ClusterMap& map, const RemoveShard& change) {
   const uint64_t epoch = change_ring(map, change.pool, [&] {
-    bequeath_enlisted(map.pools.at(change.pool), change.name);
+    pass_on_managed(map.pools.at(change.pool), change.name);
     std::erase_if(map.backends, [&](const auto& entry) {
       const Backend& backend = entry.second;
       return backend.pool == change.pool && shard_name_of(backend.rules) == change.name;

@@ -87,7 +87,7 @@ std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& p
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.rules.versioned()) {
+  if (!pool->second.rules.is_quorum()) {
     return refuse(RefusalKind::kInvalid,
                   "pool " + pool->second.rules.name + " has no replicas, and so no slots");
   }

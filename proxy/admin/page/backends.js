@@ -11,14 +11,14 @@ const limit = new Limit(36);
     pool, or 0 if the difference does not matter. */
 function slownessIn(pool) {
   const measures = [['p50_us', 5, 5000], ['p99_us', 10, 50_000]].map(([name, factor, floor]) => {
-    const all = pool.backends.map(one => one.figures?.[name]).filter(Boolean).sort((a, b) => a - b);
+    const all = pool.backends.map(one => one.stats?.[name]).filter(Boolean).sort((a, b) => a - b);
     return {name, factor, floor, usual: all[Math.floor((all.length - 1) / 2)]};
   });
-  return ({figures}) => {
-    if (!(figures?.rate >= 1)) return 0;  // a few requests prove nothing
+  return ({stats}) => {
+    if (!(stats?.rate >= 1)) return 0;  // a few requests prove nothing
     const found = measures.find(
-      ({name, factor, floor, usual}) => figures?.[name] >= Math.max(factor * usual, floor));
-    return found ? figures[found.name] / found.usual : 0;
+      ({name, factor, floor, usual}) => stats?.[name] >= Math.max(factor * usual, floor));
+    return found ? stats[found.name] / found.usual : 0;
   };
 }
 
@@ -35,11 +35,11 @@ function conditionOf(backend, slowness, incident) {
 /** Returns what the page says about each backend of the pool. */
 export function describeBackends(pool, incidents) {
   const slownessOf = slownessIn(pool);
-  const troubles = new Map(
+  const by_address = new Map(
     incidents.filter(one => one.pool === pool.name && one.backend).map(one => [one.backend, one]));
   return pool.backends.map(backend => {
     const slowness = slownessOf(backend);
-    const incident = troubles.get(backend.address);
+    const incident = by_address.get(backend.address);
     const [level, word] = conditionOf(backend, slowness, incident);
     const why = word === 'slow' ? `${count(slowness)} times as slow as the others`
       : backend.reason || incident?.why;
@@ -49,12 +49,12 @@ export function describeBackends(pool, incidents) {
 
 function roleOf({name, address, shard, role, stands_in_for: place}) {
   const words = [name !== address && name, place && `stands in for ${place}`];
-  if (shard) words.push(role === 'counts' ? 'follower' : role, shard !== name && `shard ${shard}`);
+  if (shard) words.push(role === 'in-sync' ? 'replica' : role, shard !== name && `shard ${shard}`);
   return words.filter(Boolean).join(' · ');
 }
 
 function tile({backend, level, word, why}, nowMs) {
-  const {rate, error_rate: errors, p99_us: p99} = backend.figures ?? {};
+  const {rate, error_rate: errors, p99_us: p99} = backend.stats ?? {};
   const since = backend.since_ms > 0 && word !== 'slow' && backend.since_ms;
   const isSick = RANKS[level] < RANKS.well;
   return h('li.backend', {key: backend.name, class: level},

@@ -18,10 +18,10 @@ function conditionOf(row) {
 
 function standing(cluster) {
   if (cluster.stopped) {
-    return state(cluster.in_touch ? 'degraded' : 'down', `This member has stopped: ${cluster.stopped}`);
+    return state(cluster.has_leader ? 'degraded' : 'down', `This member has stopped: ${cluster.stopped}`);
   }
   if (cluster.outdated) return state('degraded', cluster.outdated);
-  if (!cluster.in_touch) {
+  if (!cluster.has_leader) {
     return state('down', 'The quorum is lost, or this proxy is cut off. ' +
       'It serves with the last agreed map.');
   }

@@ -1,5 +1,5 @@
 // The page of the admin port. Feeds ask the proxy, and every answer or input redraws all views.
-import {showAccount} from './account.js';
+import {showIncidents} from './incidents.js';
 import {describeBackends, showBackends} from './backends.js';
 import {showCluster} from './cluster.js';
 import {byId, show} from './dom.js';
@@ -18,14 +18,14 @@ const members = new Feed(2000, () => ask('members'));
 const drills = new Feed(3000, () => ask('drills'));
 
 function draw() {
-  showAccount(status);
+  showIncidents(status);
   const now = status.value;
   if (!now) return;
   const {name, member} = now.cluster;
   show(byId('identity'), `${now.version} · `, member ? `proxy ${member} in cluster ${name}` : location.host);
-  const backends = now.pools.flatMap(pool => describeBackends(pool, now.account.incidents));
+  const backends = now.pools.flatMap(pool => describeBackends(pool, now.incidents.active));
   showPools(now, history.value);
-  showBackends(backends, now.account.now_ms);
+  showBackends(backends, now.incidents.now_ms);
   showRing(now, backends);
   showCluster(now, members);
   showTimeline(timeline.value);

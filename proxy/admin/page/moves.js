@@ -1,4 +1,4 @@
-// Data on its way: slots that move between servers, and followers that are being filled.
+// Data on its way: slots that move between servers, and replicas that are being filled.
 import {byId, h, show} from './dom.js';
 import {Limit, bar, note} from './pieces.js';
 import {bytes, count, length} from './words.js';
@@ -29,24 +29,24 @@ function slotMove(pool, heardMs) {
     {key: pool.name, title: h('b', pool.name), share: placed / total,
       amount: `${count(placed)} of ${count(total)} slots in place`,
       text: facts.filter(Boolean).join(' · ')},
-    ...filling.map(({name, address, slots, objection, copy_failure: failure}) => ({
+    ...filling.map(({name, address, slots, refusal, copy_failure: failure}) => ({
       key: `${pool.name} ${name}`, title: ['to ', h('code', address)],
       share: slots.held / slots.wanted, amount: `${count(slots.held)} of ${count(slots.wanted)} slots`,
-      text: objection ?? failure}))];
+      text: refusal ?? failure}))];
 }
 
 /** A server does not tell how much of a first copy it has, so these moves have no bar. */
 function shardMoves(pool) {
   return pool.shards.flatMap(shard => [
-    ...shard.followers.filter(one => one.stage !== 'counts').map(one => ({
+    ...shard.replicas.filter(one => one.stage !== 'in-sync').map(one => ({
       key: `${pool.name} ${one.address}`,
       title: [h('b', pool.name), ' to ', h('code', one.address)],
       amount: one.lag_bytes > 0 && `${bytes(one.lag_bytes)} behind`,
       text: one.stage === 'joining' ? `is being filled from ${shard.primary}`
         : `catches up with ${shard.primary}`})),
-    ...shard.heir ? [{
+    ...shard.failover_target ? [{
       key: `${pool.name} lead ${shard.name}`, title: h('b', pool.name),
-      text: `the lead of shard ${shard.name} moves to ${shard.heir}`}] : []]);
+      text: `the lead of shard ${shard.name} moves to ${shard.failover_target}`}] : []]);
 }
 
 export function showMoves({pools}, heardMs) {

@@ -28,10 +28,10 @@ function sparkline(values, width) {
     h('path.area', {d: area}), h('path.line', {d: line}));
 }
 
-function figure(label, now, format, values = [], width) {
+function stat(label, now, format, values = [], width) {
   const highest = Math.max(0, ...values);
   const tone = label === 'errors/s' ? (highest > 0 ? 'bad' : 'quiet') : null;
-  return h('div.figure', {class: tone},
+  return h('div.stat', {class: tone},
     h('p', h('b', format(now)), h('span.soft.small', label),
       highest > 0 && h('span.soft.small.highest', `max ${format(highest)}`)),
     sparkline(values, width));
@@ -41,7 +41,7 @@ function conditionOf(pool, incidents) {
   const own = incidents.filter(one => one.pool === pool.name);
   if (own.some(one => one.severity === 'down')) return ['down', 'down'];
   if (own.length > 0) return ['degraded', 'degraded'];
-  return pool.whole ? ['well', 'well'] : ['idle', 'not whole yet'];
+  return pool.healthy ? ['well', 'well'] : ['idle', 'not healthy yet'];
 }
 
 function kindOf({rules, shards}) {
@@ -61,21 +61,21 @@ export function showPools(status, history) {
   const minutes = history ? minutesOf(history) : 1;
   const width = 100 * history?.step_ms / (minutes * 60_000);
   show(byId('pools-span'), `the last ${minutes === 1 ? 'minute' : `${minutes} minutes`}, at this proxy`);
-  let pools = status.pools.map(pool => [pool, conditionOf(pool, status.account.incidents)]);
+  let pools = status.pools.map(pool => [pool, conditionOf(pool, status.incidents.active)]);
   if (pools.length > limit.first) {
     pools = pools.sort(([, [a]], [, [b]]) => (a === 'well') - (b === 'well'));
   }
   const rows = limit.take(pools).map(([pool, condition]) => {
     const past = history && Object.hasOwn(history.pools, pool.name) ? history.pools[pool.name] : {};
-    const {rate, error_rate: errors, p99_us: p99} = pool.figures ?? {};
+    const {rate, error_rate: errors, p99_us: p99} = pool.stats ?? {};
     return h('li.pool', {key: pool.name},
       h('div',
         h('div.name', h('h3', pool.name), state(...condition)),
         h('p.soft.small', `${pool.protocol} · ${kindOf(pool)} · ${counted(pool.clients, 'client')}`),
         h('p.soft.small', (pool.listen ?? []).join(' '))),
-      figure('requests/s', rate, count, past.requests, width),
-      figure('errors/s', errors, count, past.errors, width),
-      figure('p99', p99, latency, past.p99_us, width));
+      stat('requests/s', rate, count, past.requests, width),
+      stat('errors/s', errors, count, past.errors, width),
+      stat('p99', p99, latency, past.p99_us, width));
   });
   show(byId('pools-view'), rows.length > 0 ? h('ul', rows) : note('This proxy has no pool.'),
     limit.button(pools.length - limit.most));

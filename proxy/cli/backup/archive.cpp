@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "consensus/base/assert.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
@@ -29,7 +29,7 @@ std::string skippable_frame(std::string_view content) {
 }
 
 size_t zstd_result(size_t result, const File& file) {
-  if (ZSTD_isError(result) != 0) throw Trouble(file.path() + ": " + ZSTD_getErrorName(result));
+  if (ZSTD_isError(result) != 0) throw Error(file.path() + ": " + ZSTD_getErrorName(result));
   return result;
 }
 
@@ -81,7 +81,7 @@ void ArchiveWriter::put(std::string_view bytes) {
   file_.append(bytes);
 }
 
-ArchiveReader::ArchiveReader(const std::string& path, const Patience& patience)
+ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_policy)
     : file_(path, File::Mode::kRead), zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
   constexpr size_t kLongestLabel = 200;
   ASSERT(zstd_ != nullptr);
@@ -89,18 +89,18 @@ ArchiveReader::ArchiveReader(const std::string& path, const Patience& patience)
   std::string name;
   int format = 0;
   words >> name >> format >> label_.protocol >> label_.pool >> label_.began_ms;
-  if (name != kArchiveName) throw Trouble(path + " is not a backup of quorate");
+  if (name != kArchiveName) throw Error(path + " is not a backup of quorate");
   const uint64_t end = file_.size() - std::min(file_.size(), kFrameHeadBytes + kDigestBytes);
   Checksum checksum;
   for (uint64_t offset = 0; offset < end; offset += kPieceBytes) {
-    patience.check();
+    retry_policy.check();
     checksum.add(file_.read(offset, std::min<uint64_t>(kPieceBytes, end - offset)));
   }
   if (file_.read(end, kPieceBytes) != checksum.frame()) {
-    throw Trouble(path + " is truncated or damaged: its checksum is wrong");
+    throw Error(path + " is truncated or damaged: its checksum is wrong");
   }
   if (format != kArchiveFormat || (label_.protocol != "redis" && label_.protocol != "memcached")) {
-    throw Trouble(path + " needs a newer release of quorate");
+    throw Error(path + " needs a newer release of quorate");
   }
 }
 
@@ -119,7 +119,7 @@ bool ArchiveReader::decompress(std::string& out) {
     if (unread_.pos == unread_.size) {
       // The file ends with a skippable frame, so all output has come when all input is taken.
       piece_ = file_.read(offset_, kPieceBytes);
-      if (piece_.empty() && is_inside_frame_) throw Trouble(file_.path() + " is truncated");
+      if (piece_.empty() && is_inside_frame_) throw Error(file_.path() + " is truncated");
       if (piece_.empty()) break;
       offset_ += piece_.size();
       unread_ = {piece_.data(), piece_.size(), 0};

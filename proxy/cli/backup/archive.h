@@ -15,7 +15,7 @@
 
 #include "proxy/cli/backup/file.h"
 #include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/patience.h"
+#include "proxy/cli/backup/retry_policy.h"
 
 namespace quorate::backup {
 
@@ -57,7 +57,7 @@ class ArchiveWriter {
 class ArchiveReader {
  public:
   /// Reads the whole file, and throws unless its checksum is right.
-  ArchiveReader(const std::string& path, const Patience& patience);
+  ArchiveReader(const std::string& path, const RetryPolicy& retry_policy);
   const Label& label() const { return label_; }
   /// Returns the commands from their start. An earlier result must not be used any more.
   Input commands();

@@ -15,12 +15,12 @@
 #include "backends/memcached/own_requests.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/item_store.h"
 #include "proxy/cli/backup/key_reader.h"
 #include "proxy/cli/backup/keyspace.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
-#include "proxy/cli/backup/trouble.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -29,18 +29,18 @@ namespace {
 
 class Backup {
  public:
-  Backup(const Options& options, Progress& progress, Patience& patience)
+  Backup(const Options& options, Progress& progress, RetryPolicy& retry_policy)
       : options_(options),
         progress_(progress),
-        patience_(patience),
-        pool_(open_pool(options, patience)),
+        retry_policy_(retry_policy),
+        pool_(open_pool(options, retry_policy)),
         archive_(options.file, {pool_.protocol, pool_.name, began_ms_}) {}
 
   /// Returns the report.
   std::string run() {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
-    require_same_backends(pool_, options_, patience_);
+    require_same_backends(pool_, options_, retry_policy_);
     const uint64_t bytes = archive_.finish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
@@ -68,8 +68,8 @@ class Backup {
   }
 
   void save_records() {
-    Keyspace keyspace(pool_.endpoint, patience_);
-    KeyReader reader(pool_.endpoint, patience_);
+    Keyspace keyspace(pool_.endpoint, retry_policy_);
+    KeyReader reader(pool_.endpoint, retry_policy_);
     uint64_t expected = 0;
     for (const auto& size : keyspace.sizes()) expected += size.second;
     progress_.begin("saving", expected);
@@ -119,7 +119,7 @@ class Backup {
   }
 
   void save(uint32_t database, const Record& record) {
-    if (!record.exists()) return;  // it has gone meanwhile, or is a stray
+    if (!record.exists()) return;  // it has gone meanwhile, or is an orphaned key
     if (std::exchange(database_, database) != database) save({"SELECT", std::to_string(database)});
     for (const Words& words : record.commands) save(words);
     ++saved_;
@@ -135,9 +135,9 @@ class Backup {
     constexpr size_t kKeysAtOnce = 32;  // their values fit into a pool's max_client_output
     constexpr size_t kPiece = size_t{64} << 10;
     if (pool_.entrance != pool_.name) {  // a dump lists only the client's own pool
-      throw Trouble("pool " + pool_.name + " needs a `listen` address to list its keys");
+      throw Error("pool " + pool_.name + " needs a `listen` address to list its keys");
     }
-    ItemStore store(pool_.endpoint, patience_);
+    ItemStore store(pool_.endpoint, retry_policy_);
     File listing(options_.file, File::Mode::kScratch);
     progress_.begin("saving", store.list(listing));
     uint64_t offset = 0;
@@ -166,7 +166,7 @@ class Backup {
 
   const Options& options_;
   Progress& progress_;
-  Patience& patience_;
+  RetryPolicy& retry_policy_;
   int64_t began_ms_ = unix_ms();
   PoolAccess pool_;
   ArchiveWriter archive_;
@@ -179,16 +179,16 @@ class Backup {
 
 int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  Patience patience(options.retry_for, progress);
+  RetryPolicy retry_policy(options.retry_for, progress);
   std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
   try {
-    const std::string report = Backup(options, progress, patience).run();
+    const std::string report = Backup(options, progress, retry_policy).run();
     progress.clear();
     out << report;
     return kExitOk;
-  } catch (const Trouble& trouble) {
-    progress.note(fmt::format("quorate: {}\nno backup was written", trouble.what()));
-    return trouble.exit_code();
+  } catch (const Error& error) {
+    progress.note(fmt::format("quorate: {}\nno backup was written", error.what()));
+    return error.exit_code();
   } catch (const std::bad_alloc&) {
     progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, "no backup was written"));
     return kExitFailed;

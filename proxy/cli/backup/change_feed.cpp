@@ -3,20 +3,20 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
 void ChangeFeed::catch_up() {
-  patience_.run([this] {
+  retry_policy_.run([this] {
     if (!is_subscribed_) subscribe();
     try {
       // Redis sends the names at the end of a turn of its loop, which may be behind the first pong.
       for (int pings = 0; pings < 2; ++pings) {
         server_.send(std::vector<Words>{{"PING"}});
-        while (!receive()) patience_.check();
+        while (!receive()) retry_policy_.check();
       }
-    } catch (const PassingTrouble&) {
+    } catch (const TransientError&) {
       lose_connection();
       throw;
     }
@@ -24,10 +24,10 @@ void ChangeFeed::catch_up() {
 }
 
 void ChangeFeed::listen() {
-  constexpr int kMostMessages = 100'000;  // a busy server must not stop the copy
+  constexpr int kMaxMessages = 100'000;  // a busy server must not stop the copy
   try {
-    for (int i = 0; i < kMostMessages && is_subscribed_ && server_.has_input(); ++i) receive();
-  } catch (const PassingTrouble&) {
+    for (int i = 0; i < kMaxMessages && is_subscribed_ && server_.has_input(); ++i) receive();
+  } catch (const TransientError&) {
     lose_connection();
   }
 }
@@ -61,7 +61,7 @@ bool ChangeFeed::receive() {
     if (!gap_.empty()) break;
     const size_t size = name.text.size() + kBytesPerKey;
     if (keys_.insert(std::move(name.text)).second) bytes_ += size;
-    if (bytes_ > most_bytes_) open_gap("more keys have changed than --backlog holds");
+    if (bytes_ > max_bytes_) open_gap("more keys have changed than --backlog holds");
   }
   return false;
 }

@@ -8,23 +8,23 @@
 #include <unordered_set>
 
 #include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/patience.h"
 #include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/retry_policy.h"
 #include "proxy/cli/backup/server.h"
 
 namespace quorate::backup {
 
 class ChangeFeed {
  public:
-  ChangeFeed(const Endpoint& source, size_t most_bytes, Patience& patience)
-      : server_(source), most_bytes_(most_bytes), patience_(patience) {}
+  ChangeFeed(const Endpoint& source, size_t max_bytes, RetryPolicy& retry_policy)
+      : server_(source), max_bytes_(max_bytes), retry_policy_(retry_policy) {}
 
   /// On return, every change before the call is among the keys, or there is a gap.
   void catch_up();
   /// Takes the names that have arrived, so that the server need not hold them. Does not wait.
   void listen();
 
-  bool is_half_full() const { return bytes_ > most_bytes_ / 2; }
+  bool is_half_full() const { return bytes_ > max_bytes_ / 2; }
   Words take_keys();
   /// Returns the reason for a gap, or "". The gap is then forgotten.
   std::string take_gap();
@@ -37,8 +37,8 @@ class ChangeFeed {
   void lose_connection();
 
   Server server_;
-  size_t most_bytes_;
-  Patience& patience_;
+  size_t max_bytes_;
+  RetryPolicy& retry_policy_;
   bool is_subscribed_ = false;
   std::unordered_set<std::string> keys_;
   size_t bytes_ = 0;

@@ -11,14 +11,14 @@
 #include <system_error>
 #include <utility>
 
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
 File::File(std::string path, Mode mode) : path_(std::move(path)) {
   struct stat facts {};
   if (::stat(path_.c_str(), &facts) == 0 && !S_ISREG(facts.st_mode)) {
-    throw Trouble(path_ + " is not a regular file");
+    throw Error(path_ + " is not a regular file");
   }
   if (mode == Mode::kRead) {
     descriptor_ = ::open(path_.c_str(), O_RDONLY | O_CLOEXEC);
@@ -38,13 +38,13 @@ File::~File() {
   if (!temporary_.empty()) ::unlink(temporary_.c_str());
 }
 
-std::string File::read(uint64_t offset, size_t most) const {
-  std::string bytes(std::min<uint64_t>(most, size_ - std::min(offset, size_)), '\0');
+std::string File::read(uint64_t offset, size_t max) const {
+  std::string bytes(std::min<uint64_t>(max, size_ - std::min(offset, size_)), '\0');
   for (size_t done = 0; done < bytes.size();) {
     const ssize_t count = ::pread(descriptor_, bytes.data() + done, bytes.size() - done,
                                   static_cast<off_t>(offset + done));
     if (count < 0) fail();
-    if (count == 0) throw Trouble(path_ + " has become shorter");
+    if (count == 0) throw Error(path_ + " has become shorter");
     done += static_cast<size_t>(count);
   }
   return bytes;
@@ -71,6 +71,6 @@ void File::publish() {
   }
 }
 
-void File::fail() const { throw Trouble(path_ + ": " + std::generic_category().message(errno)); }
+void File::fail() const { throw Error(path_ + ": " + std::generic_category().message(errno)); }
 
 }  // namespace quorate::backup

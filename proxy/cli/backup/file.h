@@ -1,5 +1,5 @@
 // File: a regular file. A new file has mode 0600 and a temporary name, and is removed unless it is
-// published. Errors throw a Trouble.
+// published. Errors throw a Error.
 #pragma once
 
 #include <cstddef>
@@ -24,7 +24,7 @@ class File {
   const std::string& path() const { return path_; }
   uint64_t size() const { return size_; }
   /// Returns up to `most` bytes; fewer only at the end of the file.
-  std::string read(uint64_t offset, size_t most) const;
+  std::string read(uint64_t offset, size_t max) const;
   void append(std::string_view bytes);
   void truncate() { size_ = 0; }
   /// Makes the content durable, and then gives the file its name.

@@ -13,10 +13,10 @@
 
 #include "consensus/cluster/topology.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/mirror.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
-#include "proxy/cli/backup/trouble.h"
 #include "proxy/cli/drill/canary/endpoint_url.h"
 #include "proxy/cli/tls_flags.h"
 #include "proxy/config/address.h"
@@ -36,16 +36,16 @@ Endpoint source_of(const Options& options) {
   bool has_tls = options.source_tls != cli::TlsFlags();
   if (options.source.starts_with("unix:")) {
     const auto address = config::parse_address(options.source);
-    if (!address) throw Trouble(address.error(), kExitUsage);
+    if (!address) throw Error(address.error(), kExitUsage);
     source.address = address.value();
   } else {
     const bool is_url = options.source.find("://") != std::string::npos;
     const auto parsed = canaries::parse_endpoint_url((is_url ? "" : "redis://") + options.source);
-    if (!parsed) throw Trouble(parsed.error(), kExitUsage);
+    if (!parsed) throw Error(parsed.error(), kExitUsage);
     const canaries::EndpointUrl& url = parsed.value();
     if (url.protocol != cluster::Protocol::kRedis || url.addresses.size() > 1 ||
         !url.sentinel_name.empty() || url.database != 0) {
-      throw Trouble("the source is one Redis server; --database chooses a database", kExitUsage);
+      throw Error("the source is one Redis server; --database chooses a database", kExitUsage);
     }
     source.address = url.addresses.front();
     has_tls = has_tls || url.has_tls;
@@ -54,7 +54,7 @@ Endpoint source_of(const Options& options) {
   }
   if (has_tls) {
     const auto choice = cli::choice_of(options.source_tls, source.option_prefix);
-    if (!choice) throw Trouble(choice.error(), kExitUsage);
+    if (!choice) throw Error(choice.error(), kExitUsage);
     source.address.tls = choice.value();
   }
   source.name = source.address.text();
@@ -66,29 +66,29 @@ std::string examine_source(const Endpoint& source, const PoolAccess& pool) {
   Server server(source);
   const std::string info = server.require(server.ask({"INFO"}), "INFO").text;
   if (info_field(info, "redis_mode") == "sentinel") {
-    throw Trouble(source.name + " is a Sentinel; name the primary");
+    throw Error(source.name + " is a Sentinel; name the primary");
   }
   if (info_field(info, "cluster_enabled") == "1") {
-    throw Trouble(source.name +
-                  " is a node of a Redis Cluster, and has only a part of the keys; import from a "
-                  "pool with discovery = \"cluster\" (conf/coming-from/redis-cluster.md)");
+    throw Error(source.name +
+                " is a node of a Redis Cluster, and has only a part of the keys; import from a "
+                "pool with discovery = \"cluster\" (conf/coming-from/redis-cluster.md)");
   }
   std::string run_id = info_field(info, "run_id");
   for (const auto& [address, id] : pool.run_ids) {
-    if (id == run_id) throw Trouble(source.name + " is a backend of pool " + pool.name);
+    if (id == run_id) throw Error(source.name + " is a backend of pool " + pool.name);
   }
   return run_id;
 }
 
 /// A copy of a key onto itself would lose the writes of clients.
-void require_other_data(const Endpoint& source, const PoolAccess& pool, Patience& patience) {
+void require_other_data(const Endpoint& source, const PoolAccess& pool, RetryPolicy& retry_policy) {
   std::random_device random;
   const std::string key = fmt::format("quorate-import:{:x}{:x}", random(), random());
-  Keyspace target(pool.endpoint, patience);
+  Keyspace target(pool.endpoint, retry_policy);
   target.ask(0, {"SET", key, "", "EX", "60"});
-  const bool is_shared = Keyspace(source, patience).exist(0, {key}).front();
+  const bool is_shared = Keyspace(source, retry_policy).exist(0, {key}).front();
   target.ask(0, {"DEL", key});
-  if (is_shared) throw Trouble(source.name + " and pool " + pool.name + " have the same servers");
+  if (is_shared) throw Error(source.name + " and pool " + pool.name + " have the same servers");
 }
 
 /// The operator's Enter key. The end of the input is no Enter, so that a service can run an import.
@@ -112,7 +112,7 @@ class EnterKey {
   pollfd input_{STDIN_FILENO, POLLIN, 0};
 };
 
-void follow_until_the_end(Mirror& mirror, Progress& progress, Patience& patience) {
+void follow_until_the_end(Mirror& mirror, Progress& progress, RetryPolicy& retry_policy) {
   constexpr int kPauseMs = 50;
   const auto show_lag = [&] {
     const int64_t lag_ms = std::max<int64_t>(unix_ms() - mirror.current_as_of_ms(), 0);
@@ -120,15 +120,15 @@ void follow_until_the_end(Mirror& mirror, Progress& progress, Patience& patience
                               static_cast<double>(lag_ms) / 1000, keys_text(mirror.changes())));
   };
   EnterKey enter;
-  patience.tolerate_one_signal();
+  retry_policy.tolerate_one_signal();
   progress.note(
       "following the changes. To switch over: stop the writers, press Enter or Ctrl-C, wait for "
       "the result, and start the clients on the pool");
   do {
     mirror.follow(show_lag);
     show_lag();
-  } while (!enter.is_pressed_within(kPauseMs) && !patience.is_asked_to_end());
-  patience.tolerate_no_more();
+  } while (!enter.is_pressed_within(kPauseMs) && !retry_policy.is_asked_to_end());
+  retry_policy.tolerate_no_more();
 }
 
 void require_equal(const Comparison& comparison, const std::string& source) {
@@ -138,19 +138,19 @@ void require_equal(const Comparison& comparison, const std::string& source) {
   }
   if (comparison.has_more) lines += "\n  and more";
   if (!lines.empty()) {
-    throw Trouble(
+    throw Error(
         fmt::format("the pool differs from {}. Do clients still write to either, or does the pool "
                     "evict keys?{}",
                     source, lines));
   }
-  if (!comparison.gap.empty()) throw Trouble("the last changes are unknown: " + comparison.gap);
+  if (!comparison.gap.empty()) throw Error("the last changes are unknown: " + comparison.gap);
 }
 
 }  // namespace
 
 int run_import(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  Patience patience(options.retry_for, progress);
+  RetryPolicy retry_policy(options.retry_for, progress);
   const auto report = [&](const std::string& line) {
     progress.clear();
     out << line << "\n" << std::flush;
@@ -158,26 +158,25 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
   std::string aftermath = "nothing was copied";
   try {
     Endpoint source = source_of(options);
-    const PoolAccess pool = open_pool(options, patience);
-    if (pool.endpoint.is_memcached) throw Trouble("pool " + pool.name + " speaks memcached");
+    const PoolAccess pool = open_pool(options, retry_policy);
+    if (pool.endpoint.is_memcached) throw Error("pool " + pool.name + " speaks memcached");
     if (pool.entrance != pool.name) {
-      throw Trouble("pool " + pool.name + " has no `listen`; import into pool " + pool.entrance);
+      throw Error("pool " + pool.name + " has no `listen`; import into pool " + pool.entrance);
     }
     source.run_id = examine_source(source, pool);
-    Mirror mirror(source, pool.endpoint, options, progress, patience);
+    Mirror mirror(source, pool.endpoint, options, progress, retry_policy);
     const bool has_keys = mirror.pool_has_keys();
     if (has_keys && !options.replaces) {
-      throw Trouble(
-          "pool " + pool.name +
-          " has keys; --replace overwrites them, and deletes those that the source lacks");
+      throw Error("pool " + pool.name +
+                  " has keys; --replace overwrites them, and deletes those that the source lacks");
     }
-    require_other_data(source, pool, patience);
+    require_other_data(source, pool, retry_policy);
 
     aftermath = "the pool has only a part of the keys; import again with --replace";
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
     aftermath = "the pool may lack the last changes; import again with --replace";
-    if (!options.is_once) follow_until_the_end(mirror, progress, patience);
+    if (!options.is_once) follow_until_the_end(mirror, progress, retry_policy);
     mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",
                        utc_text(mirror.current_as_of_ms())));
@@ -185,16 +184,16 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     aftermath = "the copy is not confirmed; import again with --replace";
     const Comparison comparison = mirror.compare(!options.skips_comparison);
     require_equal(comparison, source.name);
-    if (options.skips_comparison) require_same_backends(pool, options, patience);
+    if (options.skips_comparison) require_same_backends(pool, options, retry_policy);
     require_all_backends(find_pool(options));
     report(options.skips_comparison
                ? "the source has not changed since; the keys were not compared"
                : fmt::format("compared {}: pool {} equals {}", keys_text(comparison.compared),
                              pool.name, source.name));
     return kExitOk;
-  } catch (const Trouble& trouble) {
-    progress.note(fmt::format("quorate: {}\n{}", trouble.what(), aftermath));
-    return trouble.exit_code();
+  } catch (const Error& error) {
+    progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));
+    return error.exit_code();
   } catch (const std::bad_alloc&) {
     progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
     return kExitFailed;

@@ -5,13 +5,13 @@
 #include <algorithm>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/control/io/process_usage.h"
 
 namespace quorate::backup {
 
-uint64_t most_value_bytes() {
-  static const uint64_t most = [] {
+uint64_t max_value_bytes() {
+  static const uint64_t max = [] {
     const control::Machine machine = control::read_machine();
     rlimit space{RLIM_INFINITY, RLIM_INFINITY};
     ::getrlimit(RLIMIT_AS, &space);
@@ -19,23 +19,23 @@ uint64_t most_value_bytes() {
                {machine.memory, machine.cgroup_memory.value_or(UINT64_MAX), space.rlim_cur}) /
            4;
   }();
-  return most;
+  return max;
 }
 
 void require_room(uint64_t bytes) {
-  if (bytes <= most_value_bytes()) return;
-  throw Trouble("a value needs more than " + std::to_string(most_value_bytes() >> 20) +
-                " MiB, a quarter of the memory that this command may use");
+  if (bytes <= max_value_bytes()) return;
+  throw Error("a value needs more than " + std::to_string(max_value_bytes() >> 20) +
+              " MiB, a quarter of the memory that this command may use");
 }
 
 int64_t Reply::number() const {
   const auto value = base::parse_integer<int64_t>(text);
-  if (!value) throw Trouble("a number was expected, not \"" + printable(text) + "\"");
+  if (!value) throw Error("a number was expected, not \"" + printable(text) + "\"");
   return *value;
 }
 
 Reply& Reply::at(size_t index) {
-  if (index >= elements.size()) throw Trouble("a reply has too few elements");
+  if (index >= elements.size()) throw Error("a reply has too few elements");
   return elements[index];
 }
 
@@ -48,7 +48,7 @@ Reply* Reply::find(std::string_view name) {
 
 Reply& Reply::field(std::string_view name) {
   Reply* found = find(name);
-  if (found == nullptr) throw Trouble("a reply lacks the field " + std::string(name));
+  if (found == nullptr) throw Error("a reply lacks the field " + std::string(name));
   return *found;
 }
 
@@ -61,14 +61,14 @@ bool Input::refill() {
 }
 
 void Input::require_more() {
-  if (!refill()) throw Trouble("the data ends in the middle of a command");
+  if (!refill()) throw Error("the data ends in the middle of a command");
 }
 
 std::string Input::line() {
   constexpr size_t kLongest = size_t{64} << 10;
   size_t end = 0;
   while ((end = bytes_.find('\n', position_)) == std::string::npos) {
-    if (bytes_.size() - position_ > kLongest) throw Trouble("a line is too long");
+    if (bytes_.size() - position_ > kLongest) throw Error("a line is too long");
     require_more();
   }
   std::string text = bytes_.substr(position_, end - position_);
@@ -79,7 +79,7 @@ std::string Input::line() {
 
 std::string Input::block(size_t size) {
   constexpr size_t kLargest = size_t{4} << 30;
-  if (size > kLargest) throw Trouble("a value is too large");
+  if (size > kLargest) throw Error("a value is too large");
   require_room(size);
   std::string text;
   while (text.size() < size) {
@@ -88,7 +88,7 @@ std::string Input::block(size_t size) {
     text.append(bytes_, position_, count);
     position_ += count;
   }
-  if (!line().empty()) throw Trouble("a value is longer than announced");
+  if (!line().empty()) throw Error("a value is longer than announced");
   return text;
 }
 
@@ -107,7 +107,7 @@ Reply Input::element(int depth, uint64_t& bytes) {
   const bool has_size = type == '$' || (type == '*' && depth < kDeepest);
   const int64_t size =
       has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
-  if (size < -1) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
+  if (size < -1) throw Error("\"" + printable(head) + "\" is not Redis' protocol");
   if (size == -1) return {};
   const auto count = static_cast<size_t>(size);
   require_room(count);  // so that the product cannot overflow
@@ -118,18 +118,18 @@ Reply Input::element(int depth, uint64_t& bytes) {
   return array;
 }
 
-std::vector<std::string> Input::command(size_t most_words) {
-  const auto size_behind = [this](char type, size_t most) {
+std::vector<std::string> Input::command(size_t max_words) {
+  const auto size_behind = [this](char type, size_t max) {
     const std::string head = line();
     const auto size =
         head.starts_with(type) ? base::parse_integer<size_t>(head.substr(1)) : std::nullopt;
-    if (!size) throw Trouble("\"" + printable(head) + "\" is not Redis' protocol");
-    if (*size <= most) return *size;
-    throw Trouble("the file has a command that no backup has: " + printable(head));
+    if (!size) throw Error("\"" + printable(head) + "\" is not Redis' protocol");
+    if (*size <= max) return *size;
+    throw Error("the file has a command that no backup has: " + printable(head));
   };
   std::vector<std::string> words;
   uint64_t bytes = 0;
-  for (size_t left = size_behind('*', most_words); left > 0; --left) {
+  for (size_t left = size_behind('*', max_words); left > 0; --left) {
     const size_t size = size_behind('$', UINT32_MAX);
     require_room(bytes += sizeof(std::string) + size);
     words.push_back(block(size));

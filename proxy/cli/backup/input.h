@@ -1,5 +1,5 @@
 // Input: lines, blocks and RESP2 values from a socket or a file. It holds one piece at a time, and
-// allocates only for bytes that have arrived. Bytes of another form throw a Trouble, and so does a
+// allocates only for bytes that have arrived. Bytes of another form throw a Error, and so does a
 // value above most_value_bytes(): a small compressed file can unpack to any size.
 #pragma once
 
@@ -31,7 +31,7 @@ struct Reply {
 
 /// Returns the memory that one key may take: a quarter of what this process may use. A key exists
 /// up to three times while it is sent.
-uint64_t most_value_bytes();
+uint64_t max_value_bytes();
 /// Throws if `bytes` is more than that.
 void require_room(uint64_t bytes);
 
@@ -52,7 +52,7 @@ class Input {
   std::string block(size_t size);
   Reply reply();
   /// Returns the words of a command: an array of at most `most_words` strings.
-  std::vector<std::string> command(size_t most_words);
+  std::vector<std::string> command(size_t max_words);
 
  private:
   /// `bytes` is the memory of the whole reply so far.

@@ -11,7 +11,7 @@
 #include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
@@ -40,7 +40,7 @@ Item parse_item(Input& input) {
   }
   if (verb != "ms" || !flags || !expiry || item.key.empty() ||
       item.key.size() > limits::kMemcachedKeyBytes || !memcached::has_meta_form(item.key)) {
-    throw Trouble("the file has a command that no backup has: " + printable(line));
+    throw Error("the file has a command that no backup has: " + printable(line));
   }
   item.flags = *flags;
   item.expires_s = *expiry;

@@ -7,15 +7,15 @@
 #include <string>
 
 #include "backends/memcached/own_requests.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/progress.h"
-#include "proxy/cli/backup/trouble.h"
 
 namespace quorate::backup {
 
 uint64_t ItemStore::list(File& listing) {
   constexpr size_t kPiece = size_t{64} << 10;
   uint64_t count = 0;
-  patience_.run([&] {
+  retry_policy_.run([&] {
     server_.disconnect();
     listing.truncate();
     count = 0;
@@ -27,7 +27,7 @@ uint64_t ItemStore::list(File& listing) {
       if (!line.starts_with("key=")) server_.refuse(line, "lru_crawler metadump");
       lines.append(line, 0, line.find(' ')).append("\n");
       if (lines.size() < kPiece) continue;
-      patience_.check();
+      retry_policy_.check();
       listing.append(lines);
       lines.clear();
     }
@@ -40,7 +40,7 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
   size_t done = 0;
   std::string returns;  // gives back each right to recache that a read has won
   size_t return_count = 0;
-  patience_.run([&] {
+  retry_policy_.run([&] {
     std::string requests;
     for (size_t i = done; i < keys.size(); ++i) {
       memcached::begin_meta(requests, "mg", keys[i]);
@@ -71,7 +71,7 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
     }
   });
   if (return_count == 0) return;
-  patience_.run([&] {
+  retry_policy_.run([&] {
     server_.send(returns, return_count);
     // A refusal means that a client has changed the item, or that the user may not write.
     for (size_t i = 0; i < return_count; ++i) server_.next_reply().line();
@@ -80,7 +80,7 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
 
 uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
   uint64_t stored = 0;
-  patience_.run([&] {
+  retry_policy_.run([&] {
     std::string requests;
     for (const Item& item : items) append_item(requests, item, only_if_new);
     server_.send(requests, items.size());

@@ -1,5 +1,5 @@
 // ItemStore: lists, reads and writes the items of a memcached pool. Each function repeats its
-// commands while a trouble may pass.
+// commands while a error may pass.
 #pragma once
 
 #include <cstdint>
@@ -8,16 +8,16 @@
 
 #include "proxy/cli/backup/file.h"
 #include "proxy/cli/backup/item.h"
-#include "proxy/cli/backup/patience.h"
 #include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/retry_policy.h"
 #include "proxy/cli/backup/server.h"
 
 namespace quorate::backup {
 
 class ItemStore {
  public:
-  ItemStore(const Endpoint& endpoint, Patience& patience)
-      : server_(endpoint), patience_(patience) {}
+  ItemStore(const Endpoint& endpoint, RetryPolicy& retry_policy)
+      : server_(endpoint), retry_policy_(retry_policy) {}
 
   /// Returns the number of keys, and writes a line for each (see listed_key()) to `listing`. No
   /// item is read meanwhile: a server whose listing is not taken holds the locks of items.
@@ -29,7 +29,7 @@ class ItemStore {
 
  private:
   Server server_;
-  Patience& patience_;
+  RetryPolicy& retry_policy_;
 };
 
 }  // namespace quorate::backup

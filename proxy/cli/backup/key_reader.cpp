@@ -5,7 +5,7 @@
 #include <iterator>
 #include <utility>
 
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
@@ -45,7 +45,7 @@ void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink) {
   };
   for (; !left.empty(); forget_done()) {
     bool has_failed = false;
-    patience_.run([&] {
+    retry_policy_.run([&] {
       // A pool closes a client whose replies are too large together, so a repetition asks singly.
       const uint64_t room = std::exchange(has_failed, true) ? 0 : kBytesUnderWay;
       forget_done();
@@ -95,7 +95,7 @@ void KeyReader::describe(std::span<Wanted> keys) {
 }
 
 void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
-  patience_.check();
+  retry_policy_.check();
   std::vector<Words> commands;
   for (const Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
@@ -124,20 +124,19 @@ void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
 
 std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   // Each use of a session may move its expiry. Such a key gets the expiry that follows its value.
-  constexpr int kMostNewExpiries = 3;
-  constexpr int kMostNewTypes = 100;
+  constexpr int kMaxNewExpiries = 3;
+  constexpr int kMaxNewTypes = 100;
   if (wanted.type == "none") return Record{wanted.key};
   Reply value = server_.receive();
   const int64_t expires_ms = receive_expiry(wanted.key);
   if (value.is_error()) {
     if (value.text == "ERR no such key") return Record{wanted.key};
-    if (value.text.starts_with("WRONGTYPE") && ++wanted.changes < kMostNewTypes)
-      return std::nullopt;
+    if (value.text.starts_with("WRONGTYPE") && ++wanted.changes < kMaxNewTypes) return std::nullopt;
     server_.refuse(value.text, named_key(wanted.key));
   }
   if (expires_ms < -1) return Record{wanted.key};
   if (!expire_alike(expires_ms, wanted.expires_ms, slack_ms()) &&
-      ++wanted.changes < kMostNewExpiries) {
+      ++wanted.changes < kMaxNewExpiries) {
     return std::nullopt;
   }
   return record_of(wanted.type, wanted.key, std::move(value), expires_ms);
@@ -153,7 +152,7 @@ int64_t KeyReader::receive_expiry(const std::string& key) {
   if (has_exact_expiry_ && is_unknown_command(reply)) {
     has_exact_expiry_ = false;
     server_.disconnect();
-    throw PassingTrouble(server_.name() + " does not have PEXPIRETIME");
+    throw TransientError(server_.name() + " does not have PEXPIRETIME");
   }
   if (reply.is_error()) server_.refuse(reply.text, named_key(key));
   if (has_exact_expiry_) return reply.number();
@@ -171,7 +170,7 @@ Reply KeyReader::receive_about(const std::string& key) {
 }
 
 void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wanted*>& owners) {
-  constexpr int kMostNewFields = 3;
+  constexpr int kMaxNewFields = 3;
   constexpr int64_t kGone = -2;
   if (!has_field_expiries_) return;
   const auto expiries = ask_field_expiries(records);
@@ -181,7 +180,7 @@ void KeyReader::add_field_expiries(std::vector<Record>& records, std::vector<Wan
     if (std::ranges::any_of(times, [](int64_t time) { return time >= 0; })) {
       wanted.has_expiring_fields = true;
     }
-    if (std::ranges::count(times, kGone) != 0 && ++wanted.changes < kMostNewFields) {
+    if (std::ranges::count(times, kGone) != 0 && ++wanted.changes < kMaxNewFields) {
       records.erase(records.begin() + static_cast<std::ptrdiff_t>(i));
       owners.erase(owners.begin() + static_cast<std::ptrdiff_t>(i));
     } else if (wanted.has_expiring_fields) {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/cli/backup/patience.h"
 #include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/retry_policy.h"
 #include "proxy/cli/backup/server.h"
 
 namespace quorate::backup {
@@ -22,10 +22,10 @@ class KeyReader {
  public:
   using Sink = std::function<void(std::vector<Record>&)>;
 
-  KeyReader(const Endpoint& endpoint, Patience& patience)
+  KeyReader(const Endpoint& endpoint, RetryPolicy& retry_policy)
       : server_(endpoint),
         side_(endpoint),
-        patience_(patience),
+        retry_policy_(retry_policy),
         has_mixed_versions_(endpoint.has_mixed_versions),
         has_memory_usage_(!endpoint.is_quorum),
         has_field_expiries_(!endpoint.is_quorum) {}
@@ -61,7 +61,7 @@ class KeyReader {
 
   Server server_;
   Server side_;  // asks about fields while replies wait on server_
-  Patience& patience_;
+  RetryPolicy& retry_policy_;
   bool has_mixed_versions_;
   bool has_memory_usage_;
   bool has_exact_expiry_ = true;  // PEXPIRETIME, since Redis 7.0

@@ -6,14 +6,14 @@
 
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
 Reply Keyspace::ask(uint32_t database, const Words& command) {
   Reply reply;
   server_.use(database);
-  patience_.run([&] { reply = server_.ask(command); });
+  retry_policy_.run([&] { reply = server_.ask(command); });
   return reply;
 }
 
@@ -53,22 +53,22 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
                     const std::function<void()>& on_restart) {
   // A server of a quorum pool that restarts gets its slots back in many steps. Each step ends a
   // scan.
-  constexpr int kMostRestarts = 300;
+  constexpr int kMaxRestarts = 300;
   int restarts = 0;
   std::string cursor = "0";
   do {
     Reply page;
-    patience_.run([&] {
+    retry_policy_.run([&] {
       server_.use(database);
       try {
         page = server_.require(server_.ask({"SCAN", cursor, "COUNT", "500"}), "SCAN");
-      } catch (const PassingTrouble& trouble) {
+      } catch (const TransientError& error) {
         const bool have_moved =
-            std::string_view(trouble.what()).find("keys have moved") != std::string_view::npos;
+            std::string_view(error.what()).find("keys have moved") != std::string_view::npos;
         // Only a new scan leaves out a server that is down.
         const bool is_down =
-            std::string_view(trouble.what()).find("cannot be scanned") != std::string_view::npos;
-        if ((have_moved || is_down) && cursor != "0" && restarts++ < kMostRestarts) {
+            std::string_view(error.what()).find("cannot be scanned") != std::string_view::npos;
+        if ((have_moved || is_down) && cursor != "0" && restarts++ < kMaxRestarts) {
           cursor = "0";
           if (on_restart) on_restart();
         }
@@ -88,7 +88,7 @@ std::vector<bool> Keyspace::exist(uint32_t database, const Words& keys) {
   for (const std::string& key : keys) commands.push_back({"EXISTS", key});
   std::vector<bool> found(keys.size());
   server_.use(database);
-  patience_.run([&] {
+  retry_policy_.run([&] {
     server_.send(commands);
     for (size_t i = 0; i < keys.size(); ++i) {
       const Reply reply = server_.receive();
@@ -101,12 +101,12 @@ std::vector<bool> Keyspace::exist(uint32_t database, const Words& keys) {
 
 void Keyspace::write(uint32_t database, std::span<const Record> records) {
   server_.use(database);
-  patience_.run([&] { write_once(records); });
+  retry_policy_.run([&] { write_once(records); });
 }
 
 void Keyspace::write_once(std::span<const Record> records) {
-  constexpr size_t kMostCommands = 500;
-  constexpr size_t kMostBytes = size_t{1} << 20;
+  constexpr size_t kMaxCommands = 500;
+  constexpr size_t kMaxBytes = size_t{1} << 20;
   std::string bytes;
   std::vector<const Record*> senders;
   const auto flush = [&] {
@@ -121,7 +121,7 @@ void Keyspace::write_once(std::span<const Record> records) {
   const auto add = [&](const Record& record, const Words& words) {
     append_words(bytes, words);
     senders.push_back(&record);
-    if (senders.size() >= kMostCommands || bytes.size() >= kMostBytes) flush();
+    if (senders.size() >= kMaxCommands || bytes.size() >= kMaxBytes) flush();
   };
   for (const Record& record : records) {
     if (!record.exists()) add(record, {"DEL", record.key});

@@ -1,5 +1,5 @@
 // Keyspace: lists, looks for and writes the keys of a Redis pool or server. KeyReader reads them.
-// Each function repeats its commands while a trouble may pass.
+// Each function repeats its commands while a error may pass.
 #pragma once
 
 #include <cstdint>
@@ -10,15 +10,16 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/cli/backup/patience.h"
 #include "proxy/cli/backup/record.h"
+#include "proxy/cli/backup/retry_policy.h"
 #include "proxy/cli/backup/server.h"
 
 namespace quorate::backup {
 
 class Keyspace {
  public:
-  Keyspace(const Endpoint& endpoint, Patience& patience) : server_(endpoint), patience_(patience) {}
+  Keyspace(const Endpoint& endpoint, RetryPolicy& retry_policy)
+      : server_(endpoint), retry_policy_(retry_policy) {}
 
   const std::string& name() const { return server_.name(); }
   /// Returns the reply to one command, which may be an error.
@@ -43,7 +44,7 @@ class Keyspace {
   void write_once(std::span<const Record> records);
 
   Server server_;
-  Patience& patience_;
+  RetryPolicy& retry_policy_;
 };
 
 /// Returns true for the keys that quorate itself keeps on servers.

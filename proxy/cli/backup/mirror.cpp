@@ -9,25 +9,25 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
 
 Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& options,
-               Progress& progress, Patience& patience)
+               Progress& progress, RetryPolicy& retry_policy)
     : progress_(progress),
-      source_(source, patience),
-      pool_(pool, patience),
-      source_reader_(source, patience),
-      pool_reader_(pool, patience),
-      feed_(source, options.backlog_bytes, patience),
+      source_(source, retry_policy),
+      pool_(pool, retry_policy),
+      source_reader_(source, retry_policy),
+      pool_reader_(pool, retry_policy),
+      feed_(source, options.backlog_bytes, retry_policy),
       streams_(options.backlog_bytes),
       only_database_(options.database) {
   const uint32_t at_source = source_.count_databases();
   if (only_database_) {
     if (*only_database_ >= at_source) {
-      throw Trouble(fmt::format("{} has no database {}", source.name, *only_database_), kExitUsage);
+      throw Error(fmt::format("{} has no database {}", source.name, *only_database_), kExitUsage);
     }
     databases_.insert(*only_database_);
   } else {
@@ -79,13 +79,13 @@ void Mirror::finish() {
 }
 
 Comparison Mirror::compare(bool all) {
-  constexpr size_t kMostNamed = 5;
+  constexpr size_t kMaxNamed = 5;
   Comparison result;
   const Visit check = [&](uint32_t database, const Words& keys) {
     // A key may expire between the two readings, so a difference counts only if it stays.
     for (std::string& key : differences(database, differences(database, keys))) {
       result.different.emplace(database, std::move(key));
-      if (result.different.size() <= kMostNamed) continue;
+      if (result.different.size() <= kMaxNamed) continue;
       result.different.erase(std::prev(result.different.end()));
       result.has_more = true;
     }
@@ -115,7 +115,7 @@ uint64_t Mirror::survey() {
       used_.insert(database);
       sum += keys;
     } else if (!only_database_) {
-      throw Trouble(fmt::format(
+      throw Error(fmt::format(
           "{} has keys in database {}, which {} lacks; --database N copies one database into "
           "database 0",
           source_.name(), database, pool_.name()));

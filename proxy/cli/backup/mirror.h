@@ -31,7 +31,7 @@ struct Comparison {
 class Mirror {
  public:
   Mirror(const Endpoint& source, const Endpoint& pool, const Options& options, Progress& progress,
-         Patience& patience);
+         RetryPolicy& retry_policy);
 
   /// Returns true if the pool has keys in a database that the import uses.
   bool pool_has_keys();

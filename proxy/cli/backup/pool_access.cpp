@@ -12,7 +12,7 @@
 #include "backends/memcached/own_requests.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/config/address.h"
 #include "proxy/config/settings.h"
@@ -31,8 +31,8 @@ Json status_at(const std::string& admin) {
   const int code = cli::problem_with(answer, admin, problem);
   if (code == kExitOk) return answer.body;
   std::string sentence = problem.str();
-  sentence.pop_back();                                           // the line end
-  throw Trouble(sentence.substr(sentence.find(' ') + 1), code);  // without "quorate: "
+  sentence.pop_back();                                         // the line end
+  throw Error(sentence.substr(sentence.find(' ') + 1), code);  // without "quorate: "
 }
 
 const Json& pool_named(const Json& pools, const std::string& name) {
@@ -41,9 +41,9 @@ const Json& pool_named(const Json& pools, const std::string& name) {
     if (pool.at("name") == name || (name.empty() && pools.size() == 1)) return pool;
     names += (names.empty() ? "" : ", ") + cli::at(pool, "name");
   }
-  throw Trouble((name.empty() ? "name a pool with --pool" : "there is no pool " + name) +
-                    "; the proxy has: " + names,
-                kExitUsage);
+  throw Error((name.empty() ? "name a pool with --pool" : "there is no pool " + name) +
+                  "; the proxy has: " + names,
+              kExitUsage);
 }
 
 bool has_listener(const Json& pool) { return !pool.value("listen", Json::array()).empty(); }
@@ -56,12 +56,12 @@ const Json& entrance_of(const Json& pools, const Json& pool) {
     for (const Json& rule : other.value("prefixes", Json::array())) {
       if (rule.value("pool", "") != name || !has_listener(other)) continue;
       if (found != nullptr && found != &other) {
-        throw Trouble("several pools lead to pool " + name + "; give it a `listen` address");
+        throw Error("several pools lead to pool " + name + "; give it a `listen` address");
       }
       found = &other;
     }
   }
-  if (found == nullptr) throw Trouble("pool " + name + " has no `listen` address at this proxy");
+  if (found == nullptr) throw Error("pool " + name + " has no `listen` address at this proxy");
   return *found;
 }
 
@@ -71,12 +71,12 @@ config::Address listener_of(const Json& pool, const std::string& admin) {
   const std::vector<cli::PoolListener> listeners = cli::listeners_of(pool, !is_remote);
   const cli::PoolListener best = listeners.empty() ? cli::PoolListener() : listeners.front();
   const auto listener = config::parse_address(best.address);
-  if (!listener) throw Trouble(listener.error());
+  if (!listener) throw Error(listener.error());
   config::Address address = listener.value();
   // No certificate names a wildcard.
   if ((is_remote || best.has_tls) && is_wildcard(address)) address.host = proxy.host;
   const auto endpoint = cli::listener_endpoint(address, best.has_tls);
-  if (!endpoint) throw Trouble(endpoint.error(), kExitUsage);
+  if (!endpoint) throw Error(endpoint.error(), kExitUsage);
   return endpoint.value();
 }
 
@@ -97,12 +97,12 @@ PoolAccess access_by(const Json& status, const Options& options) {
   }
   access.has_single_copies =
       !pool.contains("discovery") &&
-      pool.value("rules", Json::object()).value("consistency", "none") == "none";
+      pool.value("settings", Json::object()).value("consistency", "none") == "none";
   // A proxy without a cluster does not tell its interval.
   const auto usual_ms =
       static_cast<uint32_t>(config::PoolSettings{}.probe_interval / std::chrono::milliseconds(1));
   access.probe_interval_ms =
-      pool.value("rules", Json::object()).value("probe_interval_ms", usual_ms);
+      pool.value("settings", Json::object()).value("probe_interval_ms", usual_ms);
   access.process_id = status.at("pid");
   access.epoch = pool.at("epoch");
   std::set<std::string> versions;
@@ -110,8 +110,8 @@ PoolAccess access_by(const Json& status, const Options& options) {
     const std::string address = backend.at("address");
     const std::string version = cli::at(backend, "version");
     if (access.endpoint.is_memcached && version != "-" &&
-        memcached::speech_of(version) != memcached::Speech::kMeta) {
-      throw Trouble("backend " + address + " is older than memcached 1.6.10");
+        memcached::command_set_of(version) != memcached::CommandSet::kMeta) {
+      throw Error("backend " + address + " is older than memcached 1.6.10");
     }
     versions.insert(version);
     if (backend.at("state") == "ejected") access.absent_backend = address;
@@ -135,7 +135,7 @@ PoolAccess find_pool(const Options& options) {
   try {
     return access_by(status_at(options.admin), options);
   } catch (const Json::exception& error) {
-    throw Trouble(options.admin + " has an unknown form of status: " + error.what());
+    throw Error(options.admin + " has an unknown form of status: " + error.what());
   }
 }
 
@@ -150,7 +150,7 @@ std::string password_of(const LoginOptions& login, const char* variable) {
     return value == nullptr ? "" : value;
   }
   const auto text = config::read_file(login.password_file, kLongest);
-  if (!text) throw Trouble(login.password_file + ": " + text.error(), kExitUsage);
+  if (!text) throw Error(login.password_file + ": " + text.error(), kExitUsage);
   return text.value().substr(0, text.value().find_last_not_of("\r\n") + 1);
 }
 

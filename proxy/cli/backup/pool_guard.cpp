@@ -7,8 +7,8 @@
 #include <thread>
 
 #include "proxy/cli/admin_access.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/keyspace.h"
-#include "proxy/cli/backup/trouble.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/address.h"
 
@@ -17,7 +17,7 @@ namespace quorate::backup {
 namespace {
 
 /// A local address of the proxy's machine may belong to another server on this machine.
-bool leads_to_proxy(const PoolAccess& pool, const Options& options, Patience& patience) {
+bool leads_to_proxy(const PoolAccess& pool, const Options& options, RetryPolicy& retry_policy) {
   constexpr std::chrono::seconds kTimeout{10};
   const config::Address& address = pool.endpoint.address;
   if (!config::is_loopback(address) && !is_wildcard(address)) return true;
@@ -28,18 +28,18 @@ bool leads_to_proxy(const PoolAccess& pool, const Options& options, Patience& pa
     if (socket && !socket.value().ends_on_this_host()) return false;
   }
   if (pool.endpoint.is_memcached) return true;  // no reply names the proxy
-  const std::string info = Keyspace(pool.endpoint, patience).info("server");
+  const std::string info = Keyspace(pool.endpoint, retry_policy).info("server");
   return !info_field(info, "quorate_version").empty() &&
          info_field(info, "process_id") == std::to_string(pool.process_id);
 }
 
 }  // namespace
 
-PoolAccess open_pool(const Options& options, Patience& patience) {
+PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy) {
   PoolAccess pool = find_pool(options);
   require_all_backends(pool);
-  if (leads_to_proxy(pool, options, patience)) return pool;
-  throw Trouble(fmt::format(
+  if (leads_to_proxy(pool, options, retry_policy)) return pool;
+  throw Error(fmt::format(
       "pool {} listens on {}, but from here that is not the proxy; run the command on the proxy's "
       "machine",
       pool.name, pool.endpoint.address.text()));
@@ -47,14 +47,14 @@ PoolAccess open_pool(const Options& options, Patience& patience) {
 
 void require_all_backends(const PoolAccess& pool) {
   if (!pool.has_single_copies || pool.absent_backend.empty()) return;
-  throw Trouble(fmt::format("pool {}: backend {} is ejected, so its keys would be missing",
-                            pool.name, pool.absent_backend));
+  throw Error(fmt::format("pool {}: backend {} is ejected, so its keys would be missing", pool.name,
+                          pool.absent_backend));
 }
 
 void require_same_backends(const PoolAccess& before, const Options& options,
-                           const Patience& patience) {
+                           const RetryPolicy& retry_policy) {
   if (!before.has_single_copies) return;
-  if (patience.has_repeated()) {
+  if (retry_policy.has_repeated()) {
     // A backend may just have restarted, and the proxy learns that from its next health check.
     std::this_thread::sleep_for(2 * std::chrono::milliseconds(before.probe_interval_ms));
   }
@@ -65,8 +65,8 @@ void require_same_backends(const PoolAccess& before, const Options& options,
         is_same && (!before.run_ids.contains(address) || before.run_ids.at(address) == run_id);
   }
   if (is_same) return;
-  throw Trouble("the backends of pool " + before.name +
-                " have changed or restarted meanwhile, so keys may be missing");
+  throw Error("the backends of pool " + before.name +
+              " have changed or restarted meanwhile, so keys may be missing");
 }
 
 }  // namespace quorate::backup

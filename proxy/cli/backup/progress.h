@@ -7,7 +7,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
-#include "proxy/cli/change/follow_moves.h"
+#include "proxy/cli/change/await_moves.h"
 
 namespace quorate::backup {
 

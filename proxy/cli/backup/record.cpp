@@ -28,8 +28,8 @@ std::string shortest_score(const std::string& score) {
 
 void add_collection(std::string_view type, Reply value, Record& record) {
   // A quorum pool takes about 7,900 arguments in a command.
-  constexpr size_t kMostWords = 2000;
-  constexpr size_t kMostBytes = size_t{256} << 10;
+  constexpr size_t kMaxWords = 2000;
+  constexpr size_t kMaxBytes = size_t{256} << 10;
   const bool has_pairs = type == "hash" || type == "zset";
   std::vector<Element> elements;
   for (size_t i = 0; i < value.elements.size(); i += has_pairs ? 2 : 1) {
@@ -42,9 +42,9 @@ void add_collection(std::string_view type, Reply value, Record& record) {
                      : type == "zset" ? "ZADD"
                      : type == "set"  ? "SADD"
                                       : "RPUSH";
-  size_t bytes = kMostBytes;
+  size_t bytes = kMaxBytes;
   for (auto& [first, second] : elements) {
-    if (bytes >= kMostBytes || record.commands.back().size() >= kMostWords) {
+    if (bytes >= kMaxBytes || record.commands.back().size() >= kMaxWords) {
       record.commands.push_back({verb, record.key});
       bytes = 0;
     }

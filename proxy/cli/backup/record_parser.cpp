@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
@@ -26,9 +26,9 @@ bool continues_record(const Words& words, const std::string& key) {
          words[words[0] == "XGROUP" ? 2 : 1] == key;
 }
 
-Trouble foreign_command(const Words& words) {
-  return Trouble("the file has a command that no backup has: " + printable(words[0]) + " " +
-                 printable(words[1]));
+Error foreign_command(const Words& words) {
+  return Error("the file has a command that no backup has: " + printable(words[0]) + " " +
+               printable(words[1]));
 }
 
 }  // namespace
@@ -37,9 +37,9 @@ bool RecordParser::look_ahead() {
   if (!ahead_.empty()) return true;
   if (input_.at_end()) return false;
   // A backup splits a collection into commands of 2,000 words. Only an entry of a stream is longer.
-  constexpr size_t kMostWords = size_t{1} << 22;
-  ahead_ = input_.command(kMostWords);
-  if (ahead_.size() < 2) throw Trouble("the file has a command without a key");
+  constexpr size_t kMaxWords = size_t{1} << 22;
+  ahead_ = input_.command(kMaxWords);
+  if (ahead_.size() < 2) throw Error("the file has a command without a key");
   return true;
 }
 

@@ -11,12 +11,12 @@
 
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/item_store.h"
 #include "proxy/cli/backup/keyspace.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
-#include "proxy/cli/backup/trouble.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -28,24 +28,24 @@ constexpr uint64_t kBytesPerWrite = uint64_t{1} << 20;
 
 class Restore {
  public:
-  Restore(const Options& options, Progress& progress, Patience& patience)
+  Restore(const Options& options, Progress& progress, RetryPolicy& retry_policy)
       : options_(options),
         progress_(progress),
-        patience_(patience),
-        archive_(options.file, patience),
-        pool_(open_pool(options, patience)),
-        keyspace_(pool_.endpoint, patience) {}
+        retry_policy_(retry_policy),
+        archive_(options.file, retry_policy),
+        pool_(open_pool(options, retry_policy)),
+        keyspace_(pool_.endpoint, retry_policy) {}
 
   /// Returns a line about the file. Throws if the pool cannot take the file. Writes nothing.
   std::string examine() {
     const Label& label = archive_.label();
     if (label.protocol != pool_.protocol) {
-      throw Trouble(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
-                                label.protocol, pool_.name, pool_.protocol));
+      throw Error(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
+                              label.protocol, pool_.name, pool_.protocol));
     }
     Input input = archive_.commands();
     if (pool_.endpoint.is_memcached) {
-      if (options_.database) throw Trouble("memcached has no databases", kExitUsage);
+      if (options_.database) throw Error("memcached has no databases", kExitUsage);
       while (!input.at_end()) count(parse_item(input).key);
     } else {
       examine_records(input);
@@ -59,7 +59,7 @@ class Restore {
     progress_.begin("restoring", total_);
     Input input = archive_.commands();
     pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
-    require_same_backends(pool_, options_, patience_);
+    require_same_backends(pool_, options_, retry_policy_);
     std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
     if (kept_ != 0) {
       report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
@@ -75,12 +75,11 @@ class Restore {
   }
 
   void count(const std::string& key) {
-    patience_.check();
+    retry_policy_.check();
     ++total_;
     if (pool_.entrance == pool_.name || pool_.holder_of(key) == pool_.name) return;
-    throw Trouble(
-        fmt::format("no rule of pool {} leads {} to pool {}, which has no `listen` address",
-                    pool_.entrance, named_key(key), pool_.name));
+    throw Error(fmt::format("no rule of pool {} leads {} to pool {}, which has no `listen` address",
+                            pool_.entrance, named_key(key), pool_.name));
   }
 
   void examine_records(Input& input) {
@@ -92,11 +91,10 @@ class Restore {
       highest = std::max(highest, parser.database());
     }
     if (options_.database && total_ == 0) {
-      throw Trouble(
-          fmt::format("{} has no keys in database {}", options_.file, *options_.database));
+      throw Error(fmt::format("{} has no keys in database {}", options_.file, *options_.database));
     }
     if (highest < keyspace_.count_databases() || options_.database) return;
-    throw Trouble(fmt::format(
+    throw Error(fmt::format(
         "{} has keys in database {}, which pool {} lacks; --database N restores one database into "
         "database 0",
         options_.file, highest, pool_.name));
@@ -144,7 +142,7 @@ class Restore {
   }
 
   void restore_items(Input& input) {
-    ItemStore store(pool_.endpoint, patience_);
+    ItemStore store(pool_.endpoint, retry_policy_);
     while (!input.at_end()) {
       std::vector<Item> items;
       const uint64_t end = input.taken() + kBytesPerWrite;
@@ -164,7 +162,7 @@ class Restore {
 
   const Options& options_;
   Progress& progress_;
-  Patience& patience_;
+  RetryPolicy& retry_policy_;
   ArchiveReader archive_;
   PoolAccess pool_;
   Keyspace keyspace_;
@@ -178,10 +176,10 @@ class Restore {
 
 int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  Patience patience(options.retry_for, progress);
+  RetryPolicy retry_policy(options.retry_for, progress);
   const char* aftermath = "nothing was written";
   try {
-    Restore restore(options, progress, patience);
+    Restore restore(options, progress, retry_policy);
     out << restore.examine() << std::flush;
     if (options.is_dry_run) return kExitOk;
     aftermath =
@@ -191,9 +189,9 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
     progress.clear();
     out << report;
     return kExitOk;
-  } catch (const Trouble& trouble) {
-    progress.note(fmt::format("quorate: {}\n{}", trouble.what(), aftermath));
-    return trouble.exit_code();
+  } catch (const Error& error) {
+    progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));
+    return error.exit_code();
   } catch (const std::bad_alloc&) {
     progress.note(fmt::format("quorate: {}\n{}", kOutOfMemory, aftermath));
     return kExitFailed;

@@ -6,7 +6,7 @@
 #include <array>
 #include <chrono>
 
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/exit_code.h"
 
@@ -77,10 +77,10 @@ void Server::refuse(std::string_view error, std::string_view subject) const {
   std::string sentence = name() + ": ";
   if (!subject.empty()) sentence.append(subject).append(": ");
   sentence += printable(error.substr(0, error.find(", with args")));  // these may be a password
-  if (may_pass(error)) throw PassingTrouble(sentence);
+  if (may_pass(error)) throw TransientError(sentence);
   const bool needs_login = error.starts_with("NOAUTH") || error.starts_with("NOPERM") ||
                            error.starts_with("CLIENT_ERROR unauthenticated");
-  throw Trouble(needs_login ? sentence + " (" + endpoint_.login_advice + ")" : sentence);
+  throw Error(needs_login ? sentence + " (" + endpoint_.login_advice + ")" : sentence);
 }
 
 bool Server::has_input() const {
@@ -107,7 +107,7 @@ void Server::connect() {
   if (!endpoint_.password.empty() || !endpoint_.user.empty()) log_in();
   if (!endpoint_.run_id.empty() && info_field(require(exchange({"INFO", "server"}), "INFO").text,
                                               "run_id") != endpoint_.run_id) {
-    throw Trouble(name() + " has restarted, and may have lost keys");
+    throw Error(name() + " has restarted, and may have lost keys");
   }
   is_ready_ = true;
 }
@@ -115,9 +115,9 @@ void Server::connect() {
 void Server::lose(const std::string& problem) {
   disconnect();
   const std::string advised = cli::with_tls_advice(problem, endpoint_.option_prefix);
-  // Waiting does not mend a certificate.
-  if (advised != problem) throw Trouble(name() + ": " + advised, kExitUnreachable);
-  throw PassingTrouble(name() + ": " + problem, kExitUnreachable);
+  // Waiting does not repair a certificate.
+  if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
+  throw TransientError(name() + ": " + problem, kExitUnreachable);
 }
 
 void Server::log_in() {

@@ -51,7 +51,7 @@ class Server {
   Reply ask(const Words& command);
   /// Returns `reply`, or throws if it is an error. `subject` names the command or the key.
   Reply require(Reply reply, std::string_view subject) const;
-  /// Throws the Trouble for an error reply of either protocol.
+  /// Throws the Error for an error reply of either protocol.
   [[noreturn]] void refuse(std::string_view error, std::string_view subject) const;
 
   bool has_input() const;

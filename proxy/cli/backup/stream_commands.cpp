@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/trouble.h"
+#include "proxy/cli/backup/error.h"
 
 namespace quorate::backup {
 
@@ -21,12 +21,12 @@ EntryId entry_id(std::string_view text) {
   const size_t dash = text.find('-');
   const auto time = base::parse_integer<uint64_t>(text.substr(0, dash));
   const auto sequence = base::parse_integer<uint64_t>(text.substr(dash + 1));
-  if (!time || !sequence) throw Trouble("\"" + printable(text) + "\" is not the id of an entry");
+  if (!time || !sequence) throw Error("\"" + printable(text) + "\" is not the id of an entry");
   return {*time, *sequence};
 }
 
 void add_group(Reply& group, Record& record) {
-  constexpr size_t kMostClaims = 1000;
+  constexpr size_t kMaxClaims = 1000;
   const std::string& name = group.field("name").text;
   record.commands.push_back(
       {"XGROUP", "CREATE", record.key, name, group.field("last-delivered-id").text});
@@ -41,7 +41,7 @@ void add_group(Reply& group, Record& record) {
       Words claim = {"XCLAIM", record.key, name, owner, "0"};
       do {
         claim.push_back(pending[i++].at(0).text);
-      } while (i < pending.size() && claim.size() < kMostClaims && pending[i].at(1).text == time &&
+      } while (i < pending.size() && claim.size() < kMaxClaims && pending[i].at(1).text == time &&
                pending[i].at(2).text == count);
       claim.insert(claim.end(), {"TIME", time, "RETRYCOUNT", count, "FORCE", "JUSTID"});
       record.commands.push_back(std::move(claim));

@@ -15,16 +15,16 @@ namespace quorate::backup {
 
 class StreamNames {
  public:
-  explicit StreamNames(size_t most_bytes) : most_bytes_(most_bytes) {}
+  explicit StreamNames(size_t max_bytes) : max_bytes_(max_bytes) {}
 
   void add(uint32_t database, const std::string& key);
   /// Returns false if the names have exceeded the bound. Then any key may be a stream.
-  bool is_complete() const { return bytes_ <= most_bytes_; }
+  bool is_complete() const { return bytes_ <= max_bytes_; }
   /// Returns the names in small groups, each with its database.
   std::vector<std::pair<uint32_t, Words>> pages() const;
 
  private:
-  size_t most_bytes_;
+  size_t max_bytes_;
   size_t bytes_ = 0;
   std::set<std::pair<uint32_t, std::string>> names_;
 };

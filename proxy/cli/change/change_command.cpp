@@ -5,11 +5,11 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_moves.h"
+#include "proxy/cli/change/await_proxies.h"
+#include "proxy/cli/change/await_shard.h"
 #include "proxy/cli/change/drained.h"
-#include "proxy/cli/change/follow_moves.h"
-#include "proxy/cli/change/follow_proxies.h"
-#include "proxy/cli/change/follow_shard.h"
-#include "proxy/cli/change/strays_command.h"
+#include "proxy/cli/change/orphans_command.h"
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/exit_code.h"
 
@@ -24,7 +24,7 @@ constexpr const char* kRampAction = "backend ramp";
 int exit_code_of(int status) {
   switch (status) {
     case 200: return kExitOk;
-    case 503: return kExitNoQuorum;
+    case 503: return kExitNoLeader;
     default: return kExitFailed;
   }
 }
@@ -38,10 +38,10 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   if (!options.zone.empty()) body["zone"] = options.zone;
   if (!options.new_name.empty()) body["new_name"] = options.new_name;
   if (options.replicas != 0) body["replicas"] = options.replicas;
-  for (const auto& [key, figure] : options.figures) body[key] = figure;
+  for (const auto& [key, number] : options.pool_settings) body[key] = number;
   if (!options.on_eject.empty()) body["on_eject"] = options.on_eject;
   if (!options.without.empty()) body["without"] = options.without;
-  if (!options.followers.empty()) body["followers"] = options.followers;
+  if (!options.shard_replicas.empty()) body["shard_replicas"] = options.shard_replicas;
   if (!options.shard.empty()) body["shard"] = options.shard;
   if (!options.replicate_from.empty()) body["replicate_from"] = options.replicate_from;
   if (!options.consistency.empty()) body["consistency"] = options.consistency;
@@ -75,7 +75,8 @@ int ask(const ChangeOptions& options, const Json& body, Json& answered, std::ost
   answered = answer.body;
   if (answer.status == 200 && answered.value("ok", false)) return kExitOk;
   // Release 0.1.0 looks for the named member before it reads the verb.
-  if (options.what == "member raise-rules" && at(answered, "text") == R"(there is no member "")") {
+  if (options.what == "member raise-version" &&
+      at(answered, "text") == R"(there is no member "")") {
     answered["text"] = options.admin + " runs release 0.1.0: upgrade every member first";
   }
   if (options.form == OutputForm::kJson) write_line(answered, out);
@@ -89,13 +90,13 @@ void show_plan(const Json& plan, std::ostream& out) {
 }
 
 /// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
-/// plan of `member raise-rules`. Only the leader knows these proxies.
+/// plan of `member raise-version`. Only the leader knows these proxies.
 int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
-  if (options.what != "member raise-rules") return kExitOk;
+  if (options.what != "member raise-version") return kExitOk;
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
   int result = problem_with(answer, options.admin, err);
   if (result != kExitOk) return result;
-  for (const Json& entry : answer.body.value("rules_wait_for", Json::array())) {
+  for (const Json& entry : answer.body.value("version_waits_for", Json::array())) {
     const std::string proxy = shown(entry);
     if (proxy.starts_with("observer ")) {
       plan["consequences"].push_back("cut off: " + proxy);
@@ -146,7 +147,7 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
   const bool lacks_consent = hides_keys && keys.may_have_keys && !options.moves_keys_away;
   if (shows || lacks_consent) {
     show_plan(plan, options.dry_run ? out : err);
-  } else if (!options.drop_strays) {
+  } else if (!options.delete_orphans) {
     for (const std::string& line : keys.lines) err << "warning: " << line << "\n";
   }
   if (options.dry_run) return kExitOk;
@@ -162,21 +163,21 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
-int follow_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
+int await_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
   if (done.contains("awaits")) {
-    const int followed = follow_shard(options.admin, done, err);
+    const int followed = await_shard(options.admin, done, err);
     const bool goes_on = followed == kExitOk && !done.at("awaits").value("fenced_pool", "").empty();
-    return goes_on ? follow_proxies(options.admin, done, err) : followed;
+    return goes_on ? await_proxies(options.admin, done, err) : followed;
   }
   if (!done.contains("moves_slots_of")) return kExitOk;
-  return follow_moves({.admin = options.admin,
-                       .pool = at(done, "moves_slots_of"),
-                       .index = done.value("index", uint64_t{0}),
-                       .all = options.what != "pool recover",
-                       // The operator replaces lost servers one after the other.
-                       .ends_if_one_is_down = options.what == "backend replace",
-                       .terminal = options.terminal},
-                      err);
+  return await_moves({.admin = options.admin,
+                      .pool = at(done, "moves_slots_of"),
+                      .index = done.value("index", uint64_t{0}),
+                      .all = options.what != "pool recover",
+                      // The operator replaces lost servers one after the other.
+                      .ends_if_one_is_down = options.what == "backend replace",
+                      .terminal = options.terminal},
+                     err);
 }
 
 void write_step(const ChangeOptions& options, const Json& answered, std::ostream& out) {
@@ -200,7 +201,7 @@ int add_in_steps(const ChangeOptions& options, base::Duration time, Json body, s
     write_step(options, answered, out);
     if (step == 1) err << "if this command ends early, the share stays; the same command goes on\n";
   }
-  return options.drop_strays ? drop_strays_after(options, answered, err) : kExitOk;
+  return options.delete_orphans ? delete_orphans_after(options, answered, err) : kExitOk;
 }
 
 }  // namespace
@@ -209,8 +210,8 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
                std::ostream& err) {
   Json body = body_of(options, false);
   if (const auto ended = review_plan(options, body, in, out, err)) return *ended;
-  if (options.drop_strays) {
-    if (const int problem = drop_strays_before(options, body, err); problem != kExitOk)
+  if (options.delete_orphans) {
+    if (const int problem = delete_orphans_before(options, body, err); problem != kExitOk)
       return problem;
   }
   if (options.over) return add_in_steps(options, *options.over, body, out, err);
@@ -220,13 +221,13 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       return problem;
     write_step(options, answered, out);
     const bool goes_on = answered.contains("then");
-    const int followed = options.wait ? follow_change(options, answered, err) : kExitOk;
+    const int followed = options.wait ? await_change(options, answered, err) : kExitOk;
     if (!goes_on) {
       if (options.what == "backend drain" && options.wait && followed == kExitOk) {
         report_drained(options.admin, options.name, answered, err);
       }
-      const bool drops = options.drop_strays && followed == kExitOk;
-      return drops ? drop_strays_after(options, answered, err) : followed;
+      const bool drops = options.delete_orphans && followed == kExitOk;
+      return drops ? delete_orphans_after(options, answered, err) : followed;
     }
     if (!options.wait || followed != kExitOk) {
       err << (answered.contains("moves_slots_of") ? "when the slots have moved" : "afterwards")

@@ -19,7 +19,7 @@ struct ChangeOptions {
   std::string what;  ///< "backend eject"
   std::string name;
   std::string address;
-  std::vector<std::string> followers;  ///< further new servers of the same shard
+  std::vector<std::string> shard_replicas;  ///< further new servers of the same shard
   std::string shard;
   std::string replicate_from;
   std::string pool;
@@ -28,7 +28,8 @@ struct ChangeOptions {
   unsigned weight = 1;
   unsigned replicas = 0;
   std::optional<base::Duration> over;  ///< a new backend gets its keys in steps, within this time
-  std::map<std::string, unsigned> figures;  ///< pool settings, by their names in the admin API
+  std::map<std::string, unsigned>
+      pool_settings;  ///< pool settings, by their names in the admin API
   std::string on_eject;
   std::string consistency;
   std::string prefix;
@@ -40,11 +41,11 @@ struct ChangeOptions {
   bool force = false;
   bool dry_run = false;
   bool yes = false;
-  bool drop_strays = false;
+  bool delete_orphans = false;
   bool whole_shard = false;
   bool skips_check = false;
-  bool moves_keys_away = false;  ///< keys of a pool with followers may get other owners
-  bool moves_keys = false;       ///< the plan includes a count of strays
+  bool moves_keys_away = false;  ///< keys of a pool with replicas may get other owners
+  bool moves_keys = false;       ///< the plan includes a count of orphans
   bool dangerous = false;        ///< a plan is shown first
   bool interactive = false;      ///< standard input is a terminal, so a prompt is possible
   bool wait = true;       ///< wait until slots have moved, or the servers of a shard are done

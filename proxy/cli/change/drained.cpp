@@ -7,7 +7,7 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/change/follow_proxies.h"
+#include "proxy/cli/change/await_proxies.h"
 
 namespace quorate::cli {
 

@@ -25,7 +25,7 @@ namespace {
 using control::Inspection;
 using control::RedisRole;
 
-constexpr size_t kMostThreads = 16;
+constexpr size_t kMaxThreads = 16;
 
 std::string counted(size_t count, std::string_view noun) {
   return std::to_string(count) + " " + std::string(noun) + (count == 1 ? "" : "s");
@@ -54,10 +54,9 @@ std::string verdict(const config::Settings& settings) {
 /// Writes a note for each pool whose servers cannot notice that a script uses another server's key.
 void note_scripts(const config::Settings& settings, const CheckOptions& options, std::ostream& to) {
   for (const config::PoolSettings& pool : settings.pools) {
-    const auto sharing =
-        std::ranges::count(pool.ring_members(), true, &ring::PlacementMember::on_ring);
+    const auto sharing = std::ranges::count(pool.ring_members(), true, &ring::RingNode::on_ring);
     if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
-        pool.versioned() || (sharing < 2 && pool.resolve != config::Resolve::kAll)) {
+        pool.is_quorum() || (sharing < 2 && pool.resolve != config::Resolve::kAll)) {
       continue;
     }
     to << options.file << ": note: [pool." << pool.name
@@ -69,57 +68,58 @@ void note_scripts(const config::Settings& settings, const CheckOptions& options,
 
 // ---- --online
 
-struct Visit {
+struct BackendCheck {
   const config::PoolSettings* pool = nullptr;
   config::BackendSettings backend;
   std::optional<RedisRole> named_as;  ///< set if a seed has named this server
   Inspection found;
 };
 
-/// Adds a visit to each address of the entry, or one visit that has already failed.
+/// Adds a check to each address of the entry, or one check that has already failed.
 void add_addresses(const config::PoolSettings& pool, const config::BackendSettings& entry,
-                   std::vector<Visit>& visits) {
+                   std::vector<BackendCheck>& checks) {
   control::NameHistory history;
   history.on_lookup(control::look_up(entry.address.host));
   if (!history.problem().empty())
-    visits.push_back({&pool, entry, {}, {.problem = history.problem()}});
+    checks.push_back({&pool, entry, {}, {.problem = history.problem()}});
   for (const std::string& ip : history.addresses()) {
     config::BackendSettings backend = config::backend_at(entry, ip);
     const bool is_withheld = config::login_for(pool, backend.address, backend.name).withheld;
-    visits.push_back({&pool,
+    checks.push_back({&pool,
                       std::move(backend),
                       {},
                       {.problem = is_withheld ? "is not in password_hosts" : ""}});
   }
 }
 
-std::vector<Visit> visits_of(const config::Settings& settings) {
-  std::vector<Visit> visits;
+std::vector<BackendCheck> checks_of(const config::Settings& settings) {
+  std::vector<BackendCheck> checks;
   for (const config::PoolSettings& pool : settings.pools) {
     for (const config::BackendSettings& backend : pool.backends) {
       if (config::is_expanded(pool, backend)) {
-        add_addresses(pool, backend, visits);
+        add_addresses(pool, backend, checks);
       } else {
-        visits.push_back({&pool, backend, {}, {}});
+        checks.push_back({&pool, backend, {}, {}});
       }
     }
   }
-  return visits;
+  return checks;
 }
 
 /// Returns the servers that the pools would discover through their seeds, without duplicates.
-std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
+std::vector<BackendCheck> checks_behind(const std::vector<BackendCheck>& seeds) {
   std::set<std::pair<std::string, std::string>> known;
-  for (const Visit& seed : seeds) known.emplace(seed.pool->name, seed.backend.address.text());
-  std::vector<Visit> visits;
-  for (const Visit& seed : seeds) {
+  for (const BackendCheck& seed : seeds)
+    known.emplace(seed.pool->name, seed.backend.address.text());
+  std::vector<BackendCheck> checks;
+  for (const BackendCheck& seed : seeds) {
     const config::PoolSettings& pool = *seed.pool;
     const auto add = [&](const control::ServerAddress& address, RedisRole role) {
       if (!known.emplace(pool.name, address.text()).second) return;
       const auto backend =
           control::discovered_backend(pool, {.host = address.host, .port = address.port});
       const bool is_cluster = pool.discovery == config::Discovery::kCluster;
-      visits.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
+      checks.push_back({&pool, backend, is_cluster ? RedisRole::kClusterNode : role, {}});
     };
     for (const control::FoundPrimary& primary : seed.found.servers.primaries) {
       add(primary.address, RedisRole::kPrimary);
@@ -127,60 +127,60 @@ std::vector<Visit> visits_behind(const std::vector<Visit>& seeds) {
       for (const auto& replica : primary.replicas) add(replica, RedisRole::kReplica);
     }
   }
-  return visits;
+  return checks;
 }
 
-Inspection inspect(const Visit& visit) {
-  const config::PoolSettings& pool = *visit.pool;
-  if (pool.discovery != config::Discovery::kNone && !visit.named_as) {
-    return control::inspect_seed(pool, visit.backend.address);
+Inspection inspect(const BackendCheck& check) {
+  const config::PoolSettings& pool = *check.pool;
+  if (pool.discovery != config::Discovery::kNone && !check.named_as) {
+    return control::inspect_seed(pool, check.backend.address);
   }
-  if (visit.named_as) {
-    return control::inspect_redis(visit.backend, *visit.named_as, pool.limits.connect_timeout);
+  if (check.named_as) {
+    return control::inspect_redis(check.backend, *check.named_as, pool.limits.connect_timeout);
   }
-  Inspection found = control::inspect_server(pool, visit.backend);
+  Inspection found = control::inspect_server(pool, check.backend);
   if (found.ok()) found.problem = found.warning();
   return found;
 }
 
-void compare_shards(std::vector<Visit>& visits) {
+void compare_shards(std::vector<BackendCheck>& checks) {
   std::map<std::pair<std::string_view, std::string_view>, std::vector<Inspection*>> shards;
-  for (Visit& visit : visits) {
-    if (visit.pool->protocol != config::Protocol::kRedis || !visit.pool->has_shards()) continue;
-    shards[{visit.pool->name, visit.backend.shard_name()}].push_back(&visit.found);
+  for (BackendCheck& check : checks) {
+    if (check.pool->protocol != config::Protocol::kRedis || !check.pool->has_shards()) continue;
+    shards[{check.pool->name, check.backend.shard_name()}].push_back(&check.found);
   }
   for (const auto& [name, servers] : shards) compare_servers_of_shard(servers);
 }
 
 // Inspects several backends at a time, so that their timeouts overlap.
-void inspect_all(std::vector<Visit>& visits) {
+void inspect_all(std::vector<BackendCheck>& checks) {
   std::atomic<size_t> next{0};
   const auto work = [&] {
-    for (size_t i = next++; i < visits.size(); i = next++) {
-      if (!visits[i].found.ok()) continue;
-      visits[i].found = inspect(visits[i]);
-      add_advice_on_tls(visits[i].backend.address, visits[i].pool->limits.connect_timeout,
-                        visits[i].found);
+    for (size_t i = next++; i < checks.size(); i = next++) {
+      if (!checks[i].found.ok()) continue;
+      checks[i].found = inspect(checks[i]);
+      add_advice_on_tls(checks[i].backend.address, checks[i].pool->limits.connect_timeout,
+                        checks[i].found);
     }
   };
   std::vector<std::jthread> threads;
-  for (size_t i = 0; i < std::min(kMostThreads, visits.size()); ++i) threads.emplace_back(work);
+  for (size_t i = 0; i < std::min(kMaxThreads, checks.size()); ++i) threads.emplace_back(work);
 }
 
 using Row = std::vector<std::string>;
 
 // Text from a server goes to a terminal, so control characters are replaced.
-Row row_of(const Visit& visit) {
+Row row_of(const BackendCheck& check) {
   const auto or_dash = [](const std::string& text) {
     return text.empty() ? "-" : config::printable(text);
   };
-  const bool hidden = visit.backend.secrets.contains("address");
-  return {visit.pool->name,
-          hidden ? "(secret)" : config::printable(visit.backend.address.text()),
-          or_dash(visit.found.version),
-          or_dash(visit.found.role),
-          or_dash(visit.found.eviction_policy),
-          visit.found.ok() ? "ok" : config::printable(visit.found.problem)};
+  const bool hidden = check.backend.secrets.contains("address");
+  return {check.pool->name,
+          hidden ? "(secret)" : config::printable(check.backend.address.text()),
+          or_dash(check.found.version),
+          or_dash(check.found.role),
+          or_dash(check.found.eviction_policy),
+          check.found.ok() ? "ok" : config::printable(check.found.problem)};
 }
 
 void write_table(const std::vector<Row>& rows, std::ostream& out) {
@@ -204,30 +204,31 @@ void write_lines(const std::vector<Row>& rows, std::ostream& out) {
 
 int check_online(const config::Settings& settings, const CheckOptions& options, std::ostream& out,
                  std::ostream& err) {
-  std::vector<Visit> visits = visits_of(settings);
-  inspect_all(visits);
-  compare_shards(visits);
-  std::vector<Visit> named = visits_behind(visits);
+  std::vector<BackendCheck> checks = checks_of(settings);
+  inspect_all(checks);
+  compare_shards(checks);
+  std::vector<BackendCheck> named = checks_behind(checks);
   inspect_all(named);
-  visits.insert(visits.end(), named.begin(), named.end());
+  checks.insert(checks.end(), named.begin(), named.end());
   std::vector<Row> rows;
   if (options.table) rows.push_back({"POOL", "BACKEND", "VERSION", "ROLE", "EVICTION", "STATE"});
-  const bool has_tls = std::ranges::any_of(
-      visits, [](const Visit& visit) { return static_cast<bool>(visit.backend.address.tls); });
+  const bool has_tls = std::ranges::any_of(checks, [](const BackendCheck& check) {
+    return static_cast<bool>(check.backend.address.tls);
+  });
   if (has_tls && options.table) rows.front().insert(rows.front().end() - 1, "TLS");
-  for (const Visit& visit : visits) {
-    Row& row = rows.emplace_back(row_of(visit));
-    if (!visit.found.note.empty()) {
-      err << options.file << ": note: " << row[1] << " " << config::printable(visit.found.note)
+  for (const BackendCheck& check : checks) {
+    Row& row = rows.emplace_back(row_of(check));
+    if (!check.found.note.empty()) {
+      err << options.file << ": note: " << row[1] << " " << config::printable(check.found.note)
           << "\n";
     }
     // Programs find the state in the sixth field, with or without TLS.
     if (has_tls)
-      row.insert(row.end() - (options.table ? 1 : 0), control::tls_text(visit.found.peer));
+      row.insert(row.end() - (options.table ? 1 : 0), control::tls_text(check.found.peer));
   }
   (options.table ? write_table : write_lines)(rows, out);
-  const bool all_ok = std::all_of(visits.begin(), visits.end(),
-                                  [](const Visit& visit) { return visit.found.ok(); });
+  const bool all_ok = std::all_of(checks.begin(), checks.end(),
+                                  [](const BackendCheck& check) { return check.found.ok(); });
   return all_ok ? kExitOk : kExitFailed;
 }
 

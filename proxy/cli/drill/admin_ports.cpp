@@ -25,7 +25,7 @@ DrillProblem problem_of(const std::string& admin, const AdminAnswer& answer, std
     text = fmt::format("{} answered {}: {:.200}", admin, answer.status, bare_line(answer.text));
   }
   const bool lacks_leader = answer.status == 503 || answer.status == 504;
-  return {lacks_leader ? kExitNoQuorum : kExitFailed, std::move(text), answer.status == 504};
+  return {lacks_leader ? kExitNoLeader : kExitFailed, std::move(text), answer.status == 504};
 }
 
 }  // namespace
@@ -55,9 +55,9 @@ DrillResult<AdminPorts::Json> AdminPorts::ask(const Request& request) {
   return base::Failure{std::move(result)};
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Duration patience) {
+DrillResult<AdminPorts::Json> AdminPorts::get(const std::string& path, base::Duration timeout) {
   return ask([&](const std::string& admin, std::ostream& err) {
-    return admin_get(admin, path, err, patience);
+    return admin_get(admin, path, err, timeout);
   });
 }
 
@@ -65,26 +65,26 @@ DrillResult<AdminPorts::Json> AdminPorts::get_with_client_data(const std::string
   return ask([&](const std::string& admin, std::ostream& err) {
     std::ostringstream unsaid;
     AdminAnswer answer = admin_get_with_token(admin, path, unsaid);
-    return answer.status == 200 ? answer : admin_get(admin, path, err, kLongPatience);
+    return answer.status == 200 ? answer : admin_get(admin, path, err, kLongTimeout);
   });
 }
 
 DrillResult<AdminPorts::Json> AdminPorts::post(const std::string& path, const std::string& body,
-                                               base::Duration patience) {
+                                               base::Duration timeout) {
   return ask([&](const std::string& admin, std::ostream& err) {
-    return admin_post(admin, path, body, err, patience);
+    return admin_post(admin, path, body, err, timeout);
   });
 }
 
-DrillResult<AdminPorts::Json> AdminPorts::order(const Json& body) {
-  const base::Instant deadline = common::monotonic_now() + kElectionPatience;
+DrillResult<AdminPorts::Json> AdminPorts::post_drill(const Json& body) {
+  const base::Instant deadline = common::monotonic_now() + kElectionTimeout;
   bool may_have_acted = false;
   while (true) {
     auto answer = post("/api/v1/drill", json_text(body));
     if (answer.ok()) return answer;
     DrillProblem problem = answer.error();
     may_have_acted = problem.may_have_acted = may_have_acted || problem.may_have_acted;
-    if (problem.exit_code != kExitNoQuorum || common::monotonic_now() >= deadline) {
+    if (problem.exit_code != kExitNoLeader || common::monotonic_now() >= deadline) {
       return base::Failure{std::move(problem)};
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(200));

@@ -28,10 +28,10 @@ template <typename T>
 using DrillResult = base::Result<T, DrillProblem>;
 
 /// Enough for a proxy that is busy, and short enough to go on to the next one.
-inline constexpr base::Duration kShortPatience = std::chrono::seconds(3);
-inline constexpr base::Duration kLongPatience = std::chrono::seconds(15);
+inline constexpr base::Duration kShortTimeout = std::chrono::seconds(3);
+inline constexpr base::Duration kLongTimeout = std::chrono::seconds(15);
 /// How long a command waits for the cluster to have a leader again.
-inline constexpr base::Duration kElectionPatience = std::chrono::seconds(5);
+inline constexpr base::Duration kElectionTimeout = std::chrono::seconds(5);
 
 class AdminPorts {
  public:
@@ -42,13 +42,13 @@ class AdminPorts {
   const std::vector<std::string>& addresses() const { return addresses_; }
 
   /// Both return the JSON object of an answer with status 200.
-  DrillResult<Json> get(const std::string& path, base::Duration patience = kLongPatience);
+  DrillResult<Json> get(const std::string& path, base::Duration timeout = kLongTimeout);
   DrillResult<Json> post(const std::string& path, const std::string& body,
-                         base::Duration patience = kLongPatience);
+                         base::Duration timeout = kLongTimeout);
   /// Like get(). The answer names keys and clients if this user has the proxy's token.
   DrillResult<Json> get_with_client_data(const std::string& path);
   /// Sends an order to the desk. Repeats it for a few seconds while the cluster has no leader.
-  DrillResult<Json> order(const Json& body);
+  DrillResult<Json> post_drill(const Json& body);
 
  private:
   using Request = std::function<AdminAnswer(const std::string& admin, std::ostream& err)>;

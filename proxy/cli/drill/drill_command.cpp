@@ -14,7 +14,7 @@
 #include "proxy/cli/drill/drill_run.h"
 #include "proxy/cli/drill/drill_targets.h"
 #include "proxy/cli/drill/kept_drills.h"
-#include "proxy/cli/drill/report_files.h"
+#include "proxy/cli/drill/report_output.h"
 #include "proxy/cli/drill/scenario_file.h"
 #include "proxy/cli/drill/scenario_options.h"
 #include "proxy/config/parser/document.h"
@@ -42,14 +42,16 @@ class DrillCall {
   }
 
  private:
-  int fail(int exit_code, std::string text) { return complain({exit_code, std::move(text)}, err_); }
+  int fail(int exit_code, std::string text) {
+    return print_problem({exit_code, std::move(text)}, err_);
+  }
 
   int read() {
     if (options_.verb == "run") {
       if (const int code = read_drill_file(); code != kExitOk) return code;
     } else if (options_.verb == "repeat") {
       auto kept = kept_scenario(ports_, options_.number);
-      if (!kept.ok()) return complain(kept.error(), err_);
+      if (!kept.ok()) return print_problem(kept.error(), err_);
       scenario_ = std::move(kept).value();
     }
     const std::string problem = apply_options(options_, scenario_);
@@ -72,12 +74,12 @@ class DrillCall {
   }
 
   int plan_at_endpoint() {
-    const auto imitated =
+    const auto injected =
         std::ranges::find(scenario_.steps, drill::Step::Kind::kFault, &drill::Step::kind);
-    if (imitated != scenario_.steps.end()) {
-      return fail(kExitUsage, fmt::format("step {}: only quorate can imitate a fault; with "
+    if (injected != scenario_.steps.end()) {
+      return fail(kExitUsage, fmt::format("step {}: only quorate can inject a fault; with "
                                           "--endpoint, a step needs run and undo",
-                                          imitated - scenario_.steps.begin() + 1));
+                                          injected - scenario_.steps.begin() + 1));
     }
     const auto url = canaries::parse_endpoint_url(*options_.endpoint);
     if (!url.ok()) return fail(kExitUsage, "--endpoint: " + url.error());
@@ -89,29 +91,29 @@ class DrillCall {
     const std::string name = public_url(*options_.endpoint);
     scenario_.kind += " at " + name;
     plan_ = drill::plan_for_endpoint(scenario_, name);
-    site_ = endpoint_site(*options_.endpoint, options_.folder);
+    environment_ = endpoint_environment(*options_.endpoint, options_.folder);
     return kExitOk;
   }
 
   int plan_at_fleet() {
-    auto surveyed = survey_fleet(ports_);
-    if (!surveyed.ok()) return complain(surveyed.error(), err_);
-    Survey survey = std::move(surveyed).value();
-    for (const std::string& warning : survey.warnings) {
+    auto surveyed = read_fleet_info(ports_);
+    if (!surveyed.ok()) return print_problem(surveyed.error(), err_);
+    FleetInfo fleet_info = std::move(surveyed).value();
+    for (const std::string& warning : fleet_info.warnings) {
       err_ << "warning: " << config::printable(warning) << "\n";
     }
-    if (!survey.running.empty()) {
+    if (!fleet_info.running.empty()) {
       return fail(kExitFailed,
-                  "refused: " + survey.running + " still runs; `quorate drill stop` ends it");
+                  "refused: " + fleet_info.running + " still runs; `quorate drill stop` ends it");
     }
-    const std::string unknown = resolve_targets(scenario_, survey.fleet);
+    const std::string unknown = resolve_targets(scenario_, fleet_info.fleet);
     if (!unknown.empty()) return fail(kExitFailed, unknown);
-    plan_ = drill::plan_drill(scenario_, survey.fleet);
+    plan_ = drill::plan_drill(scenario_, fleet_info.fleet);
     for (drill::PoolRecord& pool : plan_.pools) {
-      if (survey.listeners.contains(pool.name)) continue;
+      if (fleet_info.listeners.contains(pool.name)) continue;
       pool.without_canaries = "the pool has no listener that this machine reaches";
     }
-    site_ = fleet_site(ports_, std::move(survey), options_.beyond_quorum);
+    environment_ = fleet_environment(ports_, std::move(fleet_info), options_.allows_outage);
     return kExitOk;
   }
 
@@ -119,7 +121,7 @@ class DrillCall {
   int review() {
     const std::vector<std::string> lines = drill::plan_lines(scenario_, plan_);
     const std::vector<std::string> refusals = plan_.refusals();
-    const bool is_refused = !refusals.empty() && !options_.beyond_quorum;
+    const bool is_refused = !refusals.empty() && !options_.allows_outage;
     const bool is_json = options_.output == "json";
     if (is_json && (options_.dry_run || is_refused)) {
       out_ << json_text(plan_json(lines, is_refused), 2) << "\n";
@@ -129,10 +131,10 @@ class DrillCall {
       stream << std::flush;
     }
     for (const std::string& refusal : refusals) {
-      err_ << (is_refused ? "quorate: refused: " : "warning: beyond the quorum: ")
+      err_ << (is_refused ? "quorate: refused: " : "warning: an outage is allowed: ")
            << config::printable(refusal) << "\n";
     }
-    if (is_refused) return fail(kExitFailed, "nothing was done; --beyond-quorum does it anyway");
+    if (is_refused) return fail(kExitFailed, "nothing was done; --allow-outage does it anyway");
     const std::string problem = options_.dry_run ? "" : prepare_report_files(options_);
     return problem.empty() ? kExitOk : fail(kExitFailed, problem);
   }
@@ -152,7 +154,7 @@ class DrillCall {
                         {{"lost_writes", limit(pool.hypothesis.lost_writes)},
                          {"longest_pause_ms", millis(pool.hypothesis.longest_pause)},
                          {"errors", limit(pool.hypothesis.errors)},
-                         {"whole_within_ms", millis(pool.hypothesis.whole_within)}}}});
+                         {"healthy_within_ms", millis(pool.hypothesis.healthy_within)}}}});
     }
     return {{"ok", !is_refused},
             {"title", drill::title_of(scenario_)},
@@ -184,8 +186,8 @@ class DrillCall {
   int conduct() {
     const Interruptions interruptions;
     DrillScreen screen(err_, ::isatty(STDERR_FILENO) != 0);
-    const auto ran = DrillRun(scenario_, plan_, *site_, screen, interruptions).run();
-    if (!ran.ok()) return complain(ran.error(), err_);
+    const auto ran = DrillRun(scenario_, plan_, *environment_, screen, interruptions).run();
+    if (!ran.ok()) return print_problem(ran.error(), err_);
     const DrillOutcome& outcome = ran.value();
     std::vector<std::string> files;
     const bool is_written =
@@ -207,7 +209,7 @@ class DrillCall {
   AdminPorts ports_;
   drill::Scenario scenario_;
   drill::DrillPlan plan_;
-  std::unique_ptr<DrillSite> site_;
+  std::unique_ptr<DrillEnvironment> environment_;
 };
 
 }  // namespace

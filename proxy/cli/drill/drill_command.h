@@ -30,7 +30,7 @@ struct DrillOptions {
   Given max_lost;
   Given max_pause;
   Given max_errors;
-  Given whole_within;
+  Given healthy_within;
   std::vector<std::string> abort_if;
   Given warm_up;
   Given recovery;
@@ -38,7 +38,7 @@ struct DrillOptions {
 
   bool dry_run = false;
   bool yes = false;
-  bool beyond_quorum = false;
+  bool allows_outage = false;
   std::string output;  ///< "json" …; empty for a person
   std::string folder = ".";
   std::string junit_file;

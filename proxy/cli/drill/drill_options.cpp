@@ -48,7 +48,7 @@ void add_drill_json(CLI::App& command, DrillOptions& options) {
 void add_drill_conduct(CLI::App& command, DrillOptions& options) {
   command.add_flag("--dry-run", options.dry_run, "show the plan and do nothing");
   command.add_flag("-y,--yes", options.yes, "do not ask for confirmation");
-  command.add_flag("--beyond-quorum", options.beyond_quorum,
+  command.add_flag("--allow-outage", options.allows_outage,
                    "proceed even if a pool or the cluster does not survive");
   const char* group = "Options";
   const auto add = [&](const char* name, const char* shape, auto& value, const char* what) {
@@ -59,14 +59,14 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
       "lost, pause and p99; may be repeated");
   add("--warm-up", "TIME", options.warm_up, "time before the first fault (default: 3s)");
   add("--recovery", "TIME", options.recovery,
-      "longest wait until all is whole again (default: --whole-within)");
+      "longest wait until all is healthy again (default: --healthy-within)");
   add("--rate", "N", options.rate, "canary commands per second and pool (default: 200)");
   add_drill_json(command, options);
   group = "Hypothesis (default: what each pool promises)";
   add("--max-lost", "N", options.max_lost, "acknowledged writes that may be lost");
   add("--max-pause", "TIME", options.max_pause, "the longest pause, such as 500ms");
   add("--max-errors", "SHARE", options.max_errors, "failed commands, such as 0.1%");
-  add("--whole-within", "TIME", options.whole_within, "time to recover, such as 60s");
+  add("--healthy-within", "TIME", options.healthy_within, "time to recover, such as 60s");
   group = "Report";
   add("--out", "FOLDER", options.folder, "folder for drill-N.json and drill-N.html (default: .)");
   add("--junit", "FILE", options.junit_file, "also write JUnit XML to this file");

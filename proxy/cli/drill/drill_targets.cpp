@@ -10,7 +10,7 @@
 
 #include "proxy/config/parser/nearest.h"
 #include "proxy/control/faults/active_faults.h"
-#include "proxy/control/faults/objections.h"
+#include "proxy/control/faults/share_refusal.h"
 
 namespace quorate::cli {
 
@@ -20,7 +20,7 @@ using KnownNames = std::set<std::string_view>;
 
 /// Returns an empty string if `name` is known.
 std::string unknown_name(std::string_view what, const std::string& name, KnownNames known) {
-  constexpr size_t kMostListed = 8;
+  constexpr size_t kMaxListed = 8;
   known.erase("");
   if (known.contains(name)) return {};
   std::vector<std::string_view> names(known.begin(), known.end());
@@ -28,12 +28,12 @@ std::string unknown_name(std::string_view what, const std::string& name, KnownNa
   if (names.empty()) return fmt::format("{}; the configuration names no {}", text, what);
   const std::string_view near = config::nearest(name, names);
   if (!near.empty()) return fmt::format(R"({}; did you mean "{}"?)", text, near);
-  const bool has_more = names.size() > kMostListed;
-  names.resize(std::min(names.size(), kMostListed));
+  const bool has_more = names.size() > kMaxListed;
+  names.resize(std::min(names.size(), kMaxListed));
   return fmt::format("{}; known: {}{}", text, fmt::join(names, ", "), has_more ? " …" : "");
 }
 
-std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet& fleet) {
+std::string resolve_backends(std::vector<std::string>& names, const drill::FleetSnapshot& fleet) {
   std::vector<std::string> addresses;
   for (const std::string& name : names) {
     KnownNames known;
@@ -58,14 +58,14 @@ std::string resolve_backends(std::vector<std::string>& names, const drill::Fleet
 }
 
 /// Returns why the backends of the fault cannot have it, or an empty string.
-std::string objection_of_backends(const control::Fault& fault, const drill::Fleet& fleet) {
+std::string refusal_of_backends(const control::Fault& fault, const drill::FleetSnapshot& fleet) {
   bool hits_any = false;
   for (const drill::FleetPool& pool : fleet.pools) {
     const bool is_hit = std::ranges::any_of(pool.backends, [&](const drill::FleetBackend& one) {
       return control::hits_backend(fault, one.address, one.zone);
     });
     if (is_hit && pool.consistency == "quorum") {
-      return control::objection_to_share(fault, pool.name, cluster::Consistency::kQuorum);
+      return control::refusal_for_share(fault, pool.name, cluster::Consistency::kQuorum);
     }
     hits_any = hits_any || is_hit;
   }
@@ -78,13 +78,13 @@ std::string objection_of_backends(const control::Fault& fault, const drill::Flee
 
 }  // namespace
 
-std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet) {
+std::string resolve_targets(drill::Step& step, const drill::FleetSnapshot& fleet) {
   control::Fault& fault = step.fault;
   if (fleet.proxies.empty() &&
       (step.hits_leader || !fault.proxies.empty() || !fault.side_a.empty())) {
     return "this proxy has no [cluster], so only its backends and their zones can be drilled";
   }
-  if (step.hits_leader && std::ranges::none_of(fleet.proxies, &drill::FleetProxy::leads)) {
+  if (step.hits_leader && std::ranges::none_of(fleet.proxies, &drill::FleetProxy::is_leader)) {
     return "the cluster has no leader now";
   }
   KnownNames proxies;
@@ -104,10 +104,10 @@ std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet) {
   const std::string unknown = fault.zone.empty()
                                   ? resolve_backends(fault.backends, fleet)
                                   : unknown_name("zone", fault.zone, std::move(zones));
-  return unknown.empty() ? objection_of_backends(fault, fleet) : unknown;
+  return unknown.empty() ? refusal_of_backends(fault, fleet) : unknown;
 }
 
-std::string resolve_targets(drill::Scenario& scenario, const drill::Fleet& fleet) {
+std::string resolve_targets(drill::Scenario& scenario, const drill::FleetSnapshot& fleet) {
   for (size_t index = 0; index < scenario.steps.size(); ++index) {
     const std::string problem = resolve_targets(scenario.steps[index], fleet);
     if (problem.empty()) continue;

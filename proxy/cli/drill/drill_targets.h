@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "proxy/drill/plan/fleet.h"
+#include "proxy/drill/plan/fleet_snapshot.h"
 #include "proxy/drill/plan/scenario.h"
 
 namespace quorate::cli {
@@ -11,7 +11,7 @@ namespace quorate::cli {
 /// Replaces the names of backends by their addresses. Returns an empty string, or a message that
 /// names an unknown backend, zone, proxy or pool together with the nearest known one, or that
 /// says why the targets cannot have this fault.
-std::string resolve_targets(drill::Step& step, const drill::Fleet& fleet);
-std::string resolve_targets(drill::Scenario& scenario, const drill::Fleet& fleet);
+std::string resolve_targets(drill::Step& step, const drill::FleetSnapshot& fleet);
+std::string resolve_targets(drill::Scenario& scenario, const drill::FleetSnapshot& fleet);
 
 }  // namespace quorate::cli

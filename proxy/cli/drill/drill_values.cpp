@@ -76,7 +76,7 @@ Parsed<uint32_t> parse_canary_rate(std::string_view text) {
 }
 
 Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text) {
-  using Figure = drill::AbortCondition::Figure;
+  using Metric = drill::AbortCondition::Metric;
   const size_t sign = text.find('>');
   if (sign == std::string_view::npos) {
     return base::Failure{
@@ -84,21 +84,21 @@ Parsed<drill::AbortCondition> parse_abort_condition(std::string_view text) {
   }
   const std::string_view name = without_blanks(text.substr(0, sign));
   const std::string_view limit = without_blanks(text.substr(sign + 1));
-  const std::vector<std::string_view> known(std::begin(drill::kAbortFigures),
-                                            std::end(drill::kAbortFigures));
+  const std::vector<std::string_view> known(std::begin(drill::kAbortMetrics),
+                                            std::end(drill::kAbortMetrics));
   const auto found = std::ranges::find(known, name);
   if (found == known.end()) {
     const std::string_view near = config::nearest(name, known);
     return base::Failure{
-        near.empty() ? fmt::format(R"(unknown figure "{}"; use {})", name, fmt::join(known, ", "))
-                     : fmt::format(R"(unknown figure "{}"; did you mean "{}"?)", name, near)};
+        near.empty() ? fmt::format(R"(unknown metric "{}"; use {})", name, fmt::join(known, ", "))
+                     : fmt::format(R"(unknown metric "{}"; did you mean "{}"?)", name, near)};
   }
-  drill::AbortCondition condition{.figure = static_cast<Figure>(found - known.begin())};
-  if (condition.figure == Figure::kPause || condition.figure == Figure::kP99) {
+  drill::AbortCondition condition{.metric = static_cast<Metric>(found - known.begin())};
+  if (condition.metric == Metric::kPause || condition.metric == Metric::kP99) {
     const auto time = parse_drill_time(limit);
     if (!time.ok()) return base::Failure{time.error()};
     condition.time = time.value();
-  } else if (limit.ends_with('%') && condition.figure != Figure::kLost) {
+  } else if (limit.ends_with('%') && condition.metric != Metric::kLost) {
     const auto share = parse_percentage(limit);
     if (!share.ok()) return base::Failure{share.error()};
     condition.is_share = true;

@@ -21,7 +21,7 @@ namespace {
 using Reply = nlohmann::ordered_json;
 
 /// A member that the leader has not heard for so many seconds does not count.
-constexpr double kOutOfTouchSeconds = 2;
+constexpr double kUnreachableSeconds = 2;
 constexpr size_t kSampledKeys = 50'000;
 
 base::Duration time_at(const Reply& object, const char* key, base::Duration otherwise) {
@@ -42,7 +42,7 @@ drill::FleetBackend backend_of(const Reply& json) {
 }
 
 drill::FleetPool pool_of(const Reply& json) {
-  const Reply& rules = part(json, "rules");
+  const Reply& rules = part(json, "settings");
   const Reply& timeouts = part(json, "timeouts");
   drill::FleetPool pool{.name = field<std::string>(json, "name"),
                         .memcached = field<std::string>(json, "protocol") == "memcached",
@@ -52,7 +52,7 @@ drill::FleetPool pool_of(const Reply& json) {
                         .replicas = field<uint32_t>(rules, "replicas", 1),
                         .min_up = field<uint32_t>(rules, "min_up", 1),
                         .ejects = !part(timeouts, "eject_ms").is_null(),
-                        .whole = field<bool>(json, "whole", true)};
+                        .healthy = field<bool>(json, "healthy", true)};
   pool.linearizable =
       (pool.consistency == "quorum" || pool.consistency == "all") && !json.contains("reads");
   pool.busy_timeout = time_at(timeouts, "busy_ms", pool.busy_timeout);
@@ -66,30 +66,30 @@ drill::FleetPool pool_of(const Reply& json) {
   return pool;
 }
 
-DrillResult<drill::Fleet> fleet_at(const std::string& admin, Reply& status,
-                                   base::Duration patience) {
+DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, Reply& status,
+                                           base::Duration timeout) {
   AdminPorts port({admin});
-  auto answer = port.get("/api/v1/status", patience);
+  auto answer = port.get("/api/v1/status", timeout);
   if (!answer.ok()) return base::Failure{answer.error()};
   status = std::move(answer).value();
-  drill::Fleet fleet;
+  drill::FleetSnapshot fleet;
   for (const Reply& pool : part(status, "pools")) fleet.pools.push_back(pool_of(pool));
   const Reply& cluster = part(status, "cluster");
   if (field<std::string>(cluster, "role") == "alone") return fleet;
-  const DrillProblem no_leader{kExitNoQuorum, admin + " does not hear a leader of its cluster"};
-  if (!field<bool>(cluster, "in_touch")) return base::Failure{no_leader};
-  const auto members = port.get("/api/v1/members", patience);
+  const DrillProblem no_leader{kExitNoLeader, admin + " does not hear a leader of its cluster"};
+  if (!field<bool>(cluster, "has_leader")) return base::Failure{no_leader};
+  const auto members = port.get("/api/v1/members", timeout);
   if (!members.ok()) return base::Failure{members.error()};
   for (const Reply& row : part(members.value(), "members")) {
     const auto state = field<std::string>(row, "state");
-    const bool leads = state == "leader";
-    const auto silence = field<double>(row, "last_contact", kOutOfTouchSeconds);
-    fleet.proxies.push_back(
-        {.name = field<std::string>(row, "name"),
-         .zone = field<std::string>(row, "zone"),
-         .votes = leads || state == "voter",
-         .leads = leads,
-         .in_touch = leads || (silence < kOutOfTouchSeconds && !row.contains("down_seconds"))});
+    const bool is_leader = state == "leader";
+    const auto silence = field<double>(row, "last_contact", kUnreachableSeconds);
+    fleet.proxies.push_back({.name = field<std::string>(row, "name"),
+                             .zone = field<std::string>(row, "zone"),
+                             .votes = is_leader || state == "voter",
+                             .is_leader = is_leader,
+                             .is_reachable = is_leader || (silence < kUnreachableSeconds &&
+                                                           !row.contains("down_seconds"))});
   }
   if (fleet.proxies.empty()) return base::Failure{no_leader};
   return fleet;
@@ -97,14 +97,14 @@ DrillResult<drill::Fleet> fleet_at(const std::string& admin, Reply& status,
 
 /// Returns the fleet from the first proxy that can tell it. Sets `admin` and `status` to that
 /// one's.
-DrillResult<drill::Fleet> first_fleet(const AdminPorts& ports, base::Duration patience,
-                                      std::string& admin, Reply& status) {
+DrillResult<drill::FleetSnapshot> first_fleet(const AdminPorts& ports, base::Duration timeout,
+                                              std::string& admin, Reply& status) {
   DrillProblem problem;
   for (const std::string& address : ports.addresses()) {
     admin = address;
-    auto fleet = fleet_at(address, status, patience);
+    auto fleet = fleet_at(address, status, timeout);
     if (fleet.ok() || fleet.error().exit_code == kExitUsage) return fleet;
-    if (problem.exit_code != kExitNoQuorum) problem = fleet.error();
+    if (problem.exit_code != kExitNoLeader) problem = fleet.error();
   }
   return base::Failure{std::move(problem)};
 }
@@ -130,19 +130,19 @@ void add_groups(drill::FleetPool& pool, const Reply& json, const std::vector<Poo
   }
   const auto ring = std::ranges::find(rings, pool.name, &PoolRing::name);
   if (!pool.discovery.empty() || ring == rings.end()) return;
-  std::map<std::string, std::vector<std::string>> followers;
+  std::map<std::string, std::vector<std::string>> replicas;
   for (const Reply& shard : part(json, "shards")) {
-    for (const Reply& follower : part(shard, "followers")) {
-      if (field<std::string>(follower, "stage") != "counts") continue;
-      followers[field<std::string>(shard, "primary")].push_back(
-          field<std::string>(follower, "address"));
+    for (const Reply& replica : part(shard, "replicas")) {
+      if (field<std::string>(replica, "stage") != "in-sync") continue;
+      replicas[field<std::string>(shard, "primary")].push_back(
+          field<std::string>(replica, "address"));
     }
   }
   for (const auto& [members, share] : shares_of(*ring)) {
     if (members.empty()) continue;
     drill::KeyGroup group{.share = share};
     for (const uint32_t member : members) group.holders.push_back(ring->servers[member].address);
-    const std::vector<std::string>& more = followers[group.holders.front()];
+    const std::vector<std::string>& more = replicas[group.holders.front()];
     group.holders.insert(group.holders.end(), more.begin(), more.end());
     pool.groups.push_back(std::move(group));
   }
@@ -152,36 +152,38 @@ bool is_on_this_host(const std::string& admin) {
   const auto address = admin_endpoint(admin);
   if (!address.ok()) return false;
   const auto socket =
-      client::BlockingSocket::connect(address.value(), kShortPatience, tls::Party::kAdmin);
+      client::BlockingSocket::connect(address.value(), kShortTimeout, tls::Party::kAdmin);
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
-void add_listeners(Survey& survey, const std::string& admin, const Reply& status) {
+void add_listeners(FleetInfo& fleet_info, const std::string& admin, const Reply& status) {
   const bool is_here = is_on_this_host(admin);
   bool is_reached = false;
   for (const Reply& pool : part(status, "pools")) {
     for (const auto& [listen, has_tls] : listeners_of(pool, is_here)) {
       std::string address = reachable_address(listen, admin, is_here);
       if (address.empty()) continue;
-      survey.listeners[field<std::string>(pool, "name")].push_back({std::move(address), has_tls});
+      fleet_info.listeners[field<std::string>(pool, "name")].push_back(
+          {std::move(address), has_tls});
       is_reached = true;
       break;
     }
   }
   if (is_reached) {
-    survey.fleet.reached.push_back(field<std::string>(part(status, "cluster"), "member"));
+    fleet_info.fleet.reached.push_back(field<std::string>(part(status, "cluster"), "member"));
   } else {
-    survey.warnings.push_back(admin + ": this machine reaches none of its listeners");
+    fleet_info.warnings.push_back(admin + ": this machine reaches none of its listeners");
   }
 }
 
 /// Returns why the cluster's rules are too old for drills, or an empty string.
-std::string lack_of_rules(const Reply& status) {
-  const uint64_t needed = cluster::rules_of_change(cluster::BeginDrill{});
-  const auto used = field<uint64_t>(part(status, "cluster"), "rules", needed);
+std::string lack_of_version(const Reply& status) {
+  const uint64_t needed = cluster::version_needed_by(cluster::BeginDrill{});
+  const auto used = field<uint64_t>(part(status, "cluster"), "cluster_version", needed);
   if (used >= needed) return {};
   return fmt::format(
-      "drills need rules {}, and the cluster uses rules {}; they rise 10 s after every proxy "
+      "drills need cluster version {}, and the cluster uses version {}; they rise 10 s after every "
+      "proxy "
       "knows them, and `quorate member list` shows the releases",
       needed, used);
 }
@@ -193,60 +195,62 @@ bool is_same_cluster(const Reply& one, const Reply& other) {
 
 }  // namespace
 
-DrillResult<Survey> survey_fleet(const AdminPorts& ports) {
+DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
   std::string source;
   Reply status;
-  auto fleet = first_fleet(ports, kLongPatience, source, status);
-  const base::Instant deadline = common::monotonic_now() + kElectionPatience;
+  auto fleet = first_fleet(ports, kLongTimeout, source, status);
+  const base::Instant deadline = common::monotonic_now() + kElectionTimeout;
   // A new cluster raises its rules a moment after its first election.
-  while ((fleet.ok() ? !lack_of_rules(status).empty() : fleet.error().exit_code == kExitNoQuorum) &&
-         common::monotonic_now() < deadline) {
+  while (
+      (fleet.ok() ? !lack_of_version(status).empty() : fleet.error().exit_code == kExitNoLeader) &&
+      common::monotonic_now() < deadline) {
     std::this_thread::sleep_for(std::chrono::milliseconds(200));
-    fleet = first_fleet(ports, kLongPatience, source, status);
+    fleet = first_fleet(ports, kLongTimeout, source, status);
   }
   if (!fleet.ok()) return base::Failure{fleet.error()};
-  if (std::string lack = lack_of_rules(status); !lack.empty()) {
+  if (std::string lack = lack_of_version(status); !lack.empty()) {
     return base::Failure{DrillProblem{.text = std::move(lack)}};
   }
-  Survey survey{.fleet = std::move(fleet).value()};
+  FleetInfo fleet_info{.fleet = std::move(fleet).value()};
   if (const Reply& running = part(status, "drill"); running.is_object()) {
-    survey.running = fmt::format("drill {} ({}, by {})", at(running, "number"),
-                                 at(running, "title"), at(running, "by"));
+    fleet_info.running = fmt::format("drill {} ({}, by {})", at(running, "number"),
+                                     at(running, "title"), at(running, "by"));
   }
-  if (std::ranges::any_of(survey.fleet.pools, [](auto& pool) { return pool.discovery.empty(); })) {
+  if (std::ranges::any_of(fleet_info.fleet.pools,
+                          [](auto& pool) { return pool.discovery.empty(); })) {
     int exit_code = kExitOk;
     std::ostringstream printed;
-    survey.rings = load_rings({.admin = source}, exit_code, printed);
+    fleet_info.rings = load_rings({.admin = source}, exit_code, printed);
     if (exit_code != kExitOk) {
       return base::Failure{DrillProblem{exit_code, source + " does not tell its rings"}};
     }
   }
   size_t index = 0;
   for (const Reply& pool : part(status, "pools")) {
-    add_groups(survey.fleet.pools[index++], pool, survey.rings);
+    add_groups(fleet_info.fleet.pools[index++], pool, fleet_info.rings);
   }
   for (const std::string& admin : ports.addresses()) {
     if (admin == source) {
-      add_listeners(survey, admin, status);
+      add_listeners(fleet_info, admin, status);
       continue;
     }
-    const auto other = AdminPorts({admin}).get("/api/v1/status", kShortPatience);
+    const auto other = AdminPorts({admin}).get("/api/v1/status", kShortTimeout);
     if (!other.ok()) {
-      survey.warnings.push_back(other.error().text);
+      fleet_info.warnings.push_back(other.error().text);
     } else if (is_same_cluster(status, other.value())) {
-      add_listeners(survey, admin, other.value());
+      add_listeners(fleet_info, admin, other.value());
     } else {
       return base::Failure{
           DrillProblem{kExitUsage, fmt::format("{} and {} are not in one cluster", source, admin)}};
     }
   }
-  return survey;
+  return fleet_info;
 }
 
-DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports) {
+DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports) {
   std::string source;
   Reply status;
-  return first_fleet(ports, kShortPatience, source, status);
+  return first_fleet(ports, kShortTimeout, source, status);
 }
 
 std::string reachable_address(const std::string& listen, const std::string& admin, bool is_here) {

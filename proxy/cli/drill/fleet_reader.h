@@ -8,12 +8,12 @@
 #include "proxy/cli/drill/admin_ports.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/cli/pool_ring.h"
-#include "proxy/drill/plan/fleet.h"
+#include "proxy/drill/plan/fleet_snapshot.h"
 
 namespace quorate::cli {
 
-struct Survey {
-  drill::Fleet fleet;
+struct FleetInfo {
+  drill::FleetSnapshot fleet;
   std::string running;          ///< words for the drill that runs; or empty
   std::vector<PoolRing> rings;  ///< a pool with discovery has none
   /// For each pool, one listener of each proxy that this machine can reach.
@@ -23,9 +23,9 @@ struct Survey {
 
 /// Returns the fleet as the first proxy sees it that hears the cluster's leader. Waits a few
 /// seconds for an election, and for rules that allow drills.
-DrillResult<Survey> survey_fleet(const AdminPorts& ports);
+DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports);
 /// Returns only the states of proxies and backends, without the keys. That is much cheaper.
-DrillResult<drill::Fleet> glance_at_fleet(const AdminPorts& ports);
+DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports);
 
 /// Returns the address at which this machine reaches `listen`, a listener of the proxy whose admin
 /// port is at `admin`. Returns an empty string if there is none.

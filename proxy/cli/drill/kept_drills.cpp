@@ -32,7 +32,7 @@ DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
   const auto answer = ports.get_with_client_data(fmt::format("/api/v1/drills/{}", number));
   if (answer.ok()) {
     std::string report = json_text(answer.value());
-    if (drill::read_heading(report)) return report;
+    if (drill::read_summary(report)) return report;
     return base::Failure{
         DrillProblem{.text = "the admin port's reply is not the report of a drill"}};
   }
@@ -43,7 +43,7 @@ DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
 
 }  // namespace
 
-int complain(const DrillProblem& problem, std::ostream& err) {
+int print_problem(const DrillProblem& problem, std::ostream& err) {
   err << "quorate: " << config::printable(problem.text) << "\n";
   return problem.exit_code;
 }
@@ -51,7 +51,8 @@ int complain(const DrillProblem& problem, std::ostream& err) {
 DrillResult<drill::Scenario> kept_scenario(AdminPorts& ports, uint64_t number) {
   const auto report = kept_report(ports, number);
   if (!report.ok()) return base::Failure{report.error()};
-  const drill::Heading heading = drill::read_heading(report.value()).value_or(drill::Heading{});
+  const drill::ReportSummary heading =
+      drill::read_summary(report.value()).value_or(drill::ReportSummary{});
   auto scenario = read_scenario(heading.scenario, "");
   if (scenario.ok()) return std::move(scenario).value();
   return base::Failure{
@@ -66,7 +67,7 @@ bool stdout_has_colour() {
 
 int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream& err) {
   const auto answer = AdminPorts(options.admins).get("/api/v1/drills");
-  if (!answer.ok()) return complain(answer.error(), err);
+  if (!answer.ok()) return print_problem(answer.error(), err);
   Table table({"DRILL", "VERDICT", "BEGAN", "BY", "TITLE"});
   for (const AdminPorts::Json& row : part(answer.value(), "drills")) {
     const auto text = [&row](const char* key) { return config::printable(at(row, key)); };
@@ -84,12 +85,12 @@ int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream&
   AdminPorts ports(options.admins);
   if (options.output == "toml") {
     const auto scenario = kept_scenario(ports, options.number);
-    if (!scenario.ok()) return complain(scenario.error(), err);
+    if (!scenario.ok()) return print_problem(scenario.error(), err);
     out << drill::scenario_toml(scenario.value());
     return kExitOk;
   }
   const auto kept = kept_report(ports, options.number);
-  if (!kept.ok()) return complain(kept.error(), err);
+  if (!kept.ok()) return print_problem(kept.error(), err);
   const std::string& report = kept.value();
   out << (options.output == "json"       ? report + "\n"
           : options.output == "html"     ? drill::report_page(report)
@@ -100,10 +101,12 @@ int run_drill_show(const DrillOptions& options, std::ostream& out, std::ostream&
 }
 
 int run_drill_stop(const DrillOptions& options, std::ostream& out, std::ostream& err) {
-  const auto answer = AdminPorts(options.admins).order({{"do", "stop"}, {"by", operator_name()}});
-  if (!answer.ok()) return complain(answer.error(), err);
+  const auto answer =
+      AdminPorts(options.admins).post_drill({{"do", "stop"}, {"by", operator_name()}});
+  if (!answer.ok()) return print_problem(answer.error(), err);
   if (field<std::string>(answer.value(), "text").empty()) {
-    return complain({.text = "the admin port's reply does not say that the drill has ended"}, err);
+    return print_problem({.text = "the admin port's reply does not say that the drill has ended"},
+                         err);
   }
   out << (options.output == "json" ? json_text(answer.value())
                                    : config::printable(at(answer.value(), "text")))

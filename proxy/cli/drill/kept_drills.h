@@ -16,6 +16,6 @@ DrillResult<drill::Scenario> kept_scenario(AdminPorts& ports, uint64_t number);
 
 bool stdout_has_colour();
 /// Prints the problem, and returns its exit code.
-int complain(const DrillProblem& problem, std::ostream& err);
+int print_problem(const DrillProblem& problem, std::ostream& err);
 
 }  // namespace quorate::cli

@@ -14,7 +14,7 @@ namespace quorate::cli {
 
 namespace {
 
-constexpr size_t kMostSteps = 100;
+constexpr size_t kMaxSteps = 100;
 constexpr size_t kLongestName = 200;
 
 /// The keys of one table. Each key that is never asked for is reported as unknown at the end.
@@ -29,7 +29,7 @@ class FileTable {
     for (const config::Entry& entry : table_.entries) {
       if (std::ranges::find(known_, entry.key) != known_.end()) continue;
       const std::string_view near = config::nearest(entry.key, known_);
-      findings_.error(entry.key_place,
+      findings_.error(entry.key_location,
                       fmt::format(R"(unknown key "{}"{}; {})", entry.key, where_,
                                   near.empty() ? fmt::format("use {}", fmt::join(known_, ", "))
                                                : fmt::format(R"(did you mean "{}"?)", near)));
@@ -48,7 +48,7 @@ class FileTable {
     if (value == nullptr) return nullptr;
     const T* content = std::get_if<T>(&value->content);
     if (content == nullptr) {
-      findings_.error(value->place, fmt::format("expected {}, not {}", wanted, value->kind()));
+      findings_.error(value->location, fmt::format("expected {}, not {}", wanted, value->kind()));
     }
     return content;
   }
@@ -66,7 +66,7 @@ class FileTable {
     const auto* given = as<std::string>(value, "a string");
     if (given == nullptr) return {};
     if (given->empty() || given->size() > longest || given->find('\0') != std::string::npos) {
-      findings_.error(value->place,
+      findings_.error(value->location,
                       fmt::format("expected 1 to {} characters, without NUL", longest));
     }
     return *given;
@@ -84,7 +84,7 @@ class FileTable {
   std::vector<std::string> names(const config::Value* value) {
     std::vector<std::string> all;
     for (const config::Value* one : elements(value)) all.push_back(text(one, kLongestName));
-    if (value != nullptr && all.empty()) findings_.error(value->place, "the list is empty");
+    if (value != nullptr && all.empty()) findings_.error(value->location, "the list is empty");
     return all;
   }
 
@@ -104,7 +104,7 @@ class FileTable {
     }
     const Parsed<T> parsed = parser(given);
     if (!parsed.ok()) {
-      findings_.error(value->place, parsed.error());
+      findings_.error(value->location, parsed.error());
       return false;
     }
     into = parsed.value();
@@ -125,7 +125,7 @@ drill::Hypothesis read_hypothesis(FileTable& keys) {
   keys.parse(keys.find("lost_writes"), parse_drill_count, "0", limits.lost_writes);
   keys.parse(keys.find("longest_pause"), parse_drill_time, R"("500ms")", limits.longest_pause);
   keys.parse(keys.find("errors"), parse_percentage, R"("0.1%")", limits.errors);
-  keys.parse(keys.find("whole_within"), parse_drill_length, R"("60s")", limits.whole_within);
+  keys.parse(keys.find("healthy_within"), parse_drill_length, R"("60s")", limits.healthy_within);
   return limits;
 }
 
@@ -162,7 +162,7 @@ int read_targets(FileTable& keys, drill::Step& step) {
     fault.side_a = keys.names(sides[0]);
     fault.side_b = keys.names(sides[1]);
   } else if (cut != nullptr) {
-    keys.findings().error(cut->place, R"(expected two sides, as in [["a", "b"], ["c"]])");
+    keys.findings().error(cut->location, R"(expected two sides, as in [["a", "b"], ["c"]])");
   }
   return !fault.backends.empty() + !fault.zone.empty() + !fault.proxies.empty() + step.hits_leader +
          (cut != nullptr);
@@ -198,7 +198,7 @@ std::string read_step(FileTable&& keys, drill::Step& step) {
   step.name = keys.text(keys.find("name"), kLongestName);
   step.run = keys.text(keys.find("run"), kLongestCommand);
   step.undo = keys.text(keys.find("undo"), kLongestCommand);
-  step.waits_until_whole = keys.flag("wait_until_whole", true);
+  step.waits_until_healthy = keys.flag("wait_until_healthy", true);
   step.kind = pause != nullptr   ? drill::Step::Kind::kPause
               : step.run.empty() ? drill::Step::Kind::kFault
                                  : drill::Step::Kind::kCommand;
@@ -225,9 +225,10 @@ void read_steps(FileTable& keys, drill::Scenario& scenario) {
     if (table == nullptr) continue;
     const std::string problem =
         read_step({*table, " in [[step]]", keys.findings()}, scenario.steps.emplace_back());
-    if (!problem.empty()) keys.findings().error(value->place, problem);
-    if (scenario.steps.size() == kMostSteps + 1) {
-      keys.findings().error(value->place, fmt::format("a drill has at most {} steps", kMostSteps));
+    if (!problem.empty()) keys.findings().error(value->location, problem);
+    if (scenario.steps.size() == kMaxSteps + 1) {
+      keys.findings().error(value->location,
+                            fmt::format("a drill has at most {} steps", kMaxSteps));
     }
   }
   const auto pauses =
@@ -244,7 +245,7 @@ base::Result<drill::Scenario, std::vector<config::Diagnostic>> read_scenario(
   config::Findings findings(text, file_name);
   const auto document = config::parse_document(text);
   for (const auto& error : document ? document.value().repetitions : document.error()) {
-    findings.error(error.place, error.message);
+    findings.error(error.location, error.message);
   }
   drill::Scenario scenario;
   if (document) {

@@ -71,13 +71,13 @@ drill::Step step_of(const DrillOptions& options, OptionParser& parse) {
 std::string apply_options(const DrillOptions& options, drill::Scenario& scenario) {
   OptionParser parse;
   if (scenario.steps.empty()) scenario.steps.push_back(step_of(options, parse));
-  drill::Hypothesis wishes;
-  parse("--max-lost", options.max_lost, parse_drill_count, wishes.lost_writes);
-  parse("--max-pause", options.max_pause, parse_drill_time, wishes.longest_pause);
-  parse("--max-errors", options.max_errors, parse_percentage, wishes.errors);
-  parse("--whole-within", options.whole_within, parse_drill_length, wishes.whole_within);
-  scenario.hypothesis = drill::overridden(scenario.hypothesis, wishes);
-  for (auto& [pool, own] : scenario.pool_hypotheses) own = drill::overridden(own, wishes);
+  drill::Hypothesis overrides;
+  parse("--max-lost", options.max_lost, parse_drill_count, overrides.lost_writes);
+  parse("--max-pause", options.max_pause, parse_drill_time, overrides.longest_pause);
+  parse("--max-errors", options.max_errors, parse_percentage, overrides.errors);
+  parse("--healthy-within", options.healthy_within, parse_drill_length, overrides.healthy_within);
+  scenario.hypothesis = drill::overridden(scenario.hypothesis, overrides);
+  for (auto& [pool, own] : scenario.pool_hypotheses) own = drill::overridden(own, overrides);
   for (const std::string& condition : options.abort_if) {
     parse("--abort-if", condition, parse_abort_condition, scenario.abort_if.emplace_back());
   }

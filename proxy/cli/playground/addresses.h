@@ -5,15 +5,16 @@
 #include <string>
 #include <vector>
 
-#include "proxy/cli/playground/fleet.h"
+#include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/screen.h"
 
 namespace quorate::cli::playground {
 
 /// Returns commands that use the proxy of `zone`. `program` is the name of this program.
-std::vector<Hint> hints_for(const Fleet& fleet, size_t zone, const std::string& program);
+std::vector<Hint> hints_for(const LocalCluster& local_cluster, size_t zone,
+                            const std::string& program);
 
 /// REQUIRES: the fleet has started.
-std::string addresses_json(const Fleet& fleet);
+std::string addresses_json(const LocalCluster& local_cluster);
 
 }  // namespace quorate::cli::playground

@@ -12,7 +12,7 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/playground/addresses.h"
-#include "proxy/cli/playground/game.h"
+#include "proxy/cli/playground/controller.h"
 #include "proxy/cli/playground/terminal.h"
 #include "proxy/cli/playground/tour.h"
 #include "proxy/common/clock.h"
@@ -27,24 +27,24 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr base::Duration kStartPatience = 120s;
+constexpr base::Duration kStartTimeout = 120s;
 constexpr base::Duration kLookInterval = 200ms;
 constexpr base::Duration kScoreInterval = 2s;  ///< where there is no terminal
-constexpr size_t kStoryLines = 200;
+constexpr size_t kEventLogLines = 200;
 
 volatile std::sig_atomic_t asked_to_stop = 0;
 
 /// Returns an error message, or "". Also returns "" after a signal.
-std::string wait_until_ready(Fleet& fleet, Onlooker& onlooker) {
-  const base::Instant until = common::monotonic_now() + kStartPatience;
-  while (asked_to_stop == 0 && !(onlooker.are_all_ready() && onlooker.look({}).is_whole)) {
-    for (size_t index = 0; index < fleet.processes().size(); ++index) {
-      if (!fleet.runs(index))
-        return "a process has ended; its log ends with:\n" + fleet.log_of(index);
+std::string wait_until_ready(LocalCluster& local_cluster, StatusPoller& poller) {
+  const base::Instant until = common::monotonic_now() + kStartTimeout;
+  while (asked_to_stop == 0 && !(poller.are_all_ready() && poller.look({}).is_healthy)) {
+    for (size_t index = 0; index < local_cluster.processes().size(); ++index) {
+      if (!local_cluster.runs(index))
+        return "a process has ended; its log ends with:\n" + local_cluster.log_of(index);
     }
     if (common::monotonic_now() > until) {
       return "the proxies did not become ready; the log of a ends with:\n" +
-             fleet.log_of(Fleet::kServers);
+             local_cluster.log_of(LocalCluster::kServers);
     }
     std::this_thread::sleep_for(50ms);
   }
@@ -52,31 +52,31 @@ std::string wait_until_ready(Fleet& fleet, Onlooker& onlooker) {
 }
 
 /// The page and the commands use proxy a. So a should not lead, or the key p kills it first.
-void spare_first_proxy(Onlooker& onlooker) {
-  if (!onlooker.look({}).actors[Fleet::kServers].leads) return;
+void spare_first_proxy(StatusPoller& poller) {
+  if (!poller.look({}).instances[LocalCluster::kServers].is_leader) return;
   std::ostringstream ignored;
-  admin_post(onlooker.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
+  admin_post(poller.admin(), "/api/v1/change", R"({"do":"member transfer-leader","name":"b"})",
              ignored);
 }
 
-CanaryOptions load_for(const Fleet& fleet) {
+CanaryOptions load_for(const LocalCluster& local_cluster) {
   CanaryOptions load{.pool = "sessions", .key_prefix = "load:", .checks_linearizability = true};
-  for (const Fleet::Proxy& proxy : fleet.proxies()) {
+  for (const LocalCluster::Proxy& proxy : local_cluster.proxies()) {
     load.listeners.push_back({loopback(proxy.sessions)});
   }
   return load;
 }
 
-/// Shows the game on a terminal's screen, or as plain lines.
+/// Shows the controller on a terminal's screen, or as plain lines.
 class Display {
  public:
-  Display(const PlaygroundOptions& options, const Fleet& fleet, Terminal& terminal,
+  Display(const PlaygroundOptions& options, const LocalCluster& local_cluster, Terminal& terminal,
           std::ostream& lines)
-      : options_(options), fleet_(fleet), terminal_(terminal), lines_(lines) {
+      : options_(options), local_cluster_(local_cluster), terminal_(terminal), lines_(lines) {
     if (terminal_.has_screen() || options_.json) return;
     lines_ << "quorate playground: 3 proxies, 7 Redis servers, 2 memcached servers\n\n"
            << "The page: " << page(0) << "\n\nTry next:\n";
-    for (const std::string& line : hint_lines(hints_for(fleet_, 0, options_.program))) {
+    for (const std::string& line : hint_lines(hints_for(local_cluster_, 0, options_.program))) {
       lines_ << "  " << line << "\n";
     }
     lines_ << "\nKeys, from standard input (--tour presses them in turn):\n  " << kKeysLine
@@ -84,18 +84,18 @@ class Display {
            << std::endl;
   }
 
-  void show(Game& game, size_t source_zone, base::Instant now) {
-    const Scene& scene = game.scene();
-    for (std::string& line : game.take_story()) {
+  void show(Controller& controller, size_t source_zone, base::Instant now) {
+    const Scene& scene = controller.scene();
+    for (std::string& line : controller.take_event_log()) {
       if (!terminal_.has_screen()) lines_ << line << std::endl;
-      story_.push_back(std::move(line));
-      if (story_.size() > kStoryLines) story_.pop_front();
+      event_log_.push_back(std::move(line));
+      if (event_log_.size() > kEventLogLines) event_log_.pop_front();
     }
     if (terminal_.has_screen()) {
-      const size_t zone = scene.actors[Fleet::kServers].runs ? 0 : source_zone;
-      terminal_.draw(
-          render_screen({scene, page(zone), hints_for(fleet_, zone, options_.program), story_},
-                        terminal_.rows(), std::getenv("NO_COLOR") == nullptr));
+      const size_t zone = scene.instances[LocalCluster::kServers].runs ? 0 : source_zone;
+      terminal_.draw(render_screen(
+          {scene, page(zone), hints_for(local_cluster_, zone, options_.program), event_log_},
+          terminal_.rows(), std::getenv("NO_COLOR") == nullptr));
     } else if (now >= next_score_) {
       next_score_ = now + kScoreInterval;
       lines_ << score_line(scene.load) << "   " << scene.headline << std::endl;
@@ -104,43 +104,44 @@ class Display {
 
  private:
   std::string page(size_t zone) const {
-    return "http://" + loopback(fleet_.proxies()[zone].admin) + "/";
+    return "http://" + loopback(local_cluster_.proxies()[zone].admin) + "/";
   }
 
   const PlaygroundOptions& options_;
-  const Fleet& fleet_;
+  const LocalCluster& local_cluster_;
   Terminal& terminal_;
   std::ostream& lines_;
-  std::deque<std::string> story_;
+  std::deque<std::string> event_log_;
   base::Instant next_score_{};
 };
 
-/// Returns an error message, or "" when the user or the time has ended the game.
-std::string play(const PlaygroundOptions& options, const Fleet& fleet, const Onlooker& onlooker,
-                 Game& game, std::ostream& lines) {
+/// Returns an error message, or "" when the user or the time has ended the controller.
+std::string play(const PlaygroundOptions& options, const LocalCluster& local_cluster,
+                 const StatusPoller& poller, Controller& controller, std::ostream& lines) {
   Terminal terminal(lines, !options.json);
-  Display display(options, fleet, terminal, lines);
+  Display display(options, local_cluster, terminal, lines);
   if (!options.ready_file.empty()) {
-    const std::string why = process::write_ready_file(options.ready_file, addresses_json(fleet));
+    const std::string why =
+        process::write_ready_file(options.ready_file, addresses_json(local_cluster));
     if (!why.empty()) return "cannot write the ready file " + options.ready_file + ": " + why;
   }
   base::Instant now = common::monotonic_now();
   const base::Instant end = options.length ? now + *options.length : base::kNever;
   Tour tour(now);
   for (; asked_to_stop == 0 && now < end; now = common::monotonic_now()) {
-    display.show(game, onlooker.source(), now);
+    display.show(controller, poller.source(), now);
     std::optional<char> key = terminal.wait_for_key(kLookInterval);
-    if (!key && options.tour) key = tour.next_key(game.scene(), now);
+    if (!key && options.tour) key = tour.next_key(controller.scene(), now);
     if (key == 'q') break;
-    if (key) game.press(*key);
-    game.look();
+    if (key) controller.press(*key);
+    controller.look();
   }
-  display.show(game, onlooker.source(), {});
+  display.show(controller, poller.source(), {});
   return {};
 }
 
 /// Returns the exit code.
-int print_result(const drill::Findings& load, std::ostream& lines) {
+int print_result(const drill::CanaryResults& load, std::ostream& lines) {
   lines << score_line(load) << "\n";
   for (const drill::LostWrite& write : load.lost_writes) lines << "lost: " << write.command << "\n";
   if (load.unchecked > 0) {
@@ -165,21 +166,21 @@ int run_playground(const PlaygroundOptions& options, std::ostream& out, std::ost
     err << "quorate playground: " << why << "\n";
     return kExitFailed;
   };
-  Fleet fleet;
-  Onlooker onlooker(fleet);
-  std::string why = fleet.start();
-  if (why.empty()) why = wait_until_ready(fleet, onlooker);
+  LocalCluster local_cluster;
+  StatusPoller poller(local_cluster);
+  std::string why = local_cluster.start();
+  if (why.empty()) why = wait_until_ready(local_cluster, poller);
   if (!why.empty()) return fail(why);
   if (asked_to_stop != 0) return kExitOk;
-  spare_first_proxy(onlooker);
-  auto load = Canaries::start(load_for(fleet));
+  spare_first_proxy(poller);
+  auto load = Canaries::start(load_for(local_cluster));
   if (!load.ok()) return fail(load.error());
 
-  if (options.json) out << addresses_json(fleet) << std::flush;
+  if (options.json) out << addresses_json(local_cluster) << std::flush;
   std::ostream nowhere(nullptr);
   std::ostream& lines = options.json ? nowhere : out;
-  Game game(fleet, onlooker, *load.value());
-  why = play(options, fleet, onlooker, game, lines);
+  Controller controller(local_cluster, poller, *load.value());
+  why = play(options, local_cluster, poller, controller, lines);
   if (!why.empty()) return fail(why);
   return print_result(load.value()->finish(5s), lines);
 }

@@ -34,13 +34,13 @@ std::string with_commas(uint64_t number) {
   return text;
 }
 
-std::string writes_text(const drill::Findings& load) {
+std::string writes_text(const drill::CanaryResults& load) {
   return fmt::format("writes acknowledged {}   lost {}   longest pause {} ms",
                      with_commas(load.acknowledged), with_commas(load.lost),
                      with_commas(load.longest_pause / std::chrono::milliseconds(1)));
 }
 
-std::string failures_text(const drill::Findings& load) {
+std::string failures_text(const drill::CanaryResults& load) {
   return fmt::format("errors {}   unknown outcomes {}", with_commas(load.errors),
                      with_commas(load.unknown));
 }
@@ -52,22 +52,22 @@ std::pair<std::string, std::string> two_lines(const std::string& text) {
   return {text.substr(0, blank), text.substr(blank + 1)};
 }
 
-std::string_view word_for(const Actor& actor) {
-  if (!actor.runs) return "dead";
-  if (actor.is_cut_off) return "cut off";
-  if (!actor.counts) return actor.is_proxy ? "joins" : "out";
-  return actor.leads ? "leads" : "up";
+std::string_view word_for(const Instance& instance) {
+  if (!instance.runs) return "dead";
+  if (instance.is_cut_off) return "cut off";
+  if (!instance.is_in_service) return instance.is_proxy ? "joins" : "out";
+  return instance.is_leader ? "leads" : "up";
 }
 
 std::string actors_line(const Scene& scene, bool proxies, const Pen& pen) {
   std::string line = proxies ? "proxies   " : "servers   ";
   for (size_t zone = 0; zone < kZones; ++zone) {
     size_t width = 0;
-    for (const Actor& actor : scene.actors) {
-      if (actor.is_proxy != proxies || actor.zone != zone) continue;
-      const std::string text = fmt::format("{} {:<8}", actor.name, word_for(actor));
-      const bool is_hit = !actor.runs || actor.is_cut_off;
-      line += pen(is_hit ? kRed : actor.counts ? kGreen : kYellow, text);
+    for (const Instance& instance : scene.instances) {
+      if (instance.is_proxy != proxies || instance.zone != zone) continue;
+      const std::string text = fmt::format("{} {:<8}", instance.name, word_for(instance));
+      const bool is_hit = !instance.runs || instance.is_cut_off;
+      line += pen(is_hit ? kRed : instance.is_in_service ? kGreen : kYellow, text);
       width += text.size();
     }
     if (zone + 1 < kZones) line.append(kZoneWidth - width, ' ');
@@ -77,7 +77,7 @@ std::string actors_line(const Scene& scene, bool proxies, const Pen& pen) {
 
 }  // namespace
 
-std::string score_line(const drill::Findings& load) {
+std::string score_line(const drill::CanaryResults& load) {
   return writes_text(load) + "   " + failures_text(load);
 }
 
@@ -120,8 +120,9 @@ std::vector<std::string> render_screen(const ScreenText& text, size_t rows, bool
     for (const std::string& line : hint_lines(text.hints)) foot.push_back(pen(kFaint, line));
   }
   const size_t room = rows - std::min(rows, lines.size() + foot.size());
-  const size_t shown = std::min(room, text.story.size());
-  lines.insert(lines.end(), text.story.end() - static_cast<ptrdiff_t>(shown), text.story.end());
+  const size_t shown = std::min(room, text.event_log.size());
+  lines.insert(lines.end(), text.event_log.end() - static_cast<ptrdiff_t>(shown),
+               text.event_log.end());
   lines.resize(rows - foot.size());
   lines.insert(lines.end(), foot.begin(), foot.end());
   return lines;

@@ -21,14 +21,14 @@ inline constexpr const char* kKeysLine =
 inline constexpr const char* kOtherKeysLine = "r bring all back  q quit";
 
 /// Returns "writes acknowledged 18,204   lost 0   longest pause 41 ms   errors 0   …".
-std::string score_line(const drill::Findings& load);
+std::string score_line(const drill::CanaryResults& load);
 std::vector<std::string> hint_lines(const std::vector<Hint>& hints);
 
 struct ScreenText {
   const Scene& scene;
   const std::string& page;  ///< the URL of the admin page
   const std::vector<Hint>& hints;
-  const std::deque<std::string>& story;  ///< the newest line is the last
+  const std::deque<std::string>& event_log;  ///< the newest line is the last
 };
 
 /// Returns `rows` lines, with escape codes for colours if `has_colour`.

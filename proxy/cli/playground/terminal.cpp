@@ -67,9 +67,9 @@ void Terminal::draw(const std::vector<std::string>& lines) {
   out_.flush();
 }
 
-std::optional<char> Terminal::wait_for_key(base::Duration patience) {
+std::optional<char> Terminal::wait_for_key(base::Duration timeout) {
   pollfd input{.fd = has_keys_ ? STDIN_FILENO : -1, .events = POLLIN, .revents = 0};
-  if (::poll(&input, 1, static_cast<int>(patience / std::chrono::milliseconds(1))) <= 0) {
+  if (::poll(&input, 1, static_cast<int>(timeout / std::chrono::milliseconds(1))) <= 0) {
     return std::nullopt;
   }
   char key = 0;

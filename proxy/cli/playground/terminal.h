@@ -27,8 +27,8 @@ class Terminal {
   size_t rows() const;
   /// Writes only the lines that have changed, so that a selection with the mouse stays.
   void draw(const std::vector<std::string>& lines);
-  /// Returns the next key, or nullopt after `patience` or a signal.
-  std::optional<char> wait_for_key(base::Duration patience);
+  /// Returns the next key, or nullopt after `timeout` or a signal.
+  std::optional<char> wait_for_key(base::Duration timeout);
 
  private:
   std::ostream& out_;

@@ -1,6 +1,6 @@
 // Tour: presses the playground's keys in turn, for `--tour`. Pure.
 //
-// Each blow comes when all is well, and is undone a few seconds later. A cut ends by itself.
+// Each disruption comes when all is well, and is undone a few seconds later. A cut ends by itself.
 #pragma once
 
 #include <algorithm>
@@ -21,8 +21,8 @@ class Tour {
   /// Returns the key to press now, if there is one. The tour ends with 'q'.
   std::optional<char> next_key(const Scene& scene, base::Instant now) {
     const char key = kKeys[next_];
-    const bool is_well =
-        scene.is_whole && !scene.has_drill && std::ranges::all_of(scene.actors, &Actor::is_well);
+    const bool is_well = scene.is_healthy && !scene.has_drill &&
+                         std::ranges::all_of(scene.instances, &Instance::is_well);
     if (now < due_ || (key != 'r' && !is_well)) return std::nullopt;
     next_ = std::min(next_ + 1, kKeys.size() - 1);
     due_ = now + kPause;

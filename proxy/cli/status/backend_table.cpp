@@ -14,8 +14,8 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/status/account_text.h"
-#include "proxy/control/incidents/wording.h"
+#include "proxy/cli/status/incident_text.h"
+#include "proxy/control/incidents/phrases.h"
 
 namespace quorate::cli {
 
@@ -58,20 +58,20 @@ std::string since_cell(const BackendRow& row) {
   return control::length_text(control::elapsed_ms(row.backend.at("since_ms"), row.now_ms));
 }
 
-const nlohmann::ordered_json* figure_of(const BackendRow& row, const char* key) {
-  const auto figures = row.backend.find("figures");
-  if (figures == row.backend.end() || !figures->contains(key)) return nullptr;
-  return figures->at(key).is_number() ? &figures->at(key) : nullptr;
+const nlohmann::ordered_json* stat_of(const BackendRow& row, const char* key) {
+  const auto stats = row.backend.find("stats");
+  if (stats == row.backend.end() || !stats->contains(key)) return nullptr;
+  return stats->at(key).is_number() ? &stats->at(key) : nullptr;
 }
 
 std::string rate_cell(const BackendRow& row, const char* key) {
-  const auto* figure = figure_of(row, key);
-  return figure != nullptr ? control::rate_text(figure->get<double>()) : "-";
+  const auto* stat = stat_of(row, key);
+  return stat != nullptr ? control::rate_text(stat->get<double>()) : "-";
 }
 
 std::string latency_cell(const BackendRow& row, const char* key) {
-  const auto* figure = figure_of(row, key);
-  return figure != nullptr ? control::latency_text(figure->get<double>()) : "-";
+  const auto* stat = stat_of(row, key);
+  return stat != nullptr ? control::latency_text(stat->get<double>()) : "-";
 }
 
 struct Column {
@@ -141,7 +141,7 @@ constexpr std::string_view kReasonHeading = "REASON";
 
 std::vector<BackendRow> backend_rows(const nlohmann::ordered_json& status) {
   const uint64_t now_ms =
-      status.contains("account") ? status.at("account").at("now_ms").get<uint64_t>() : 0;
+      status.contains("incidents") ? status.at("incidents").at("now_ms").get<uint64_t>() : 0;
   std::vector<BackendRow> rows;
   for (const auto& pool : status.at("pools")) {
     for (const auto& backend : pool.at("backends")) rows.push_back({pool, backend, now_ms});

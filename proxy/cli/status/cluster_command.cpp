@@ -8,12 +8,12 @@
 
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/status/account_text.h"
 #include "proxy/cli/status/backend_table.h"
+#include "proxy/cli/status/incident_text.h"
 #include "proxy/cli/status/prefix_table.h"
 #include "proxy/cli/status/shard_tables.h"
 #include "proxy/cli/table.h"
-#include "proxy/control/incidents/wording.h"
+#include "proxy/control/incidents/phrases.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -28,7 +28,7 @@ void write_warnings(const Json& owner, std::ostream& err) {
   }
 }
 
-/// Warns of problems with the copies of keys in replicated pools.
+/// Warns of problems with the copies of keys in quorum pools.
 void write_replica_warnings(const Json& status, std::ostream& err) {
   for (const Json& pool : status.at("pools")) {
     if (pool.contains("replication")) write_warnings(pool.at("replication"), err);
@@ -36,13 +36,14 @@ void write_replica_warnings(const Json& status, std::ostream& err) {
 }
 
 /// Names the proxies that keep the rules from rising. Only the leader knows them.
-void write_rules_note(const Json& from_leader, std::ostream& err) {
-  const Json proxies = from_leader.value("rules_wait_for", Json::array());
+void write_version_note(const Json& from_leader, std::ostream& err) {
+  const Json proxies = from_leader.value("version_waits_for", Json::array());
   for (const Json& proxy : proxies) {
-    err << "note: the cluster stays at rules " << at(from_leader, "rules") << " because of "
-        << shown(proxy) << "\n";
+    err << "note: the cluster stays at rules " << at(from_leader, "cluster_version")
+        << " because of " << shown(proxy) << "\n";
   }
-  if (!proxies.empty()) err << "note: an old release or max_rules gives a proxy older rules\n";
+  if (!proxies.empty())
+    err << "note: an old release or max_cluster_version gives a proxy older rules\n";
 }
 
 void write_differences(const Json& status, std::ostream& err) {
@@ -81,7 +82,7 @@ void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
   clients.write(form, out);
 }
 
-/// Prints the slot counts of the replicated pools, if there are any.
+/// Prints the slot counts of the quorum pools, if there are any.
 void write_replication(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
   Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
                "OWNED-HERE", "UNOWNED"});
@@ -104,27 +105,27 @@ void write_replication(const admin::StatusReply& status, OutputForm form, std::o
   table.write(form, out);
 }
 
-/// Returns kExitNoQuorum and prints the reason if the proxy has lost contact with its group.
-int quorum_of(const Json& status, std::ostream& err) {
+/// Returns kExitNoLeader and prints the reason if the proxy has lost contact with its group.
+int check_leader(const Json& status, std::ostream& err) {
   const Json& cluster = status.at("cluster");
-  if (at(cluster, "role") == "alone" || cluster.value("in_touch", false)) return kExitOk;
+  if (at(cluster, "role") == "alone" || cluster.value("has_leader", false)) return kExitOk;
   if (cluster.contains("outdated")) {
     err << "quorate: " << at(cluster, "outdated") << "; showing the last known state\n";
-    return kExitNoQuorum;
+    return kExitNoLeader;
   }
   err << (at(cluster, "role") == "removed"
               ? "quorate: this member was removed from its cluster and "
                 "gets no more updates; stop this proxy\n"
-              : "quorate: no leader answers (quorum lost, or this "
+              : "quorate: no leader answers (majority lost, or this "
                 "proxy is cut off); showing the last known state\n");
-  return kExitNoQuorum;
+  return kExitNoLeader;
 }
 
 int exit_code_of(const Json& status, bool is_strict, std::ostream& err) {
-  if (const int quorum = quorum_of(status, err); quorum != kExitOk) return quorum;
-  // A proxy of an older release has no account.
-  return status.contains("account") && is_failure(status.at("account"), is_strict) ? kExitFailed
-                                                                                   : kExitOk;
+  if (const int quorum = check_leader(status, err); quorum != kExitOk) return quorum;
+  // A proxy of an older release has no incident list.
+  return status.contains("incidents") && is_failure(status.at("incidents"), is_strict) ? kExitFailed
+                                                                                       : kExitOk;
 }
 
 std::string member_state(const Json& row) {
@@ -151,8 +152,8 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     out << status.dump(2) << "\n";
     return exit_code_of(status, options.is_strict, err);
   }
-  if (status.contains("account")) {
-    write_account(status.at("account"), options.has_colour, out);
+  if (status.contains("incidents")) {
+    write_incidents(status.at("incidents"), options.has_colour, out);
     write_expiring(status, options.has_colour, out);
     const Json drill = status.value("drill", Json());
     if (drill.is_object()) write_running_drill(drill, options.has_colour, out);
@@ -163,9 +164,9 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
                "RULES"});
   table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
-             cluster.value("leads", false) ? "this one" : at(cluster, "leader"),
+             cluster.value("is_leader", false) ? "this one" : at(cluster, "leader"),
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
-             at(cluster, "epoch"), at(status, "version"), at(cluster, "rules")});
+             at(cluster, "epoch"), at(status, "version"), at(cluster, "cluster_version")});
   table.write(kForm, out);
   out << "\n";
   write_backend_table(status, out);
@@ -174,7 +175,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_replication(reply, kForm, out);
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
-  write_rules_note(cluster, err);
+  write_version_note(cluster, err);
   write_differences(status, err);
   return exit_code_of(status, options.is_strict, err);
 }
@@ -201,7 +202,7 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
   }
   for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   write_replica_warnings(answer.body, err);
-  return quorum_of(answer.body, err);
+  return check_leader(answer.body, err);
 }
 
 int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -216,7 +217,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     const Json& backends = pool.at("backends");
     const auto up = std::ranges::count_if(
         backends, [](const Json& backend) { return at(backend, "state") == "up"; });
-    const Json rules = pool.value("rules", Json::object());
+    const Json rules = pool.value("settings", Json::object());
     const auto time = [&](const char* key) {
       return rules.contains(key) ? at(rules, key) + "ms" : "-";
     };
@@ -237,7 +238,7 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
   write(table, rows, options.form, out);
   write_prefixes(rows, options.form, out);
   for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
-  return quorum_of(answer.body, err);
+  return check_leader(answer.body, err);
 }
 
 int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -248,7 +249,7 @@ int run_pool_export(const ClusterOptions& options, std::ostream& out, std::ostre
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/export?pool=" + options.pool, err);
   if (answer.status != 200) return problem_with(answer, options.admin, err);
   out << answer.text;
-  return quorum_of(status.body, err);
+  return check_leader(status.body, err);
 }
 
 int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {
@@ -259,20 +260,20 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
   const Json& rows = answer.body.at("members");
   if (rows.empty()) {
     err << "quorate: no leader answers\n";
-    return kExitNoQuorum;
+    return kExitNoLeader;
   }
   Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT", "RELEASE",
-               "KNOWS-RULES", "ZONE"});
+               "KNOWS-VERSION", "ZONE"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
     table.add({at(row, "name"), at(row, "id"), at(row, "address"), member_state(row),
                at(answer.body, "term"), at(row, "applied"), at(row, "behind"),
                contact.is_number() ? fmt::format("{:.3f}s", contact.get<double>()) : "-",
-               at(row, "release"), at(row, "known_rules"),
+               at(row, "release"), at(row, "known_cluster_version"),
                row.value("zone", "").empty() ? "-" : at(row, "zone")});
   }
   write(table, rows, options.form, out);
-  write_rules_note(answer.body, err);
+  write_version_note(answer.body, err);
   return kExitOk;
 }
 

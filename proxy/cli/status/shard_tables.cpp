@@ -18,16 +18,16 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-std::string followers_text(const admin::ShardReply& shard) {
+std::string replicas_text(const admin::ShardReply& shard) {
   std::string text;
-  for (const admin::ReplicaReply& follower : shard.followers) {
-    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", follower.address, follower.stage);
+  for (const admin::ReplicaReply& replica : shard.replicas) {
+    text += fmt::format("{}{} ({})", text.empty() ? "" : ", ", replica.address, replica.stage);
   }
   return text.empty() ? "-" : text;
 }
 
 std::string shard_note(const admin::ShardReply& shard) {
-  if (!shard.heir.empty()) return shard.heir + " takes over";
+  if (!shard.failover_target.empty()) return shard.failover_target + " takes over";
   if (shard.copies == 0) return "does not serve";
   if (shard.only_one_copy) return "only one copy";
   return shard.fencing ? "fences proxies with an old map" : "-";
@@ -45,8 +45,8 @@ std::string utc_text(std::optional<uint64_t> unix_seconds) {
 }  // namespace
 
 bool lacks_primary(const Json& pool, const Json& shard) {
-  for (const Json& follower : shard.at("followers")) {
-    if (at(follower, "stage") == "counts") return false;
+  for (const Json& replica : shard.at("replicas")) {
+    if (at(replica, "stage") == "in-sync") return false;
   }
   for (const Json& backend : pool.at("backends")) {
     if (backend.at("address") != shard.at("primary")) continue;
@@ -59,23 +59,23 @@ std::string add_copies(const Json& pool, Json& row) {
   std::vector<uint32_t> copies;
   for (const Json& shard : pool.at("shards")) copies.push_back(shard.at("copies"));
   if (copies.empty()) return "-";
-  const auto [fewest, most] = std::ranges::minmax(copies);
+  const auto [fewest, max] = std::ranges::minmax(copies);
   row["shards"] = copies.size();
   row["fewest_copies"] = fewest;
-  row["most_copies"] = most;
-  return fewest == most ? std::to_string(most) : fmt::format("{}-{}", fewest, most);
+  row["most_copies"] = max;
+  return fewest == max ? std::to_string(max) : fmt::format("{}-{}", fewest, max);
 }
 
 void write_shards(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
   if (std::ranges::all_of(status.pools, [](const auto& pool) { return pool.shards.empty(); }))
     return;
-  Table shards({"POOL", "SHARD", "VIEW", "PRIMARY", "FOLLOWERS", "COPIES", "NOTE"});
+  Table shards({"POOL", "SHARD", "VIEW", "PRIMARY", "REPLICAS", "COPIES", "NOTE"});
   Table failovers({"POOL", "FAILOVER", "TIME", "SHARD", "CAUSE", "FROM", "TO", "LOST"});
   bool has_failovers = false;
   for (const admin::PoolReply& pool : status.pools) {
     for (const admin::ShardReply& shard : pool.shards) {
       shards.add({pool.name, shard.name, std::to_string(shard.view), shard.primary,
-                  followers_text(shard), std::to_string(shard.copies), shard_note(shard)});
+                  replicas_text(shard), std::to_string(shard.copies), shard_note(shard)});
     }
     if (!pool.failovers) continue;
     for (const admin::FailoverReply& one : pool.failovers->newest) {

@@ -12,8 +12,8 @@
 
 namespace quorate::cli {
 
-/// Returns true if the shard's primary does not answer, and no follower counts. The map alone does
-/// not show this, because min_up keeps the last server of a pool from being ejected.
+/// Returns true if the shard's primary does not answer, and no replica is in sync. The map alone
+/// does not show this, because min_up keeps the last server of a pool from being ejected.
 bool lacks_primary(const nlohmann::ordered_json& pool, const nlohmann::ordered_json& shard);
 
 /// Adds "shards", "fewest_copies" and "most_copies" to a pool's row, and returns the copies that

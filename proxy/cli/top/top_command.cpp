@@ -10,7 +10,7 @@
 #include <thread>
 
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/top/top_picture.h"
+#include "proxy/cli/top/top_frame.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
@@ -62,7 +62,7 @@ void draw_screen(const std::string& text, std::ostream& out) {
   out << screen << "\x1b[J";
 }
 
-/// Returns the exit code. Writes one picture to `out`, which has `rows` lines; 0 for any number.
+/// Returns the exit code. Writes one frame to `out`, which has `rows` lines; 0 for any number.
 int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std::ostream& out,
               std::ostream& err) {
   AdminAnswer answer = ask_for_top(options.admin, may_have_token, err);
@@ -72,9 +72,9 @@ int write_top(const TopOptions& options, size_t rows, bool& may_have_token, std:
       err << "quorate: there is no pool \"" << config::printable(options.pool) << "\"\n";
       return kExitFailed;
     }
-    const std::string picture = top_picture(answer.body, rows);  // also checks the reply
+    const std::string frame = top_frame(answer.body, rows);  // also checks the reply
     if (options.form != OutputForm::kJson) {
-      out << picture;
+      out << frame;
     } else {
       out << answer.body.dump(options.count.value_or(1) == 1 ? 2 : -1) << "\n";
     }

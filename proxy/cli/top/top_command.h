@@ -14,8 +14,8 @@ struct TopOptions {
   std::string admin = "127.0.0.1:9180";
   std::string pool;  ///< empty for all pools
   OutputForm form = OutputForm::kTable;
-  /// The number of pictures, one each second; 0 for no end. Without it, a terminal is drawn again
-  /// and again, and other outputs get one picture.
+  /// The number of frames, one each second; 0 for no end. Without it, a terminal is drawn again
+  /// and again, and other outputs get one frame.
   std::optional<uint64_t> count;
 };
 

@@ -14,7 +14,7 @@ namespace {
 constexpr size_t kShortestSecret = 16;
 
 void check_election_times(const ClusterSettings& cluster, const TableFindings& table) {
-  if (!table.sound({"heartbeat_interval", "election_timeout"})) return;
+  if (!table.are_valid({"heartbeat_interval", "election_timeout"})) return;
   if (cluster.election_timeout >= 3 * cluster.heartbeat_interval) return;
   table.error(table.is_set("election_timeout") ? "election_timeout" : "heartbeat_interval",
               "election_timeout (" + text_of(cluster.election_timeout) +
@@ -30,14 +30,14 @@ void check_alone(const ClusterSettings& cluster, const TableFindings& table) {
                        (key == "data_dir" && cluster.data_dir.empty()) ||
                        (key == "bootstrap" && cluster.bootstrap.empty()) ||
                        (key == "join" && cluster.join.empty());
-    if (empty || !table.sound({key})) continue;
+    if (empty || !table.are_valid({key})) continue;
     return table.error(key,
                        std::string(key) + ": [cluster] needs \"member\", the name of this proxy");
   }
 }
 
 void check_role(const ClusterSettings& cluster, const TableFindings& table) {
-  if (!table.sound({"bootstrap", "join", "role"})) return;
+  if (!table.are_valid({"bootstrap", "join", "role"})) return;
   const bool founds = !cluster.bootstrap.empty();
   const bool joins = !cluster.join.empty();
   if (founds && joins) {
@@ -53,23 +53,23 @@ void check_role(const ClusterSettings& cluster, const TableFindings& table) {
   for (const std::string_view key : {"session", "session_expiry"}) {
     const bool differs =
         key == "session" ? !cluster.session : cluster.session_expiry != Duration::zero();
-    if (observer || !differs || !table.sound({key})) continue;
+    if (observer || !differs || !table.are_valid({key})) continue;
     table.error(key, std::string(key) + ": a " + std::string(choice_text(cluster.role)) +
                          " always has a session; this key is for observers only");
   }
-  if (!observer && cluster.data_dir.empty() && table.sound({"data_dir"})) {
+  if (!observer && cluster.data_dir.empty() && table.are_valid({"data_dir"})) {
     table.error("member", "[cluster] has no \"data_dir\": a " +
                               std::string(choice_text(cluster.role)) +
                               " stores the Raft log on disk");
   }
-  if (!observer && !cluster.listen && table.sound({"listen"})) {
+  if (!observer && !cluster.listen && table.are_valid({"listen"})) {
     table.error("member", "[cluster] has no \"listen\": other members have to reach a " +
                               std::string(choice_text(cluster.role)));
   }
 }
 
 void check_founders(const ClusterSettings& cluster, const TableFindings& table) {
-  if (cluster.bootstrap.empty() || !table.sound({"bootstrap"})) return;
+  if (cluster.bootstrap.empty() || !table.are_valid({"bootstrap"})) return;
   const auto& founders = cluster.bootstrap;
   for (size_t i = 0; i < founders.size(); ++i) {
     const std::string entry = "bootstrap." + std::to_string(i);
@@ -86,7 +86,7 @@ void check_founders(const ClusterSettings& cluster, const TableFindings& table) 
       }
     }
   }
-  if (std::ranges::find(founders, cluster.member, &Founder::name) == founders.end()) {
+  if (std::ranges::find(founders, cluster.member, &BootstrapMember::name) == founders.end()) {
     table.error("bootstrap",
                 "bootstrap: this member, " + toml_string(cluster.member) + ", is not in the list");
   }
@@ -100,7 +100,7 @@ void check_founders(const ClusterSettings& cluster, const TableFindings& table) 
 }
 
 void check_port(const ClusterSettings& cluster, const TableFindings& table) {
-  if (!table.sound({"listen", "advertise", "bootstrap"}) || !cluster.listen) return;
+  if (!table.are_valid({"listen", "advertise", "bootstrap"}) || !cluster.listen) return;
   const Address own = *cluster.own_address();
   if (own.host == "0.0.0.0" || own.host == "::") {
     table.error(
@@ -112,7 +112,7 @@ void check_port(const ClusterSettings& cluster, const TableFindings& table) {
 }
 
 void check_observer_secret(const ClusterSettings& cluster, const TableFindings& table) {
-  if (!table.sound({"secret", "observer_secret", "role"})) return;
+  if (!table.are_valid({"secret", "observer_secret", "role"})) return;
   if (cluster.observer_secret.empty()) return;
   const bool observer = cluster.role == MemberRole::kObserver;
   if (cluster.observer_secret == cluster.secret) {
@@ -130,7 +130,7 @@ void check_observer_secret(const ClusterSettings& cluster, const TableFindings& 
 }
 
 void check_secret(const ClusterSettings& cluster, const TableFindings& table) {
-  if (!table.sound({"secret", "listen"})) return;
+  if (!table.are_valid({"secret", "listen"})) return;
   if (cluster.secret.empty()) {
     if (cluster.tls || !cluster.listen || is_loopback(*cluster.listen)) return;
     table.error(
@@ -177,7 +177,7 @@ std::string others_of_authority(const Settings& settings) {
 // Without a secret, each holder of a certificate may connect as an observer and change the cluster.
 void check_certificates_alone(const Settings& settings, const TableFindings& table) {
   const ClusterSettings& cluster = settings.cluster;
-  if (!table.sound({"secret", "listen"}) || !cluster.secret.empty() || !cluster.listen) return;
+  if (!table.are_valid({"secret", "listen"}) || !cluster.secret.empty() || !cluster.listen) return;
   if (cluster.tls.profile == nullptr || is_loopback(*cluster.listen)) return;
   const std::string others = others_of_authority(settings);
   if (others.empty()) return;
@@ -191,12 +191,12 @@ void check_certificates_alone(const Settings& settings, const TableFindings& tab
 void check_cluster(const Settings& settings, const TableFindings& table) {
   const ClusterSettings& cluster = settings.cluster;
   check_election_times(cluster, table);
-  if (table.sound({"probe_failures"}) && cluster.probe_failures == 1) {
+  if (table.are_valid({"probe_failures"}) && cluster.probe_failures == 1) {
     table.error("probe_failures",
                 "probe_failures: must be 0 (never eject) or at least 2; with 1, one slow reply "
                 "would eject a backend");
   }
-  if (!table.sound({"member"})) return;
+  if (!table.are_valid({"member"})) return;
   if (!cluster.grouped()) return check_alone(cluster, table);
   check_role(cluster, table);
   check_founders(cluster, table);

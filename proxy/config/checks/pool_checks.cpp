@@ -17,7 +17,7 @@ std::string shown_duration(const PoolSettings& pool, std::string_view key, Durat
 }
 
 void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
-  if (table.sound({"reconnect_backoff", "reconnect_backoff_max"}) &&
+  if (table.are_valid({"reconnect_backoff", "reconnect_backoff_max"}) &&
       pool.limits.reconnect_backoff > pool.limits.reconnect_backoff_max) {
     table.error(
         table.first_set("reconnect_backoff", "reconnect_backoff_max"),
@@ -26,17 +26,17 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
             ") is longer than reconnect_backoff_max (" +
             shown_duration(pool, "reconnect_backoff_max", pool.limits.reconnect_backoff_max) + ")");
   }
-  if (table.sound({"probe_timeout", "probe_interval"}) &&
+  if (table.are_valid({"probe_timeout", "probe_interval"}) &&
       pool.probe_timeout > pool.probe_interval) {
     table.error(table.first_set("probe_timeout", "probe_interval"),
                 "probe_timeout (" + shown_duration(pool, "probe_timeout", pool.probe_timeout) +
                     ") is longer than probe_interval (" +
                     shown_duration(pool, "probe_interval", pool.probe_interval) + ")");
   }
-  if (table.sound({"keepalive"}) && pool.limits.keepalive % 1s != 0s) {
+  if (table.are_valid({"keepalive"}) && pool.limits.keepalive % 1s != 0s) {
     table.error("keepalive", "keepalive: must be a whole number of seconds");
   }
-  if (table.sound({"connect_timeout", "request_timeout"}) && pool.limits.request_timeout > 0s &&
+  if (table.are_valid({"connect_timeout", "request_timeout"}) && pool.limits.request_timeout > 0s &&
       pool.limits.connect_timeout > pool.limits.request_timeout) {
     table.warning(table.first_set("connect_timeout", "request_timeout"),
                   "connect_timeout (" +
@@ -49,7 +49,8 @@ void check_pool_times(const PoolSettings& pool, const TableFindings& table) {
 
 // With discovery, the keys for placement and ejection have no effect.
 void check_discovery(const PoolSettings& pool, const TableFindings& table) {
-  if (!table.sound({"discovery", "reads", "sentinel_name", "sentinel_user", "sentinel_password"}))
+  if (!table.are_valid(
+          {"discovery", "reads", "sentinel_name", "sentinel_user", "sentinel_password"}))
     return;
   const bool none = pool.discovery == Discovery::kNone;
   const bool sentinel = pool.discovery == Discovery::kSentinel;
@@ -108,7 +109,7 @@ void check_weights(const PoolSettings& pool, const TableFindings& table) {
         "weight", "weight: " + std::to_string(weight) + " is above " + std::to_string(heaviest) +
                       ", the maximum for distribution " + toml_of(pool.distribution));
   }
-  if (!all_fit || !table.sound({"points"})) return;
+  if (!all_fit || !table.are_valid({"points"})) return;
   if (pool.distribution == Distribution::kRing && weights * pool.points > ring::Ring::kMaxPoints) {
     table.error(table.first_set("points", "backends"),
                 "points: " + std::to_string(pool.points) + " times a total weight of " +
@@ -118,7 +119,7 @@ void check_weights(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_placement(const PoolSettings& pool, const TableFindings& table) {
-  if (!table.sound({"distribution", "backends"})) return;
+  if (!table.are_valid({"distribution", "backends"})) return;
   // Without weights, "libmemcached-consistent" makes its points with the hash of the keys.
   const auto heavy = std::ranges::find_if(
       pool.backends, [](const BackendSettings& one) { return one.weight > 1; });
@@ -135,7 +136,7 @@ void check_placement(const PoolSettings& pool, const TableFindings& table) {
   const bool circle = switches || pool.distribution == Distribution::kRing ||
                       pool.distribution == Distribution::kKetama ||
                       pool.distribution == Distribution::kLibmemcachedKetama;
-  if (table.sound({"hash"}) && pool.backends.size() > 1 && circle &&
+  if (table.are_valid({"hash"}) && pool.backends.size() > 1 && circle &&
       pool.hash == HashKind::kCrc32) {
     table.warning("hash", "hash \"crc32\" has 15 bits, as in twemproxy: with " +
                               toml_of(pool.distribution) +
@@ -167,7 +168,7 @@ void check_spares(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_ejection(const PoolSettings& pool, const TableFindings& table) {
-  if (!table.sound({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
+  if (!table.are_valid({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
   const auto members = pool.ring_members();
   const auto regular = pool.has_shards()
                            ? std::ssize(members)
@@ -201,7 +202,7 @@ void check_names(const PoolSettings& pool, const TableFindings& table) {
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     const BackendSettings& second = pool.backends[i];
     const bool named = table.backend(i).is_set("name");
-    if (!table.backend(i).sound({named ? "name" : "address"})) continue;
+    if (!table.backend(i).are_valid({named ? "name" : "address"})) continue;
     const auto [found, fresh] = first_of.emplace(second.name, i);
     if (fresh) continue;
     const BackendSettings& first = pool.backends[found->second];
@@ -220,7 +221,7 @@ void check_names(const PoolSettings& pool, const TableFindings& table) {
 void check_addresses(const PoolSettings& pool, const TableFindings& table) {
   for (size_t i = 0; i < pool.backends.size(); ++i) {
     const BackendSettings& later = pool.backends[i];
-    if (!table.backend(i).sound({"address"})) continue;
+    if (!table.backend(i).are_valid({"address"})) continue;
     const auto own = std::ranges::find_if(pool.listen, [&](const Address& listening) {
       return arrives_at(later.address, listening);
     });
@@ -243,18 +244,18 @@ void check_addresses(const PoolSettings& pool, const TableFindings& table) {
 
 void check_credentials(const PoolSettings& pool, const TableFindings& table, size_t index) {
   const BackendSettings& one = pool.backends[index];
-  if (!table.backend(index).sound({"user", "password"})) return;
+  if (!table.backend(index).are_valid({"user", "password"})) return;
   if (!one.user.empty() && one.password.empty()) {
     table.backend(index).error("user", "user: needs a \"password\"");
   }
-  const bool memcached = pool.protocol == Protocol::kMemcached && table.sound({"protocol"});
+  const bool memcached = pool.protocol == Protocol::kMemcached && table.are_valid({"protocol"});
   if (memcached && one.user.empty() && !one.password.empty()) {
     table.backend(index).error("password", "password: memcached's SASL PLAIN needs a \"user\" too");
   }
 }
 
 void check_backends(const PoolSettings& pool, const TableFindings& table) {
-  if (table.sound({"backends"})) {
+  if (table.are_valid({"backends"})) {
     check_names(pool, table);
     check_addresses(pool, table);
   }
@@ -263,7 +264,7 @@ void check_backends(const PoolSettings& pool, const TableFindings& table) {
 
 // A memcached pool cannot enforce permissions, so it rejects rules that grant any.
 void check_users(const PoolSettings& pool, const TableFindings& table) {
-  if (pool.users.empty() || !table.sound({"protocol", "users", "password"})) return;
+  if (pool.users.empty() || !table.are_valid({"protocol", "users", "password"})) return;
   const auto users = wire::parse_acl_users(pool.users);
   if (!users.ok()) return;
   if (pool.protocol != Protocol::kMemcached) {
@@ -284,14 +285,14 @@ void check_users(const PoolSettings& pool, const TableFindings& table) {
 
 void check_unused(const PoolSettings& pool, const TableFindings& table) {
   const PoolSettings defaults;
-  if (table.sound({"points", "distribution"}) && pool.points != defaults.points &&
+  if (table.are_valid({"points", "distribution"}) && pool.points != defaults.points &&
       pool.distribution != Distribution::kRing) {
     table.warning("points", "points has no effect: distribution " + toml_of(pool.distribution) +
                                 " sets the number of points itself");
   }
   const bool unix_socket = std::any_of(pool.listen.begin(), pool.listen.end(),
                                        [](const Address& address) { return address.is_unix(); });
-  if (table.sound({"unix_mode", "listen"}) && pool.unix_mode != defaults.unix_mode &&
+  if (table.are_valid({"unix_mode", "listen"}) && pool.unix_mode != defaults.unix_mode &&
       !unix_socket) {
     table.warning("unix_mode", "unix_mode has no effect: this pool listens on no unix socket");
   }

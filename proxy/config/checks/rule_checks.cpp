@@ -15,19 +15,19 @@
 namespace quorate::config {
 namespace {
 
-void check_promise_of_rule(const PoolSettings& pool, const RuleSettings& rule,
-                           const TableFindings& table) {
+void check_consistency_of_rule(const PoolSettings& pool, const RuleSettings& rule,
+                               const TableFindings& table) {
   if (pool.protocol == Protocol::kMemcached) {
     table.error("consistency",
                 "consistency: the replies of a memcached pool never wait, so its rules can only "
                 "name a \"pool\"");
-  } else if (!has_followers(rule.consistency)) {
+  } else if (!has_shard_replicas(rule.consistency)) {
     table.error("consistency", "consistency: a rule takes \"async\" or \"all\"; for " +
                                    toml_of(rule.consistency) +
                                    ", name another pool with pool = \"NAME\"");
-  } else if (!has_followers(pool.consistency)) {
+  } else if (!has_shard_replicas(pool.consistency)) {
     table.error("consistency",
-                "consistency: needs followers, so the pool must be \"async\" or \"all\"; it is " +
+                "consistency: needs replicas, so the pool must be \"async\" or \"all\"; it is " +
                     toml_of(pool.consistency));
   }
 }
@@ -113,7 +113,7 @@ void check_target_of_rule(const Settings& settings, const PoolSettings& pool,
 void check_prefix_is_new(const PoolSettings& pool, size_t index, const TableFindings& table) {
   const auto first = std::ranges::find(pool.rules, pool.rules[index].prefix, &RuleSettings::prefix);
   const auto earlier = static_cast<size_t>(first - pool.rules.begin());
-  if (earlier == index || !table.rule(index).sound({"prefix"})) return;
+  if (earlier == index || !table.rule(index).are_valid({"prefix"})) return;
   table.rule(index).error("prefix", "prefix: the rule on line " +
                                         std::to_string(table.rule(earlier).line()) +
                                         " has this prefix, too");
@@ -139,12 +139,13 @@ void check_rules(const Settings& settings, const PoolSettings& pool, const Table
   for (size_t i = 0; i < pool.rules.size(); ++i) {
     check_prefix_is_new(pool, i, table);
     const TableFindings rule = table.rule(i);
-    if (!rule.sound({"consistency", "pool"}) || !table.sound({"protocol", "consistency"})) continue;
+    if (!rule.are_valid({"consistency", "pool"}) || !table.are_valid({"protocol", "consistency"}))
+      continue;
     if (rule.is_set("consistency") && rule.is_set("pool")) {
       rule.error("consistency",
                  "consistency: a rule that names a \"pool\" gets the consistency of that pool");
     } else if (rule.is_set("consistency")) {
-      check_promise_of_rule(pool, pool.rules[i], rule);
+      check_consistency_of_rule(pool, pool.rules[i], rule);
     } else if (rule.is_set("pool")) {
       check_target_of_rule(settings, pool, pool.rules[i], rule);
     } else {

@@ -9,38 +9,38 @@
 #include <utility>
 
 #include "proxy/config/parser/diagnostic.h"
-#include "proxy/config/parser/places.h"
+#include "proxy/config/parser/locations.h"
 
 namespace quorate::config {
 
 class TableFindings {
  public:
   /// `path` names the table in `places`: "cluster", "pool.cache".
-  TableFindings(std::string path, const Places& places, Findings& findings)
-      : path_(std::move(path)), places_(places), findings_(findings) {}
+  TableFindings(std::string path, const Locations& locations, Findings& findings)
+      : path_(std::move(path)), locations_(locations), findings_(findings) {}
 
   const std::string& path() const { return path_; }
-  uint32_t line() const { return places_.of(path_, path_).line; }
+  uint32_t line() const { return locations_.of(path_, path_).line; }
   /// Returns the view of one backend of this pool.
   TableFindings backend(size_t index) const {
-    return {path_of("backends." + std::to_string(index)), places_, findings_};
+    return {path_of("backends." + std::to_string(index)), locations_, findings_};
   }
 
   /// Returns the view of one rule of this pool.
   TableFindings rule(size_t index) const {
-    return {path_of("rule." + std::to_string(index)), places_, findings_};
+    return {path_of("rule." + std::to_string(index)), locations_, findings_};
   }
 
   /// Returns the view of one entry of this pool's `listen`.
   TableFindings listener(size_t index) const {
-    return {path_of("listen." + std::to_string(index)), places_, findings_};
+    return {path_of("listen." + std::to_string(index)), locations_, findings_};
   }
 
-  bool is_set(std::string_view key) const { return places_.is_set(path_of(key)); }
+  bool is_set(std::string_view key) const { return locations_.is_set(path_of(key)); }
   /// Returns true if the table and all these keys were read without an error.
-  bool sound(std::initializer_list<std::string_view> keys) const {
-    return places_.is_sound(path_) && std::ranges::all_of(keys, [this](std::string_view key) {
-             return places_.is_sound(path_of(key));
+  bool are_valid(std::initializer_list<std::string_view> keys) const {
+    return locations_.is_valid(path_) && std::ranges::all_of(keys, [this](std::string_view key) {
+             return locations_.is_valid(path_of(key));
            });
   }
   /// Returns the key that a message should point at: `first`, unless the file sets only `second`.
@@ -50,17 +50,17 @@ class TableFindings {
 
   /// Reports at the key's value, or at the table if the file omits the key.
   void error(std::string_view key, std::string_view message) const {
-    findings_.error(places_.of(path_of(key), path_), message);
+    findings_.error(locations_.of(path_of(key), path_), message);
   }
   void warning(std::string_view key, std::string_view message) const {
-    findings_.warning(places_.of(path_of(key), path_), message);
+    findings_.warning(locations_.of(path_of(key), path_), message);
   }
 
  private:
   std::string path_of(std::string_view key) const { return path_ + "." + std::string(key); }
 
   std::string path_;
-  const Places& places_;
+  const Locations& locations_;
   Findings& findings_;
 };
 

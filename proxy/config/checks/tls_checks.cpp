@@ -35,8 +35,8 @@ std::string header_of(const TlsSettings& profile) { return "[tls." + profile.nam
 
 class TlsUses {
  public:
-  TlsUses(const Settings& settings, const Places& places, Findings& findings)
-      : settings_(settings), places_(places), findings_(findings) {}
+  TlsUses(const Settings& settings, const Locations& locations, Findings& findings)
+      : settings_(settings), locations_(locations), findings_(findings) {}
 
   void check_pool(const PoolSettings& pool);
   void check_admin();
@@ -45,7 +45,7 @@ class TlsUses {
   void check_profile(const TlsSettings& profile) const;
 
  private:
-  TableFindings table_at(const std::string& path) const { return {path, places_, findings_}; }
+  TableFindings table_at(const std::string& path) const { return {path, locations_, findings_}; }
   /// Each of these returns the profile, or nullptr if there is none or it cannot be used.
   const TlsSettings* find(const tls::Choice& choice, const TableFindings& table,
                           const std::string& key);
@@ -57,7 +57,7 @@ class TlsUses {
                const TableFindings& user, const std::string& why) const;
 
   const Settings& settings_;
-  const Places& places_;
+  const Locations& locations_;
   Findings& findings_;
   std::set<const TlsSettings*> used_;
   std::set<const TlsSettings*> connecting_;
@@ -89,7 +89,7 @@ const TlsSettings* TlsUses::connect_with(const tls::Choice& choice, const TableF
 bool TlsUses::require(const TlsSettings& profile, const std::string& key, const std::string& value,
                       const TableFindings& user, const std::string& why) const {
   if (!value.empty()) return true;
-  if (table_at("tls." + profile.name).sound({key})) {
+  if (table_at("tls." + profile.name).are_valid({key})) {
     user.error("tls", "tls: " + header_of(profile) + " has no " + toml_string(key) + "; " + why);
   }
   return false;
@@ -120,7 +120,7 @@ void TlsUses::check_pool(const PoolSettings& pool) {
   for (size_t i = 0; i < pool.listen.size(); ++i) {
     const TlsSettings* profile = listen_with(pool.listen[i], table.listener(i));
     if (profile != nullptr && profile->user_from != tls::UserFrom::kNone && pool.users.empty() &&
-        table.sound({"users"})) {
+        table.are_valid({"users"})) {
       table.listener(i).warning("tls", "tls: user_from of " + header_of(*profile) +
                                            " has no effect: this pool has no \"users\"");
     }
@@ -131,7 +131,7 @@ void TlsUses::check_pool(const PoolSettings& pool) {
     const TlsSettings* profile =
         connect_with(pool.backends[i].address.tls, table.backend(i), "tls");
     if (profile != nullptr && pool.discovery == Discovery::kCluster && !pool.backend_tls &&
-        table.sound({"backend_tls"})) {
+        table.are_valid({"backend_tls"})) {
       table.backend(i).error("tls",
                              "tls: the other nodes of the cluster would get plain text; set the "
                              "pool's \"backend_tls\"");
@@ -182,7 +182,7 @@ void TlsUses::check_profile(const TlsSettings& profile) const {
   if (!used_.contains(&profile)) {
     if (findings_.has_errors()) return;  // a key with an error may mean this profile
     return findings_.warning(
-        places_.of(table.path(), table.path()),
+        locations_.of(table.path(), table.path()),
         header_of(profile) + " has no effect: no \"tls\" or \"backend_tls\" names it");
   }
   // In a profile that connects, server_name is the name of the other end.
@@ -197,8 +197,8 @@ void TlsUses::check_profile(const TlsSettings& profile) const {
 
 }  // namespace
 
-void check_tls(const Settings& settings, const Places& places, Findings& findings) {
-  TlsUses uses(settings, places, findings);
+void check_tls(const Settings& settings, const Locations& locations, Findings& findings) {
+  TlsUses uses(settings, locations, findings);
   for (const PoolSettings& pool : settings.pools) uses.check_pool(pool);
   uses.check_admin();
   uses.check_cluster();

@@ -2,11 +2,11 @@
 #pragma once
 
 #include "proxy/config/parser/diagnostic.h"
-#include "proxy/config/parser/places.h"
+#include "proxy/config/parser/locations.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::config {
 
-void check_tls(const Settings& settings, const Places& places, Findings& findings);
+void check_tls(const Settings& settings, const Locations& locations, Findings& findings);
 
 }  // namespace quorate::config

@@ -43,12 +43,12 @@ void check_zones_of_shards(const PoolSettings& pool, const TableFindings& table)
 }  // namespace
 
 void check_zones(const PoolSettings& pool, const TableFindings& table) {
-  if (!table.sound({"backends", "consistency", "replicas"})) return;
+  if (!table.are_valid({"backends", "consistency", "replicas"})) return;
   ZoneSizes zones;
   for (const BackendSettings& backend : pool.backends) ++zones[backend.zone];
   if (zones.size() < 2) return;
-  if (pool.versioned()) check_zones_of_replicas(pool, table, zones);
-  if (has_followers(pool.consistency)) check_zones_of_shards(pool, table);
+  if (pool.is_quorum()) check_zones_of_replicas(pool, table, zones);
+  if (has_shard_replicas(pool.consistency)) check_zones_of_shards(pool, table);
 }
 
 }  // namespace quorate::config

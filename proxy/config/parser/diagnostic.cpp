@@ -21,7 +21,7 @@ std::string painted(std::string_view text, std::string_view paint, Colour colour
   return std::string(paint).append(text).append(kReset);
 }
 
-std::string location(const Diagnostic& diagnostic) {
+std::string location_text(const Diagnostic& diagnostic) {
   std::string text = diagnostic.file;
   if (diagnostic.line > 0) {
     text += ":" + std::to_string(diagnostic.line) + ":" + std::to_string(diagnostic.column);
@@ -37,7 +37,7 @@ std::string underline(const Diagnostic& diagnostic) {
 
 std::string render(const Diagnostic& diagnostic, Colour colour) {
   const bool error = diagnostic.severity == Severity::kError;
-  std::string text = painted(location(diagnostic), kBold, colour) + " " +
+  std::string text = painted(location_text(diagnostic), kBold, colour) + " " +
                      painted(error ? "error:" : "warning:", error ? kRed : kMagenta, colour) + " " +
                      painted(diagnostic.message, kBold, colour) + "\n";
   if (diagnostic.line == 0) return text;
@@ -68,13 +68,13 @@ Findings::Findings(std::string_view text, std::string_view file_name) : file_nam
   }
 }
 
-void Findings::error(const Place& place, std::string_view message) {
+void Findings::error(const Location& location, std::string_view message) {
   has_errors_ = true;
-  add(Severity::kError, place, message);
+  add(Severity::kError, location, message);
 }
 
-void Findings::warning(const Place& place, std::string_view message) {
-  add(Severity::kWarning, place, message);
+void Findings::warning(const Location& location, std::string_view message) {
+  add(Severity::kWarning, location, message);
 }
 
 std::vector<Diagnostic> Findings::take() {
@@ -88,17 +88,17 @@ std::string_view Findings::line(uint32_t number) const {
   return number >= 1 && number <= lines_.size() ? lines_[number - 1] : std::string_view();
 }
 
-void Findings::add(Severity severity, const Place& place, std::string_view message) {
+void Findings::add(Severity severity, const Location& location, std::string_view message) {
   Diagnostic diagnostic;
   diagnostic.severity = severity;
   diagnostic.file = file_name_;
   diagnostic.message = printable(message);
-  if (place.line > 0) {
+  if (location.line > 0) {
     // A place that spans several lines is underlined to the end of its first line.
-    const uint32_t end = place.end_line > place.line ? UINT32_MAX : place.end_column;
-    const Excerpt excerpt = make_excerpt(line(place.line), place.column, end);
-    diagnostic.line = place.line;
-    diagnostic.column = place.column;
+    const uint32_t end = location.end_line > location.line ? UINT32_MAX : location.end_column;
+    const Excerpt excerpt = make_excerpt(line(location.line), location.column, end);
+    diagnostic.line = location.line;
+    diagnostic.column = location.column;
     diagnostic.excerpt = excerpt.text;
     diagnostic.caret = excerpt.caret;
     diagnostic.caret_length = excerpt.caret_length;

@@ -18,12 +18,12 @@
 namespace quorate::config {
 
 /// A range of the file, with an exclusive end. Line 0 means the whole file.
-struct Place {
+struct Location {
   uint32_t line = 0;
   uint32_t column = 0;
   uint32_t end_line = 0;
   uint32_t end_column = 0;
-  bool operator==(const Place&) const = default;
+  bool operator==(const Location&) const = default;
 };
 
 enum class Severity : uint8_t { kWarning, kError };
@@ -54,15 +54,15 @@ class Findings {
   /// `text` must outlive this object.
   Findings(std::string_view text, std::string_view file_name);
 
-  void error(const Place& place, std::string_view message);
-  void warning(const Place& place, std::string_view message);
+  void error(const Location& location, std::string_view message);
+  void warning(const Location& location, std::string_view message);
   bool has_errors() const { return has_errors_; }
 
   /// Returns all diagnostics, sorted by place. Diagnostics without a place come first.
   std::vector<Diagnostic> take();
 
  private:
-  void add(Severity severity, const Place& place, std::string_view message);
+  void add(Severity severity, const Location& location, std::string_view message);
   std::string_view line(uint32_t number) const;
 
   std::vector<std::string_view> lines_;

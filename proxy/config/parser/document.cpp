@@ -23,12 +23,12 @@
 namespace quorate::config {
 namespace {
 
-Place place_of(const toml::source_region& region) {
+Location location_of(const toml::source_region& region) {
   return {region.begin.line, region.begin.column, region.end.line, region.end.column};
 }
 
 // Each duplicate key costs another parse of the text.
-constexpr size_t kMostRepetitions = 20;
+constexpr size_t kMaxRepetitions = 20;
 
 Value copy(const toml::node& node);
 
@@ -36,17 +36,17 @@ Table copy_table(const toml::table& source) {
   Table table;
   table.entries.reserve(source.size());
   for (const auto& [key, node] : source) {
-    table.entries.push_back({std::string(key.str()), place_of(key.source()), copy(node)});
+    table.entries.push_back({std::string(key.str()), location_of(key.source()), copy(node)});
   }
   std::stable_sort(table.entries.begin(), table.entries.end(), [](const Entry& a, const Entry& b) {
-    return std::tie(a.key_place.line, a.key_place.column) <
-           std::tie(b.key_place.line, b.key_place.column);
+    return std::tie(a.key_location.line, a.key_location.column) <
+           std::tie(b.key_location.line, b.key_location.column);
   });
   return table;
 }
 
 Value copy(const toml::node& node) {
-  Value value{place_of(node.source()), Moment{}};
+  Value value{location_of(node.source()), DateTime{}};
   if (const auto* table = node.as_table()) {
     value.content = copy_table(*table);
   } else if (const auto* array = node.as_array()) {
@@ -74,7 +74,7 @@ size_t offset_of(std::string_view text, uint32_t line, uint32_t column) {
 }
 
 // Renames the key to an unused name of the same length. Returns false if no such name is found.
-bool rename_key(std::string& text, const Place& key) {
+bool rename_key(std::string& text, const Location& key) {
   const size_t begin = offset_of(text, key.line, key.column);
   const size_t size = key.end_column - key.column;
   constexpr std::string_view kLetters = "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
@@ -90,18 +90,18 @@ bool rename_key(std::string& text, const Place& key) {
   return false;
 }
 
-void remove_key(Table& table, const Place& place);
+void remove_key(Table& table, const Location& location);
 
-void remove_key(Value& value, const Place& place) {
-  if (auto* table = std::get_if<Table>(&value.content)) remove_key(*table, place);
+void remove_key(Value& value, const Location& location) {
+  if (auto* table = std::get_if<Table>(&value.content)) remove_key(*table, location);
   if (auto* array = std::get_if<Array>(&value.content)) {
-    for (Value& element : *array) remove_key(element, place);
+    for (Value& element : *array) remove_key(element, location);
   }
 }
 
-void remove_key(Table& table, const Place& place) {
-  std::erase_if(table.entries, [&](const Entry& entry) { return entry.key_place == place; });
-  for (Entry& entry : table.entries) remove_key(entry.value, place);
+void remove_key(Table& table, const Location& location) {
+  std::erase_if(table.entries, [&](const Entry& entry) { return entry.key_location == location; });
+  for (Entry& entry : table.entries) remove_key(entry.value, location);
 }
 
 }  // namespace
@@ -137,7 +137,7 @@ base::Result<Document, std::vector<SyntaxError>> parse_document(std::string_view
     if (result && image != readable) result = toml::parse(readable);
     if (result) {
       Table table = copy_table(result.table());
-      for (const SyntaxError& repetition : errors) remove_key(table, repetition.place);
+      for (const SyntaxError& repetition : errors) remove_key(table, repetition.location);
       return Document{std::move(table), std::move(errors)};
     }
     const auto& begin = result.error().source().begin;
@@ -146,8 +146,8 @@ base::Result<Document, std::vector<SyntaxError>> parse_document(std::string_view
     if (std::exchange(last, here) == here) return base::Failure{std::move(errors)};
     errors.push_back(
         explain_syntax_error(readable, begin.line, begin.column, result.error().description()));
-    const bool goes_on = errors.back().repeats_key && errors.size() < kMostRepetitions &&
-                         rename_key(readable, errors.back().place);
+    const bool goes_on = errors.back().repeats_key && errors.size() < kMaxRepetitions &&
+                         rename_key(readable, errors.back().location);
     if (!goes_on) return base::Failure{std::move(errors)};
   }
 }

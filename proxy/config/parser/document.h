@@ -29,11 +29,11 @@ struct Table {
 };
 
 /// A date or a time. No key accepts this type.
-struct Moment {};
+struct DateTime {};
 
 struct Value {
-  Place place;
-  std::variant<bool, int64_t, double, std::string, Moment, Array, Table> content;
+  Location location;
+  std::variant<bool, int64_t, double, std::string, DateTime, Array, Table> content;
 
   const Table* table() const { return std::get_if<Table>(&content); }
   const Array* array() const { return std::get_if<Array>(&content); }
@@ -43,7 +43,7 @@ struct Value {
 
 struct Entry {
   std::string key;
-  Place key_place;  ///< the place of the key; for [a.b], of "b" in the header
+  Location key_location;  ///< the place of the key; for [a.b], of "b" in the header
   Value value;
 };
 

@@ -62,7 +62,7 @@ uint32_t column_of(std::string_view line, size_t byte) {
   return column;
 }
 
-Place place_on(uint32_t number, std::string_view line, size_t begin, size_t end) {
+Location place_on(uint32_t number, std::string_view line, size_t begin, size_t end) {
   return {number, column_of(line, begin), number, column_of(line, end)};
 }
 
@@ -169,7 +169,7 @@ SyntaxError explain_syntax_error(std::string_view text, uint32_t number, uint32_
   const std::string_view line = line_of(text, number);
   const size_t at = byte_of(line, column);
   column = column_of(line, at);  // at the end of the file, the parser's position is too high by 1
-  const Place here{number, column, number, column + 1};
+  const Location here{number, column, number, column + 1};
   const auto says = [&](std::string_view words) { return complaint.problem.find(words) != npos; };
 
   const bool in_string = scope_of(complaint.scope).reader == "inside a string";
@@ -197,14 +197,14 @@ SyntaxError explain_syntax_error(std::string_view text, uint32_t number, uint32_
   if (scope_of(complaint.scope).bare_value) {
     if (const auto word = bare_word_at(line, at)) {
       const std::string_view bare = line.substr(word->begin, word->end - word->begin);
-      const Place place = place_on(number, line, word->begin, word->end);
+      const Location location = place_on(number, line, word->begin, word->end);
       for (std::string_view boolean : {"true", "false"}) {
         if (base::equal_ignoring_case(bare, boolean)) {
-          return {place, "syntax: write " + std::string(boolean) + " in lower case"};
+          return {location, "syntax: write " + std::string(boolean) + " in lower case"};
         }
       }
       // The word itself is not repeated: it may be a password.
-      return {place, "syntax: text needs quotes around it"};
+      return {location, "syntax: text needs quotes around it"};
     }
   }
   return {here, "syntax: " + plain_words(complaint)};

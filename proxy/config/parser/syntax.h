@@ -11,7 +11,7 @@
 namespace quorate::config {
 
 struct SyntaxError {
-  Place place;
+  Location location;
   std::string message;
   /// The error is a duplicate key. Parsing can continue once the key is renamed.
   bool repeats_key = false;

@@ -7,7 +7,7 @@
 namespace quorate::config {
 namespace {
 
-constexpr size_t kMostDots = 100;
+constexpr size_t kMaxDots = 100;
 
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
 
@@ -25,14 +25,14 @@ std::optional<SyntaxError> find_unparsable(std::string_view text) {
   bool escaping = false;  // after an unescaped backslash and optional whitespace
   bool folding = false;   // like `escaping`, and the whitespace included a line break
   for (size_t at = 0; at < text.size();) {
-    const Place here{line, column, line, column + 1};
+    const Location here{line, column, line, column + 1};
     const size_t length = code_point_length(text.substr(at));
     const char c = text[at];
     if (length == 0) return SyntaxError{here, "syntax: this is not UTF-8"};
     if (length > 1 && folding) {
       return SyntaxError{here, "syntax: only ASCII can follow a backslash at the end of a line"};
     }
-    if (c == '.' && ++dots > kMostDots) {
+    if (c == '.' && ++dots > kMaxDots) {
       return SyntaxError{here, "syntax: a key with too many dots"};
     }
     if (c != '.' && !in_key(c)) dots = 0;

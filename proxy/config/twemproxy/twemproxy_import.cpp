@@ -13,10 +13,10 @@
 namespace quorate::config {
 namespace {
 
-constexpr uint32_t kMostBacklog = 65'535;
-constexpr uint32_t kMostConnections = 64;
-constexpr uint32_t kMostFailures = 1'000'000;
-constexpr uint32_t kMostDatabases = 65'535;
+constexpr uint32_t kMaxBacklog = 65'535;
+constexpr uint32_t kMaxConnections = 64;
+constexpr uint32_t kMaxFailures = 1'000'000;
+constexpr uint32_t kMaxDatabases = 65'535;
 constexpr uint32_t kLongestConnectTimeout = 3'600'000;   // milliseconds: an hour
 constexpr uint32_t kLongestRequestTimeout = 86'400'000;  // a day
 
@@ -72,8 +72,8 @@ class PoolWriter {
   }
 
   /// Returns the number clamped to quorate's range. Writes a comment if the number changed.
-  std::string limited(std::string_view key, uint32_t number, uint32_t least, uint32_t most) {
-    const uint32_t fitting = std::clamp(number, least, most);
+  std::string limited(std::string_view key, uint32_t number, uint32_t least, uint32_t max) {
+    const uint32_t fitting = std::clamp(number, least, max);
     if (fitting != number) {
       comment(std::string(key) + ": " + std::to_string(number) +
               " is out of range; the nearest valid value is " + std::to_string(fitting) + ".");
@@ -90,7 +90,7 @@ class PoolWriter {
           {"A socket has the permissions of the umask in twemproxy. quorate's default is unix_mode "
            "= \"0660\"."});
     }
-    if (pool_.backlog) set("backlog", limited("backlog", *pool_.backlog, 1, kMostBacklog));
+    if (pool_.backlog) set("backlog", limited("backlog", *pool_.backlog, 1, kMaxBacklog));
     if (pool_.reuseport) {
       remark({"reuseport has no equivalent: quorate's workers always share a TCP port that way."});
     }
@@ -135,7 +135,7 @@ class PoolWriter {
       remark(
           {"server_connections: with more than one, twemproxy can reorder a client's commands.",
            "quorate keeps their order. The number applies to each worker, and 1 is the fastest."});
-      set("connections", limited("server_connections", count, 1, kMostConnections));
+      set("connections", limited("server_connections", count, 1, kMaxConnections));
     }
     set("preconnect", pool_.preconnect.value_or(false) ? "true" : "false");
   }
@@ -162,7 +162,7 @@ class PoolWriter {
     }
     // In twemproxy, 0 ejects at the first failure. In quorate, 0 never ejects.
     const uint32_t limit = std::max(pool_.server_failure_limit.value_or(2), 1U);
-    set("eject_after", limited("server_failure_limit", limit, 1, kMostFailures));
+    set("eject_after", limited("server_failure_limit", limit, 1, kMaxFailures));
     set("on_eject", toml_string("rehash"));
   }
 
@@ -197,7 +197,7 @@ class PoolWriter {
       return "";
     }
     remark({"redis_db is selected on every connection to a backend; clients see it as db 0."});
-    return ", db = " + limited("redis_db", number, 0, kMostDatabases);
+    return ", db = " + limited("redis_db", number, 0, kMaxDatabases);
   }
 
   std::string password() const {

@@ -110,7 +110,7 @@ class PoolReader {
   }
 
   /// Returns the place of `key`, or of the pool's name if the key is not set.
-  const YamlText& place_of(std::string_view key) const {
+  const YamlText& location_of(std::string_view key) const {
     const auto found = first_.find(key);
     return found == first_.end() ? yaml_.name : found->second->key;
   }
@@ -153,7 +153,7 @@ class PoolReader {
       return;
     }
     pool_.servers.push_back(std::move(server).value());
-    server_places_.push_back(&value);
+    server_locations_.push_back(&value);
   }
 
   void check_together() {
@@ -162,10 +162,10 @@ class PoolReader {
     }
     if (yaml_.complete && !first_.contains(kServers)) fail(yaml_.name, "the pool has no servers");
     if (pool_.server_connections == 0u) {
-      fail(place_of("server_connections"), "\"server_connections\" cannot be 0");
+      fail(location_of("server_connections"), "\"server_connections\" cannot be 0");
     }
     if (!pool_.redis_auth.empty() && !pool_.redis.value_or(false)) {
-      fail(place_of("redis_auth"), "\"redis_auth\" is for pools with \"redis: true\" only");
+      fail(location_of("redis_auth"), "\"redis_auth\" is for pools with \"redis: true\" only");
     }
   }
 
@@ -173,16 +173,18 @@ class PoolReader {
     std::map<std::string_view, uint32_t> line_of;
     for (size_t i = 0; i < pool_.servers.size(); ++i) {
       const TwemproxyServer& server = pool_.servers[i];
-      const YamlText& place = *server_places_[i];
-      const auto [first, fresh] = line_of.emplace(server.name, place.line);
+      const YamlText& location = *server_locations_[i];
+      const auto [first, fresh] = line_of.emplace(server.name, location.line);
       if (!fresh) {
-        errors_.push_back(place.error("two servers have the ring name " + in_quotes(server.name) +
-                                      "; the other is on line " + std::to_string(first->second)));
+        errors_.push_back(location.error("two servers have the ring name " +
+                                         in_quotes(server.name) + "; the other is on line " +
+                                         std::to_string(first->second)));
       }
       const uint32_t heaviest = ring::max_weight(pool_.rules().distribution);
       if (server.weight > heaviest) {
-        errors_.push_back(place.error("the weight " + std::to_string(server.weight) +
-                                      " is above quorate's limit of " + std::to_string(heaviest)));
+        errors_.push_back(location.error("the weight " + std::to_string(server.weight) +
+                                         " is above quorate's limit of " +
+                                         std::to_string(heaviest)));
       }
     }
   }
@@ -207,14 +209,14 @@ class PoolReader {
                                                        static_cast<uint32_t>(pool_.servers.size()));
       const std::string longest = server.name + "-" + std::to_string(std::max(points / 4, 1u) - 1);
       if (longest.size() < kBuffer) continue;
-      errors_.push_back(server_places_[i]->error(
+      errors_.push_back(server_locations_[i]->error(
           "the ring name is too long for twemproxy's ketama, which then hashes memory past its "
           "buffer: the placement cannot be reproduced"));
     }
   }
 
-  void fail(const YamlText& place, std::string_view what) {
-    errors_.push_back(place.error(in_quotes(pool_.name) + ": " + std::string(what)));
+  void fail(const YamlText& location, std::string_view what) {
+    errors_.push_back(location.error(in_quotes(pool_.name) + ": " + std::string(what)));
   }
 
   const YamlPool& yaml_;
@@ -222,7 +224,7 @@ class PoolReader {
   size_t errors_before_;
   TwemproxyPool pool_;
   std::map<std::string_view, const YamlEntry*> first_;  // by key
-  std::vector<const YamlText*> server_places_;
+  std::vector<const YamlText*> server_locations_;
 };
 
 /// Checks that one kind of value, such as the name, is unique among the pools.
@@ -231,12 +233,12 @@ class Distinct {
   Distinct(std::string_view kind, std::vector<ImportError>& errors)
       : kind_(kind), errors_(errors) {}
 
-  void add(const std::string& value, const YamlText& place) {
-    const auto [first, fresh] = line_of_.emplace(value, place.line);
+  void add(const std::string& value, const YamlText& location) {
+    const auto [first, fresh] = line_of_.emplace(value, location.line);
     if (fresh || value.empty()) return;
-    errors_.push_back(place.error("two pools have the " + std::string(kind_) + " " +
-                                  in_quotes(value) + "; the other is on line " +
-                                  std::to_string(first->second)));
+    errors_.push_back(location.error("two pools have the " + std::string(kind_) + " " +
+                                     in_quotes(value) + "; the other is on line " +
+                                     std::to_string(first->second)));
   }
 
  private:
@@ -253,8 +255,8 @@ ring::PlacementRules TwemproxyPool::rules() const {
           .hash_tag = hash_tag};
 }
 
-std::vector<ring::PlacementMember> TwemproxyPool::members() const {
-  std::vector<ring::PlacementMember> members;
+std::vector<ring::RingNode> TwemproxyPool::members() const {
+  std::vector<ring::RingNode> members;
   members.reserve(servers.size());
   for (const TwemproxyServer& server : servers) {
     members.push_back({.name = server.name, .weight = server.weight, .on_ring = true, .zone = ""});
@@ -273,7 +275,7 @@ base::Result<std::vector<TwemproxyPool>, std::vector<ImportError>> read_twemprox
     PoolReader reader(each, errors);
     pools.push_back(reader.read());
     names.add(pools.back().name, each.name);
-    addresses.add(pools.back().listen, reader.place_of("listen"));
+    addresses.add(pools.back().listen, reader.location_of("listen"));
   }
   if (errors.empty()) return pools;
   std::ranges::stable_sort(

@@ -44,7 +44,7 @@ struct TwemproxyPool {
 
   ring::PlacementRules rules() const;
   /// Returns one ring member for each of `servers`, in the same order.
-  std::vector<ring::PlacementMember> members() const;
+  std::vector<ring::RingNode> members() const;
 };
 
 /// Returns the pools, or all errors in file order.

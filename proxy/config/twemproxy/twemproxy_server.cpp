@@ -12,7 +12,7 @@ namespace {
 
 using base::Failure;
 
-constexpr uint32_t kMostPermissions = 0777;
+constexpr uint32_t kMaxPermissions = 0777;
 
 /// Returns the parts before and after the last `separator`, or nothing without a separator.
 std::optional<std::pair<std::string_view, std::string_view>> split_last(std::string_view text,
@@ -93,7 +93,7 @@ base::Result<TwemproxyListen, std::string> parse_twemproxy_listen(std::string_vi
     uint32_t mode = 0;
     const std::string_view digits = parts->second;
     const auto [end, error] = std::from_chars(digits.begin(), digits.end(), mode, 8);
-    if (error != std::errc{} || end != digits.end() || mode > kMostPermissions) {
+    if (error != std::errc{} || end != digits.end() || mode > kMaxPermissions) {
       return Failure{"the permissions " + in_quotes(digits) + " are not octal, 0..777"};
     }
     return TwemproxyListen{"unix:" + std::string(parts->first), mode};

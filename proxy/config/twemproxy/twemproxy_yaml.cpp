@@ -44,7 +44,7 @@ class Lines {
     }
   }
 
-  YamlText place(int line, int column) const {
+  YamlText location(int line, int column) const {
     const auto number = static_cast<size_t>(std::max(line, 0));
     const std::string_view content = number < lines_.size() ? lines_[number] : std::string_view();
     const std::string_view before = content.substr(0, static_cast<size_t>(std::max(column, 0)));
@@ -60,7 +60,7 @@ class Lines {
       while (!rest.empty()) {
         const size_t length = sequence_length(rest);
         const auto column = static_cast<int>(lines_[line].size() - rest.size());
-        if (length == 0) return place(static_cast<int>(line), column).error("this is not UTF-8");
+        if (length == 0) return location(static_cast<int>(line), column).error("this is not UTF-8");
         rest.remove_prefix(length);
       }
     }
@@ -139,7 +139,7 @@ class YamlReader {
       fail(node, "twemproxy takes no tags");
       return std::nullopt;
     }
-    YamlText text = place_of(node);
+    YamlText text = location_of(node);
     text.text = node.Scalar();
     return text;
   }
@@ -150,12 +150,12 @@ class YamlReader {
     return false;
   }
 
-  YamlText place_of(const YAML::Node& node) const {
-    return lines_.place(node.Mark().line, node.Mark().column);
+  YamlText location_of(const YAML::Node& node) const {
+    return lines_.location(node.Mark().line, node.Mark().column);
   }
 
   void fail(const YAML::Node& node, std::string message) {
-    read_.errors.push_back(place_of(node).error(std::move(message)));
+    read_.errors.push_back(location_of(node).error(std::move(message)));
   }
 
   const Lines& lines_;
@@ -214,7 +214,7 @@ YamlPools read_yaml_pools(std::string_view text) {
     std::istringstream stream(copy);
     if (const auto second = DocumentStarts().second(stream)) {
       return only_error(
-          lines.place(second->line, second->column).error("unexpected text after the pools"));
+          lines.location(second->line, second->column).error("unexpected text after the pools"));
     }
     const YAML::Node root = YAML::Load(copy);
     if (root.IsNull()) return only_error({1, 1, "there are no pools"});
@@ -222,7 +222,7 @@ YamlPools read_yaml_pools(std::string_view text) {
     reader.read_root(root);
     return reader.take();
   } catch (const YAML::Exception& exception) {
-    const YamlText at = lines.place(exception.mark.line, exception.mark.column);
+    const YamlText at = lines.location(exception.mark.line, exception.mark.column);
     return only_error(at.error("syntax: " + exception.msg));
   }
 }

@@ -20,14 +20,14 @@ std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return {};
   const cluster::PoolView view = cluster::view_of(map, pool->second);
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
   for (const cluster::BackendView& one : view.members) members.push_back(one.member);
   const auto placement = ring::Placement::build(view.rules, members);
   if (placement.empty()) return {};
   const bool has_shards = !pool->second.shards.empty();
   std::vector<std::string> owners;
   for (size_t i = 0; i < kComparedKeys; ++i) {
-    const auto member = placement.explain(fmt::format("key:{}", i)).member;
+    const auto member = placement.explain(fmt::format("key:{}", i)).node;
     if (!member) return {};
     const cluster::BackendView& owner = view.members[*member];
     owners.push_back(has_shards ? owner.member.name : map.backends.at(owner.server).rules.name);
@@ -127,16 +127,17 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
   return text;
 }
 
-std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                                          cluster::Consistency next) {
+std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
+                                              const cluster::Pool& pool,
+                                              cluster::Consistency next) {
   if (next == pool.rules.consistency) return {};
-  if (!has_followers(next)) {
+  if (!has_shard_replicas(next)) {
     return {"the primaries keep their data and go on; no server follows, and no shard fails over"};
   }
   std::vector<std::string> lines = {
       next == cluster::Consistency::kAll
-          ? "replies wait until the followers have the write; no key moves"
-          : "replies do not wait for followers, so a failover may lose the last writes; no key "
+          ? "replies wait until the replicas have the write; no key moves"
+          : "replies do not wait for replicas, so a failover may lose the last writes; no key "
             "moves"};
   if (pool.rules.protocol == cluster::Protocol::kMemcached) {
     lines = {"the primaries keep their items; every other server of a shard is emptied"};
@@ -150,7 +151,7 @@ std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const 
       std::ranges::count_if(servers, [](const auto& one) { return one.second == 1; });
   if (alone > 0) {
     lines.push_back(fmt::format(
-        "{} of {} shards have one server, and so one copy: add followers with quorate backend add "
+        "{} of {} shards have one server, and so one copy: add replicas with quorate backend add "
         "ADDRESS --shard PRIMARY",
         alone, servers.size()));
   }
@@ -169,7 +170,7 @@ std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,
       lines.push_back(
           fmt::format("backend {} is at {} from now on", is.rules.name, is.rules.address));
     }
-    if (was.adopted == is.adopted || !was.obstacle.foreign.origin) continue;
+    if (was.adopted == is.adopted || !was.join_refusal.foreign.origin) continue;
     lines.push_back(fmt::format("{} serves the data of {}", is.rules.address,
                                 to_string(is.adopted, after.cluster)));
     is_of_other_cluster = is_of_other_cluster || is.adopted.cluster != after.cluster;

@@ -16,7 +16,7 @@ std::optional<std::string> describe_moved_keys(const cluster::ClusterMap& before
                                                const cluster::ClusterMap& after,
                                                cluster::PoolSerial pool);
 
-/// Returns "copies 25.0 % of the data …" for a replicated pool of `before`, or nullopt if every
+/// Returns "copies 25.0 % of the data …" for a quorum pool of `before`, or nullopt if every
 /// slot keeps its backends.
 std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
                                            const cluster::ClusterMap& after,
@@ -27,8 +27,8 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
                                   const cluster::PoolRules& after);
 
 /// Returns what changes for the clients of `pool` when its consistency becomes `next`.
-std::vector<std::string> describe_promise(const cluster::ClusterMap& map, const cluster::Pool& pool,
-                                          cluster::Consistency next);
+std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
+                                              const cluster::Pool& pool, cluster::Consistency next);
 
 /// Returns what AdoptServers changes in the pool.
 std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,

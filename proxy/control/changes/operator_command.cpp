@@ -96,13 +96,13 @@ class Planner {
 
   std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
     const cluster::PoolRules& rules = map_.pools.at(backend.pool).rules;
-    if (!rules.versioned() && rules.on_eject == cluster::OnEject::kKeep) {
+    if (!rules.is_quorum() && rules.on_eject == cluster::OnEject::kKeep) {
       command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
     }
     return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
   }
 
-  /// Removes a backend from a replicated pool, after its slots have moved to other backends.
+  /// Removes a backend from a quorum pool, after its slots have moved to other backends.
   std::string drain_and_remove(const cluster::Backend& backend, bool force) {
     remove_afterwards(command_, map_, backend);
     if (backend.state != cluster::BackendState::kDraining) {
@@ -139,7 +139,7 @@ class Planner {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     const auto parsed = config::parse_address(request_.address);
     if (!parsed.ok()) return parsed.error();
-    if (!pool.rules.versioned()) return change_address(old, parsed.value());
+    if (!pool.rules.is_quorum()) return change_address(old, parsed.value());
     cluster::BackendRules rules = old.rules;
     rules.address = parsed.value().text();
     rules.name = request_.new_name.empty() ? config::default_backend_name(
@@ -248,12 +248,12 @@ class Planner {
     if (!named.ok()) return named.error();
     const cluster::PoolSerial pool = named.value()->serial;
     const cluster::PoolRules& rules = named.value()->rules;
-    if (has_followers(rules.consistency)) {
+    if (has_shard_replicas(rules.consistency)) {
       return "pool " + rules.name +
              " has no quorum to recover: start a dead primary again, or give it up with quorate "
              "backend remove --force";
     }
-    if (!rules.versioned()) return "pool " + rules.name + " has no replicas";
+    if (!rules.is_quorum()) return "pool " + rules.name + " has no replicas";
     cluster::ThawSlots thaw{.pool = pool, .returned = {}};
     for (const cluster::ThawSlots::Returned& one : returned_) {
       if (map_.backends.at(one.backend).pool == pool) thaw.returned.push_back(one);
@@ -270,11 +270,11 @@ class Planner {
                                       "proxy that is cut off may keep using it");
       const cluster::Change dismissal =
           cluster::DismissBackend{gone.value()->serial, gone.value()->incarnation, true};
-      if (cluster::objection_to(after, dismissal)) continue;  // the backend held no replicas
+      if (cluster::refusal_for(after, dismissal)) continue;  // the backend held no replicas
       command_.steps.emplace_back(dismissal);
       static_cast<void>(cluster::apply(after, after.index + 1, dismissal));
     }
-    if (const auto refusal = cluster::objection_to(after, thaw)) {
+    if (const auto refusal = cluster::refusal_for(after, thaw)) {
       return refusal->text +
              (request_.without.empty() ? "; name backends that are gone for good (--without)" : "");
     }
@@ -293,7 +293,7 @@ class Planner {
     return {};
   }
 
-  /// Changes the pool's promise, and its rules for health checks and ejection.
+  /// Changes the pool's consistency, and its rules for health checks and ejection.
   std::string set_rules() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
@@ -308,7 +308,7 @@ class Planner {
     set("readmit_after", rules.detection.readmit_count);
     set("min_up", rules.min_up);
     if (const std::string& word = request_.on_eject; !word.empty()) {
-      if (rules.versioned()) {
+      if (rules.is_quorum()) {
         return "pool " + rules.name +
                " keeps replicas: an ejected backend's keys stay where they are";
       }
@@ -332,7 +332,7 @@ class Planner {
     }
     // A repeated command waits again, if the first one has given up.
     command_.pool = rules.name;
-    if (!request_.consistency.empty() && has_followers(rules.consistency) &&
+    if (!request_.consistency.empty() && has_shard_replicas(rules.consistency) &&
         rules.consistency >= pool.value()->rules.consistency) {
       command_.awaits.fenced_pool = rules.name;
     }
@@ -352,14 +352,14 @@ class Planner {
       const auto known = {kNone, kAsync, kAll};
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
-      if (wanted == known.end() || rules.versioned()) {
+      if (wanted == known.end() || rules.is_quorum()) {
         return R"(a pool changes only between "none", "async" and "all": a quorum needs a new pool)";
       }
       rules.consistency = *wanted;
     }
     rules.bounded_loss =
         request_.bounded_loss.value_or(rules.bounded_loss && rules.consistency == kAsync);
-    command_.consequences = describe_promise(map_, pool, rules.consistency);
+    command_.consequences = describe_consistency(map_, pool, rules.consistency);
     return {};
   }
 
@@ -379,11 +379,11 @@ class Planner {
     rules.weight = request_.number_or("weight", rules.weight);
     rules.spare = request_.spare;
     command_.consequences.emplace_back(
-        pool.value()->rules.versioned()
+        pool.value()->rules.is_quorum()
             ? "the server must be empty; the backend is ready when its slots have moved to it"
             : "the backend joins the ring when it passes its health checks");
     std::string problem = add_step(cluster::AddBackend{pool.value()->serial, rules});
-    if (!problem.empty() || !command_.dry_run || pool.value()->rules.versioned()) return problem;
+    if (!problem.empty() || !command_.dry_run || pool.value()->rules.is_quorum()) return problem;
     // Keys move only when the new backend has joined the ring.
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
     if (line) command_.consequences.push_back(*line);
@@ -391,7 +391,7 @@ class Planner {
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {
-    if (verb == "raise-rules") return raise_rules();
+    if (verb == "raise-version") return raise_version();
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
       if (!address.ok()) return address.error();
@@ -420,16 +420,16 @@ class Planner {
     return unknown;
   }
 
-  std::string raise_rules() {
-    if (map_.rules == cluster::kNewestRules) {
-      command_.text = fmt::format("the cluster already uses rules {}", map_.rules);
+  std::string raise_version() {
+    if (map_.cluster_version == cluster::kNewestClusterVersion) {
+      command_.text = fmt::format("the cluster already uses version {}", map_.cluster_version);
       return {};
     }
     command_.consequences.emplace_back("no proxy can return to a release with older rules");
     command_.consequences.emplace_back(
         "observers with older rules are cut off until they are upgraded: they keep their last map, "
-        "and cannot write to replicated pools");
-    return add_step(cluster::RaiseRules{cluster::kNewestRules});
+        "and cannot write to quorum pools");
+    return add_step(cluster::RaiseVersion{cluster::kNewestClusterVersion});
   }
 
   void remove_member(const cluster::Member& member, const std::string& who) {

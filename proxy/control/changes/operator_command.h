@@ -21,18 +21,18 @@ struct OperatorCommand {
   std::vector<std::string> consequences;  ///< lines that the operator sees before confirming
   bool dry_run = false;
   std::vector<group::Request> steps;  ///< each step starts when the step before is done
-  std::string moves_slots_of;         ///< the replicated pool whose slots will move, or empty
+  std::string moves_slots_of;         ///< the quorum pool whose slots will move, or empty
   /// What the operator waits for in a shard after the last step. Servers are named by address.
   struct Awaits {
-    std::vector<std::string> counting;  ///< servers that are to lead or to count
-    std::string not_leading;            ///< a primary that is to hand over the lead, or empty
+    std::vector<std::string> in_sync;  ///< servers that are to lead or to count
+    std::string demoted;               ///< a primary that is to hand over the lead, or empty
     /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
     /// to be fenced at the servers of this pool.
     std::string fenced_pool;
 
-    bool any() const { return !counting.empty() || !not_leading.empty() || !fenced_pool.empty(); }
+    bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty(); }
   } awaits;
-  /// True if keys of a pool with followers get other owners, where they are not found. The request
+  /// True if keys of a pool with replicas get other owners, where they are not found. The request
   /// must then say "moves_keys_away".
   bool hides_keys = false;
   std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty

@@ -71,7 +71,7 @@ cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::Clu
 
 std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
                      const cluster::Change& change) {
-  if (const auto refusal = cluster::objection_to(map, change)) {
+  if (const auto refusal = cluster::refusal_for(map, change)) {
     const bool can_force = refusal->kind == cluster::RefusalKind::kFloor &&
                            !std::holds_alternative<cluster::DefinePool>(change);
     return can_force ? "refused: " + refusal->text + "; --force does it anyway" : refusal->text;
@@ -81,7 +81,7 @@ std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
   cluster::ClusterMap after = map;
   if (!cluster::apply(after, after.index + 1, change)) return {};
   for (const auto& [serial, pool] : map.pools) {
-    if (!pool.rules.versioned()) {
+    if (!pool.rules.is_quorum()) {
       const auto line = command.dry_run ? describe_moved_keys(map, after, serial) : std::nullopt;
       if (line) command.consequences.push_back(*line);
     } else if (const auto line = describe_copies(map, after, pool)) {

@@ -55,7 +55,7 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.moves_keys_away = flag("moves_keys_away");
   if (!body["bounded_loss"].is_null()) request.bounded_loss = flag("bounded_loss");
   request.without = strings_of(body["without"]);
-  request.followers = strings_of(body["followers"]);
+  request.shard_replicas = strings_of(body["shard_replicas"]);
   for (const auto& [key, value] : body.items()) {
     if (value.is_number_unsigned() && value.get<uint64_t>() <= UINT32_MAX) {
       request.numbers[key] = value.get<uint32_t>();
@@ -70,7 +70,7 @@ bool needs_cluster(const std::string& json) {
   const auto request = parse_operator_request(json);
   return request &&
          (request->action.starts_with("member ") || request->action.starts_with("pool ") ||
-          !request->shard.empty() || !request->followers.empty());
+          !request->shard.empty() || !request->shard_replicas.empty());
 }
 
 }  // namespace quorate::control

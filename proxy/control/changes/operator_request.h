@@ -26,7 +26,7 @@ struct OperatorRequest {
   std::string consistency;
   std::string prefix;
   std::string to_pool;                      ///< the pool that a new rule names
-  std::vector<std::string> followers;       ///< addresses of further new servers of the same shard
+  std::vector<std::string> shard_replicas;  ///< addresses of further new servers of the same shard
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
   std::optional<std::string> error;         ///< describes a field with an invalid value

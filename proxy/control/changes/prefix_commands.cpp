@@ -80,13 +80,13 @@ OrMessage<OperatorCommand> plan_rule_addition(const OperatorRequest& request,
                                               const cluster::ClusterMap& map) {
   const auto pool = pool_named(map, request.pool);
   if (!pool.ok()) return base::Failure{pool.error()};
-  const bool has_promise = request.consistency == "async" || request.consistency == "all";
-  if (request.to_pool.empty() ? !has_promise : !request.consistency.empty()) {
+  const bool has_consistency = request.consistency == "async" || request.consistency == "all";
+  if (request.to_pool.empty() ? !has_consistency : !request.consistency.empty()) {
     return base::Failure{
         std::string("a rule needs either --consistency (async, all) or --to-pool")};
   }
   PrefixRule rule{.prefix = request.prefix, .pool = request.to_pool};
-  if (has_promise) {
+  if (has_consistency) {
     rule.consistency =
         request.consistency == "all" ? cluster::Consistency::kAll : cluster::Consistency::kAsync;
   } else if (auto problem = holder_problem(request, map, pool.value()->rules); !problem.empty()) {

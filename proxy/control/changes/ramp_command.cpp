@@ -32,9 +32,9 @@ void make_weights_coarse(cluster::DefinePool& pool) {
   for (cluster::BackendRules& backend : pool.backends) backend.weight /= kRampSteps;
 }
 
-std::string objection_to_ramp(const cluster::Pool& pool, uint32_t weight, uint32_t step) {
+std::string refusal_for_ramp(const cluster::Pool& pool, uint32_t weight, uint32_t step) {
   const ring::PlacementRules& placement = pool.rules.placement;
-  if (pool.rules.versioned() || !pool.shards.empty()) {
+  if (pool.rules.is_quorum() || !pool.shards.empty()) {
     return "--over is for pools without copies; a quorum pool moves the data with its keys anyway";
   }
   if (placement.distribution != ring::Distribution::kRing ||
@@ -58,7 +58,7 @@ OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
   if (!address.ok()) return base::Failure{address.error()};
   const uint32_t weight = request.number_or("weight", 1);
   const uint32_t step = request.number_or("step", 0);
-  if (std::string why = objection_to_ramp(pool, weight, step); !why.empty()) {
+  if (std::string why = refusal_for_ramp(pool, weight, step); !why.empty()) {
     return base::Failure{std::move(why)};
   }
   const std::string where = address.value().text();

@@ -65,19 +65,19 @@ class ShardPlanner {
 
   /// Adds a step, after checking it against the map that the earlier steps leave.
   std::string then_do(const cluster::Change& change) {
-    if (const auto refusal = cluster::objection_to(after_, change)) return refusal->text;
+    if (const auto refusal = cluster::refusal_for(after_, change)) return refusal->text;
     command_.steps.emplace_back(change);
     static_cast<void>(cluster::apply(after_, after_.index + 1, change));
     return {};
   }
 
   void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
-  bool follows() const { return has_followers(pool_.rules.consistency); }
+  bool follows() const { return has_shard_replicas(pool_.rules.consistency); }
   std::string name_of(const Backend& server) const {
     return pool_.rules.name + "/" + server.rules.name;
   }
 
-  std::string how_to_get_followers() const {
+  std::string how_to_get_replicas() const {
     return "quorate pool set -p " + pool_.rules.name + " --consistency async";
   }
   std::string how_it_joins() const {
@@ -97,13 +97,13 @@ class ShardPlanner {
   }
 
   void note_copies_without(const Shard& shard, const Backend& server) {
-    const auto counts = [&](const cluster::Follower& follower) {
-      return follower.stage == cluster::FollowerStage::kCounts;
+    const auto counts = [&](const cluster::ShardReplica& replica) {
+      return replica.stage == cluster::ReplicaStage::kInSync;
     };
-    const cluster::Follower* follower = shard.find_follower(server.serial);
+    const cluster::ShardReplica* replica = shard.find_replica(server.serial);
     const bool is_copy =
-        server.serial == shard.primary.backend || (follower != nullptr && counts(*follower));
-    if (is_copy && std::ranges::count_if(shard.followers, counts) == 1) {
+        server.serial == shard.primary.backend || (replica != nullptr && counts(*replica));
+    if (is_copy && std::ranges::count_if(shard.replicas, counts) == 1) {
       tell("shard " + cluster::shown_shard_name(shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
@@ -134,7 +134,8 @@ class ShardPlanner {
   /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
   std::string add_listed(std::string& shard, uint32_t weight) {
     std::vector<std::string> addresses = {request_.address};
-    addresses.insert(addresses.end(), request_.followers.begin(), request_.followers.end());
+    addresses.insert(addresses.end(), request_.shard_replicas.begin(),
+                     request_.shard_replicas.end());
     const bool names_one = !request_.zone.empty() || !request_.replicate_from.empty() ||
                            (!shard.empty() && !request_.name.empty());
     if (names_one && addresses.size() > 1) {
@@ -149,7 +150,7 @@ class ShardPlanner {
                                   .replicate_from = request_.replicate_from};
       if (std::string problem = add_server(address, rules); !problem.empty()) return problem;
       if (shard.empty()) shard = rules.name;
-      if (follows()) command_.awaits.counting.push_back(rules.address);
+      if (follows()) command_.awaits.in_sync.push_back(rules.address);
     }
     return {};
   }
@@ -167,9 +168,9 @@ class ShardPlanner {
     command_.text =
         fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.rules.name);
     tell("the shard joins the ring when " + request_.address + " passes its health checks");
-    if (request_.followers.empty() && follows()) {
+    if (request_.shard_replicas.empty() && follows()) {
       tell(
-          "the shard has one server, and so one copy of its keys. To add a follower to an "
+          "the shard has one server, and so one copy of its keys. To add a replica to an "
           "existing shard instead, give --shard");
     }
     note_moved_keys();
@@ -189,9 +190,9 @@ class ShardPlanner {
     if (std::string problem = add_listed(name, known.rules.weight); !problem.empty())
       return problem;
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
-                                request_.followers.empty() ? "" : " and the others",
+                                request_.shard_replicas.empty() ? "" : " and the others",
                                 cluster::shown_shard_name(name), pool_.rules.name);
-    tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_followers());
+    tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
     return {};
   }
 
@@ -204,21 +205,22 @@ class ShardPlanner {
     const bool is_ejected = primary.state == BackendState::kEjected;
     const bool has_restarted = !primary.run_id.starts_with(shard.primary.run_id);
     if (replica.serial == primary.serial || !(is_ejected || has_restarted)) return false;
-    if (primary.obstacle.text.find(" " + replica.rules.address + " ") != std::string::npos)
+    if (primary.join_refusal.text.find(" " + replica.rules.address + " ") != std::string::npos)
       return true;
-    const cluster::Follower* role = shard.find_follower(replica.serial);
-    return role != nullptr && role->stage == cluster::FollowerStage::kCounts &&
-           (!replica.obstacle.text.empty() || (is_ejected && !primary.obstacle.text.empty()));
+    const cluster::ShardReplica* role = shard.find_replica(replica.serial);
+    return role != nullptr && role->stage == cluster::ReplicaStage::kInSync &&
+           (!replica.join_refusal.text.empty() ||
+            (is_ejected && !primary.join_refusal.text.empty()));
   }
 
   /// A dead replica may still be in service in the map, because min_up forbids its ejection.
   bool can_fail_over(const Shard& shard) const {
     const bool is_down = map_.backends.at(shard.primary.backend).state == BackendState::kEjected;
     Shard able = shard;
-    std::erase_if(able.followers, [&](const cluster::Follower& one) {
+    std::erase_if(able.replicas, [&](const cluster::ShardReplica& one) {
       return is_down && waits_for(shard, map_.backends.at(one.server.backend));
     });
-    return cluster::has_successor(map_, able);
+    return cluster::has_failover_target(map_, able);
   }
 
   std::string eject(const Shard& shard, const Backend& server) {
@@ -227,12 +229,12 @@ class ShardPlanner {
         add_step(command_, map_, cluster::EjectBackend{server.serial, cause, false, {}});
     note_copies_without(shard, server);
     if (server.serial != shard.primary.backend) return problem;
-    if (cluster::has_successor(map_, shard)) {
+    if (cluster::has_failover_target(map_, shard)) {
       tell(
-          "a follower takes the lead as after a failure: writes in flight may be lost or end "
+          "a replica takes the lead as after a failure: writes in flight may be lost or end "
           "-INDETERMINATE. `backend drain` moves the lead without errors");
     } else if (pool_.rules.on_eject == cluster::OnEject::kKeep) {
-      tell("its keys get errors until it is back: no follower can take the lead");
+      tell("its keys get errors until it is back: no replica can be promoted");
     }
     return problem;
   }
@@ -241,9 +243,9 @@ class ShardPlanner {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a follower takes the lead of shard " + cluster::shown_shard_name(shard.name) +
+      tell("a replica takes the lead of shard " + cluster::shown_shard_name(shard.name) +
            "; clients see no error");
-      command_.awaits.not_leading = server.rules.address;
+      command_.awaits.demoted = server.rules.address;
       if (server.state == BackendState::kDraining) return {};
     }
     return then_do(cluster::DrainBackend{server.serial, request_.force});
@@ -263,37 +265,38 @@ class ShardPlanner {
     }
     if (!can_fail_over(shard)) return give_up(shard, server);
     remove_afterwards(command_, map_, server);
-    command_.awaits.not_leading = server.rules.address;
+    command_.awaits.demoted = server.rules.address;
     std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
-    command_.text = "remove " + name_of(server) + " when a follower has taken the lead";
+    command_.text = "remove " + name_of(server) + " when a replica has been promoted";
     return problem;
   }
 
-  /// Removes a primary that no follower can replace. Another server leads with whatever it has.
+  /// Removes a primary that no replica can replace. Another server leads with whatever it has.
   std::string give_up(const Shard& shard, const Backend& primary) {
     const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
-    const auto heir = std::ranges::find_if(servers, [&](const Backend* one) {
-      const cluster::Follower* replica = shard.find_follower(one->serial);
-      return one->serial != primary.serial && !one->obstacle.foreign.origin &&
+    const auto failover_target = std::ranges::find_if(servers, [&](const Backend* one) {
+      const cluster::ShardReplica* replica = shard.find_replica(one->serial);
+      return one->serial != primary.serial && !one->join_refusal.foreign.origin &&
              !waits_for(shard, *one) && (replica == nullptr || replica->is_promotable) &&
              (one->state == BackendState::kUp || one->state == BackendState::kJoining);
     });
-    if (!request_.force || heir == servers.end()) {
-      return name_of(primary) + " leads its shard, and no follower counts. " +
-             (heir == servers.end()
+    if (!request_.force || failover_target == servers.end()) {
+      return name_of(primary) + " leads its shard, and no replica is in sync. " +
+             (failover_target == servers.end()
                   ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
-                  : "Wait for a follower, or give up the shard's data with --force") +
+                  : "Wait for a replica, or give up the shard's data with --force") +
              "; --whole-shard removes the shard";
     }
-    command_.text = "give up " + name_of(primary) + ", and let " + (*heir)->rules.name + " lead";
+    command_.text =
+        "give up " + name_of(primary) + ", and let " + (*failover_target)->rules.name + " lead";
     tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
-         " are lost, except for those that " + (*heir)->rules.name +
+         " are lost, except for those that " + (*failover_target)->rules.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
     Shard next = shard;
-    next.primary = {.backend = (*heir)->serial};
-    next.followers.clear();
-    next.heir = {};
+    next.primary = {.backend = (*failover_target)->serial};
+    next.replicas.clear();
+    next.failover_target = {};
     if (next.is_open()) next.since = ++next.view;
     std::string problem = then_do(cluster::SetShard{pool_.serial, next});
     if (problem.empty() && primary.state == BackendState::kUp) {
@@ -305,8 +308,8 @@ class ShardPlanner {
   /// The new server follows first, so that the shard never has fewer copies than before.
   std::string replace(const Shard& shard, const Backend& old) {
     if (!follows() && old.serial == shard.primary.backend && !request_.force) {
-      return "the data of " + name_of(old) + " moves only with followers: run " +
-             how_to_get_followers() + " first, or give up the data with --force";
+      return "the data of " + name_of(old) + " moves only with replicas: run " +
+             how_to_get_replicas() + " first, or give up the data with --force";
     }
     const bool is_only_copy = old.serial == shard.primary.backend && !can_fail_over(shard);
     // An earlier attempt without --force has added the new server, and has waited in vain.
@@ -327,7 +330,7 @@ class ShardPlanner {
              ": start it again, or give up its data with --force";
     }
     if (follows()) tell(how_it_joins());
-    if (follows()) command_.awaits.counting.push_back(rules.address);
+    if (follows()) command_.awaits.in_sync.push_back(rules.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
         return name_of(old) + " may have the only copy of shard " +
@@ -410,8 +413,8 @@ std::optional<OrMessage<OperatorCommand>> plan_shard_command(const std::string& 
                                                              const cluster::ClusterMap& map) {
   if (verb == "add") {
     const auto pool = pool_of_new_server(request, map);
-    const bool asks =
-        !request.shard.empty() || !request.followers.empty() || !request.replicate_from.empty();
+    const bool asks = !request.shard.empty() || !request.shard_replicas.empty() ||
+                      !request.replicate_from.empty();
     if (!pool.ok() || (pool.value()->shards.empty() && !asks)) return std::nullopt;
     return ShardPlanner(request, map, *pool.value()).add();
   }

@@ -32,11 +32,11 @@ DiscoveryAnswer failed(std::string problem) {
 /// Returns `answer`, or a failure if it names more servers than any real installation has. Each
 /// server costs connections, probes and memory in every worker.
 DiscoveryAnswer bounded(DiscoveryAnswer answer) {
-  constexpr size_t kMostServers = 2048;
+  constexpr size_t kMaxServers = 2048;
   size_t servers = 0;
   for (const FoundPrimary& primary : answer.found.primaries) servers += 1 + primary.replicas.size();
-  if (servers <= kMostServers) return answer;
-  return failed("the reply has more than " + std::to_string(kMostServers) + " servers");
+  if (servers <= kMaxServers) return answer;
+  return failed("the reply has more than " + std::to_string(kMaxServers) + " servers");
 }
 
 std::string error_text(std::string_view reply) {
@@ -242,15 +242,15 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
 }
 
 std::vector<ServerAddress> Discovery::begin_round(base::Instant now) {
-  std::vector<ServerAddress> whom = rules_.seeds;
-  if (rules_.asks_found && found_) {
+  std::vector<ServerAddress> whom = options_.seeds;
+  if (options_.asks_found && found_) {
     for (const FoundPrimary& primary : found_->primaries) {
       whom.push_back(primary.address);
       whom.insert(whom.end(), primary.replicas.begin(), primary.replicas.end());
     }
   }
   began_ = now;
-  next_round_ = now + rules_.interval;
+  next_round_ = now + options_.interval;
   std::vector<ServerAddress> asked;
   for (ServerAddress& one : whom) {
     if (asked_.size() >= limits::kAskedServers) break;
@@ -275,7 +275,7 @@ bool Discovery::adopt(const DiscoveryAnswer& answer) {
   return true;
 }
 
-bool Discovery::is_stranger(const DiscoveryAnswer& answer) const {
+bool Discovery::is_of_other_cluster(const DiscoveryAnswer& answer) const {
   return !ids_.empty() && !answer.ids.empty() &&
          std::ranges::none_of(answer.ids, [this](const auto& id) { return ids_.contains(id); });
 }
@@ -284,7 +284,7 @@ bool Discovery::on_answer(const ServerAddress& asked, DiscoveryAnswer answer) {
   const auto found = asked_.find(asked);
   if (found == asked_.end() || found->second) return false;
   // An answer that is newer than the known state is adopted before the round ends.
-  const bool news = answer.problem.empty() && answer.certain && !is_stranger(answer) &&
+  const bool news = answer.problem.empty() && answer.certain && !is_of_other_cluster(answer) &&
                     (answer.epoch > epoch_ || !certain_ || !found_);
   const bool changed = news && adopt(answer);
   found->second = std::move(answer);
@@ -295,7 +295,7 @@ bool Discovery::on_answer(const ServerAddress& asked, DiscoveryAnswer answer) {
 
 bool Discovery::end_round() {
   const bool any_known = std::ranges::any_of(asked_, [this](const auto& one) {
-    return one.second->problem.empty() && !is_stranger(*one.second);
+    return one.second->problem.empty() && !is_of_other_cluster(*one.second);
   });
   const DiscoveryAnswer* best = nullptr;
   size_t best_votes = 0;
@@ -305,7 +305,7 @@ bool Discovery::end_round() {
       if (problem.empty()) problem = address.text() + ": " + answer->problem;
       continue;
     }
-    if (any_known && is_stranger(*answer)) continue;
+    if (any_known && is_of_other_cluster(*answer)) continue;
     size_t votes = 0;
     for (const auto& [other, theirs] : asked_) {
       votes += theirs->problem.empty() && theirs->found == answer->found ? 1 : 0;

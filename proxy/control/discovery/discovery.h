@@ -75,13 +75,13 @@ DiscoveryAnswer read_sentinel(std::string_view where, std::string_view primary,
 
 class Discovery {
  public:
-  struct Rules {
+  struct Options {
     std::vector<ServerAddress> seeds;
     bool asks_found = false;  ///< true if discovered servers are queried besides the seeds
     base::Duration interval{};
   };
-  explicit Discovery(Rules rules) : rules_(std::move(rules)) {}
-  void set_interval(base::Duration interval) { rules_.interval = interval; }
+  explicit Discovery(Options options) : options_(std::move(options)) {}
+  void set_interval(base::Duration interval) { options_.interval = interval; }
 
   /// Returns when begin_round() is due, or kNever during a round.
   base::Instant next_round() const { return asked_.empty() ? next_round_ : base::kNever; }
@@ -98,10 +98,10 @@ class Discovery {
 
  private:
   bool adopt(const DiscoveryAnswer& answer);
-  bool is_stranger(const DiscoveryAnswer& answer) const;
+  bool is_of_other_cluster(const DiscoveryAnswer& answer) const;
   bool end_round();
 
-  Rules rules_;
+  Options options_;
   std::optional<FoundServers> found_;
   uint64_t epoch_ = 0;
   bool certain_ = false;

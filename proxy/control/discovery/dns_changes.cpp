@@ -138,16 +138,16 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
   if (agreed == nullptr) {
     auto definition = resolved_pool(pool, cluster, names, map);
     if (definition && map.cluster) changes.emplace_back(std::move(*definition));
-  } else if (agreed->rules.versioned() || !agreed->shards.empty()) {
+  } else if (agreed->rules.is_quorum() || !agreed->shards.empty()) {
     step.problem = "the cluster keeps copies in this pool, so resolve = \"all\" has no effect";
   } else {
     changes = due_dns_changes(pool, names, map, agreed->serial, step.problem);
   }
   // Trying a change copies the pool, so a step tries only a few.
-  constexpr size_t kMostTries = 8;
-  if (changes.size() > kMostTries) changes.resize(kMostTries);
+  constexpr size_t kMaxTries = 8;
+  if (changes.size() > kMaxTries) changes.resize(kMaxTries);
   for (cluster::Change& change : changes) {
-    const auto refusal = cluster::objection_to(map, change);
+    const auto refusal = cluster::refusal_for(map, change);
     if (!refusal) {
       step.change = std::move(change);
       break;
@@ -157,8 +157,8 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
   return step;
 }
 
-std::string dns_objection(const config::Settings& settings, const NameHistories& names,
-                          const cluster::ClusterMap& map, const cluster::Change& change) {
+std::string dns_refusal(const config::Settings& settings, const NameHistories& names,
+                        const cluster::ClusterMap& map, const cluster::Change& change) {
   const auto refused = [](const std::string& pool, const char* what) {
     return "pool " + pool + " takes its backends from DNS (resolve = \"all\"), so " + what;
   };

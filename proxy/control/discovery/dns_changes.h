@@ -31,7 +31,7 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
                       const NameHistories& names, const cluster::ClusterMap& map);
 
 /// Returns why an operator may not make this change to a pool that follows DNS, or "".
-std::string dns_objection(const config::Settings& settings, const NameHistories& names,
-                          const cluster::ClusterMap& map, const cluster::Change& change);
+std::string dns_refusal(const config::Settings& settings, const NameHistories& names,
+                        const cluster::ClusterMap& map, const cluster::Change& change);
 
 }  // namespace quorate::control

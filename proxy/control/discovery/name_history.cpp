@@ -9,8 +9,8 @@ void NameHistory::on_lookup(const Lookup& lookup) {
     problem_ = "does not resolve: " + lookup.error();
   } else if (lookup.value().empty()) {
     problem_ = "has no address";
-  } else if (lookup.value().size() > kMostAddresses) {
-    problem_ = "has more than " + std::to_string(kMostAddresses) + " addresses";
+  } else if (lookup.value().size() > kMaxAddresses) {
+    problem_ = "has more than " + std::to_string(kMaxAddresses) + " addresses";
   } else {
     problem_.clear();
     answers_.emplace_back(lookup.value().begin(), lookup.value().end());

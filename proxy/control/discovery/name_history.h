@@ -22,7 +22,7 @@ using Lookup = base::Result<std::vector<std::string>, std::string>;
 class NameHistory {
  public:
   static constexpr size_t kAnswersToLeave = 3;
-  static constexpr size_t kMostAddresses = 256;
+  static constexpr size_t kMaxAddresses = 256;
 
   void on_lookup(const Lookup& lookup);
 

@@ -1,4 +1,4 @@
-// ActiveFaults: the faults that this proxy imitates now. It reads the leases that are in force.
+// ActiveFaults: the faults that this proxy injects now. It reads the leases that are in force.
 //
 // The proxy counts a fault's length on its own monotonic clock, from when it first hears of the
 // fault. So the fault ends here even if the leader dies and the lease stays in the map.
@@ -43,7 +43,7 @@ struct ProxyName {
 
 class ActiveFaults {
  public:
-  /// `leases` come from the Docket. `cluster_ms` is the cluster's time.
+  /// `leases` come from the DrillState. `cluster_ms` is the cluster's time.
   void on_leases(const std::map<cluster::LeaseId, cluster::Lease>& leases, base::Instant now,
                  int64_t cluster_ms);
   void on_time(base::Instant now);

@@ -1,4 +1,4 @@
-// Fault: a failure that the proxies imitate for a drill. The servers are not touched.
+// Fault: a failure that the proxies inject for a drill. The servers are not touched.
 //
 // A fault travels as the text of a lease in the cluster map (cluster::LeaseKind::kFault). Each
 // proxy reads it there, and counts the fault's time itself.

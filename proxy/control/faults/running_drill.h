@@ -1,7 +1,7 @@
 // What the cluster map says about drills: the drill that runs, and the proxies that a drill can
 // name. Pure.
 //
-// A proxy that is cut off has an old map. drill::DrillWatch knows more than that map.
+// A proxy that is cut off has an old map. drill::DrillAgent knows more than that map.
 #pragma once
 
 #include <cstdint>

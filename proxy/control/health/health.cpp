@@ -13,7 +13,7 @@ constexpr base::Duration kFirstAnswerWait = std::chrono::seconds(1);
 
 }  // namespace
 
-void Health::set_pool(cluster::PoolId pool_id, const HealthRules& rules,
+void Health::set_pool(cluster::PoolId pool_id, const HealthOptions& options,
                       const std::vector<cluster::BackendId>& backends) {
   Pool& pool = pools_[pool_id];
   for (const cluster::BackendId id : pool.backends) {
@@ -21,10 +21,10 @@ void Health::set_pool(cluster::PoolId pool_id, const HealthRules& rules,
     backends_.erase(id);
     ejected_.erase(id);
   }
-  pool.rules = rules;
+  pool.options = options;
   pool.backends = backends;
   for (const cluster::BackendId id : backends) backends_[id].pool = pool_id;
-  if (rules.eject_after == 0) {
+  if (options.eject_after == 0) {
     for (const cluster::BackendId id : backends) {
       if (ejected_.erase(id) > 0) changes_.push_back({id, false, 0});
     }
@@ -64,7 +64,7 @@ bool Health::in_doubt(cluster::BackendId id) const {
 bool Health::steady(cluster::BackendId id) const {
   const auto backend = backends_.find(id);
   if (backend == backends_.end()) return false;
-  return backend->second.answers >= pools_.at(backend->second.pool).rules.readmit_after;
+  return backend->second.answers >= pools_.at(backend->second.pool).options.readmit_after;
 }
 
 void Health::on_probe(cluster::BackendId id, bool answered) {
@@ -79,7 +79,7 @@ void Health::on_probe(cluster::BackendId id, bool answered) {
   }
   backend.failures = 0;
   ++backend.answers;
-  if (backend.answers >= pools_[backend.pool].rules.readmit_after && ejected_.erase(id) > 0) {
+  if (backend.answers >= pools_[backend.pool].options.readmit_after && ejected_.erase(id) > 0) {
     changes_.push_back({id, false, 0});
   }
 }
@@ -92,11 +92,11 @@ void Health::on_undecided(cluster::BackendId id, base::Duration outage) {
 void Health::consider_ejecting(cluster::BackendId id, uint32_t failures) {
   Backend& backend = backends_[id];
   const Pool& pool = pools_[backend.pool];
-  if (pool.rules.eject_after == 0 || failures / multiplier_ < pool.rules.eject_after) return;
+  if (pool.options.eject_after == 0 || failures / multiplier_ < pool.options.eject_after) return;
   if (ejected_.contains(id)) return;
   const auto up = std::ranges::count_if(
       pool.backends, [this](cluster::BackendId other) { return !ejected_.contains(other); });
-  if (static_cast<uint32_t>(up) <= pool.rules.min_up) return;
+  if (static_cast<uint32_t>(up) <= pool.options.min_up) return;
   backend.answers = 0;  // readmission needs a new run of answers
   ejected_.insert(id);
   changes_.push_back({id, true, failures});

@@ -17,7 +17,7 @@
 
 namespace quorate::control {
 
-struct HealthRules {
+struct HealthOptions {
   uint32_t eject_after = 3;  ///< zero disables ejection
   uint32_t readmit_after = 2;
   uint32_t min_up = 1;
@@ -32,8 +32,8 @@ struct HealthChange {
 
 class Health {
  public:
-  /// Sets the pool's rules and backends. Backends that stay keep their state.
-  void set_pool(cluster::PoolId pool, const HealthRules& rules,
+  /// Sets the pool's options and backends. Backends that stay keep their state.
+  void set_pool(cluster::PoolId pool, const HealthOptions& options,
                 const std::vector<cluster::BackendId>& backends);
   void remove_pool(cluster::PoolId pool);
 
@@ -64,7 +64,7 @@ class Health {
     bool probed = false;
   };
   struct Pool {
-    HealthRules rules;
+    HealthOptions options;
     std::vector<cluster::BackendId> backends;
   };
 

@@ -8,17 +8,17 @@
 
 #include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/stop_reasons.h"
-#include "proxy/control/incidents/fleet.h"
+#include "proxy/control/incidents/peer_incidents.h"
+#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/incidents/situation.h"
-#include "proxy/control/incidents/wording.h"
 #include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
 namespace {
 
-constexpr size_t kMostUnreached = 7;
+constexpr size_t kMaxUnreached = 7;
 constexpr size_t kPrefixBytes = 64;
 
 /// Returns nullptr if the pool serves every command.
@@ -77,13 +77,13 @@ void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
 
 void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
                     std::vector<Finding>& findings) {
-  constexpr size_t kMostScripts = 7;
+  constexpr size_t kMaxScripts = 7;
   Incident incident{.kind = IncidentKind::kScriptRefused, .pool = pool.name};
   std::set<std::string_view> names;
   for (const cluster::BusyScripts& record : situation.busy_scripts) {
     if (record.pool != pool.name || !record.refuses()) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
-      if (!names.insert(pattern.name).second || names.size() > kMostScripts) continue;
+      if (!names.insert(pattern.name).second || names.size() > kMaxScripts) continue;
       incident.details.push_back(
           fmt::format("{}  {}  {}", pattern.name, record.backend,
                       pattern.arguments == 0 ? "every call" : "only some arguments"));
@@ -152,69 +152,69 @@ std::optional<Incident> first_stop(const Situation& situation) {
 }
 
 Finding lost_quorum(const Situation& situation) {
-  const ClusterSight& sight = situation.cluster;
-  Incident incident{.kind = IncidentKind::kNoQuorum,
+  const ClusterCondition& condition = situation.cluster;
+  Incident incident{.kind = IncidentKind::kNoLeader,
                     .severity = Severity::kDown,
-                    .what = "has no quorum, or this proxy is cut off",
+                    .what = "has no majority, or this proxy is cut off",
                     .why = "no leader answers, so nothing fails over"};
   size_t voters = 0;
   size_t reached = 0;
   for (const auto& [id, member] : situation.map.members) {
     if (member.role != cluster::MemberRole::kVoter) continue;
     ++voters;
-    reached += sight.unreached.contains(member.name) ? 0 : 1;
+    reached += condition.unreached.contains(member.name) ? 0 : 1;
   }
-  if (sight.problem.empty() && voters != 0 && reached <= voters / 2) {
+  if (condition.problem.empty() && voters != 0 && reached <= voters / 2) {
     incident.why =
         fmt::format("this proxy reaches {} of {} voters, and nothing fails over without a majority",
                     reached, voters);
   }
-  if (!sight.problem.empty()) incident.details.push_back(sight.problem);
-  for (const auto& [name, reason] : sight.unreached) {
-    if (incident.details.size() == kMostUnreached) break;
+  if (!condition.problem.empty()) incident.details.push_back(condition.problem);
+  for (const auto& [name, reason] : condition.unreached) {
+    if (incident.details.size() == kMaxUnreached) break;
     incident.details.push_back(fmt::format("member {}  {}", name, reason));
   }
-  if (sight.in_touch_ms != 0) {
+  if (condition.leader_seen_ms != 0) {
     incident.details.push_back(
         "what this proxy knows about roles, ejections and other proxies is " +
-        length_text(elapsed_ms(sight.in_touch_ms, situation.now_ms)) + " old");
+        length_text(elapsed_ms(condition.leader_seen_ms, situation.now_ms)) + " old");
   }
-  incident.advice = "start the voters again, or mend the network";
+  incident.advice = "start the voters again, or repair the network";
   const auto is_about_certificate = [](const std::string& detail) {
     return detail.find("certificate") != std::string::npos;
   };
   const auto is_running = [&](const auto& unreached) {
     const cluster::Member* member = situation.map.find_member(unreached.first);
-    return member != nullptr && sight.connectivity.find(member->id) != nullptr;
+    return member != nullptr && condition.connectivity.find(member->id) != nullptr;
   };
   if (std::ranges::any_of(incident.details, is_about_certificate)) {
     incident.advice = "correct the certificates or the ca of [cluster] tls, then";
     incident.command = "quorate reload" + situation.admin_option;
-  } else if (sight.problem.ends_with(cluster::kSetBack)) {
+  } else if (condition.problem.ends_with(cluster::kSetBack)) {
     incident.why = fmt::format("the only voter's {}", cluster::kSetBack);
     incident.advice =
         "stop that voter, run `quorate member recover` on its host, and start it again";
   } else if (const auto stop = first_stop(situation)) {
     incident.advice = stop->advice + "; also start any voter that is down";
   } else if (reached > voters / 2 && reached < voters &&
-             std::ranges::all_of(sight.unreached, is_running)) {
+             std::ranges::all_of(condition.unreached, is_running)) {
     incident.why = "this proxy reaches no leader, although the other members run";
     incident.advice =
-        "check the network between this proxy and member " + sight.unreached.begin()->first;
-  } else if (voters != 0 && situation.map.find_member(sight.self) != nullptr) {
+        "check the network between this proxy and member " + condition.unreached.begin()->first;
+  } else if (voters != 0 && situation.map.find_member(condition.self) != nullptr) {
     incident.advice += "; if a majority is lost for good, stop this proxy and see the plan of";
     incident.command = "quorate member recover --config " + situation.config_file;
   }
-  const std::set<std::string>& imitated = situation.imitated.proxies;
-  const auto is_imitated = [&imitated](const auto& one) { return imitated.contains(one.first); };
-  if (imitated.contains(sight.self) ||
-      (!imitated.empty() && std::ranges::all_of(sight.unreached, is_imitated)))
-    incident.drill = situation.imitated.drill;
+  const std::set<std::string>& injected = situation.injected.proxies;
+  const auto is_injected = [&injected](const auto& one) { return injected.contains(one.first); };
+  if (injected.contains(condition.self) ||
+      (!injected.empty() && std::ranges::all_of(condition.unreached, is_injected)))
+    incident.drill = situation.injected.drill;
   return {std::move(incident), Certainty::kPassing};
 }
 
 Finding out_of_touch(const Situation& situation) {
-  const ClusterSight& sight = situation.cluster;
+  const ClusterCondition& condition = situation.cluster;
   const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
     return Finding{{.kind = kind,
                     .severity = Severity::kDown,
@@ -223,29 +223,29 @@ Finding out_of_touch(const Situation& situation) {
                     .advice = std::move(advice)},
                    Certainty::kAgreed};
   };
-  if (!sight.stopped.empty()) {
-    Finding finding =
-        agreed(IncidentKind::kStopped, sight.stopped, "remove the reason, and restart this proxy");
+  if (!condition.stopped.empty()) {
+    Finding finding = agreed(IncidentKind::kStopped, condition.stopped,
+                             "remove the reason, and restart this proxy");
     Incident told{.kind = IncidentKind::kStopped};
-    if (!explain_stop(sight.stopped, sight.self, situation, told)) return finding;
-    if (!sight.in_touch) {
+    if (!explain_stop(condition.stopped, condition.self, situation, told)) return finding;
+    if (!condition.has_leader) {
       told.severity = Severity::kDown;
       told.what = finding.incident.what;
     }
     finding.incident = std::move(told);
     return finding;
   }
-  if (!sight.outdated.empty()) {
-    return agreed(IncidentKind::kOutdated, sight.outdated, "upgrade this proxy");
+  if (!condition.outdated.empty()) {
+    return agreed(IncidentKind::kOutdated, condition.outdated, "upgrade this proxy");
   }
-  if (sight.is_removed) {
+  if (condition.is_removed) {
     return agreed(IncidentKind::kRemoved, "this member was removed", "stop this proxy");
   }
   return lost_quorum(situation);
 }
 
 Finding member_down(const Situation& situation, const cluster::Member& member) {
-  const ClusterSight& sight = situation.cluster;
+  const ClusterCondition& condition = situation.cluster;
   Incident incident{.kind = IncidentKind::kMemberDown,
                     .member = member.name,
                     .what = "is down",
@@ -254,16 +254,17 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                     .command = "quorate member remove " + member.name + situation.admin_option};
   if (explain_stop(cause_told_as_observer(situation, member.name), member.name, situation,
                    incident)) {
-    return {std::move(incident), Certainty::kAgreed, !sight.in_touch};
+    return {std::move(incident), Certainty::kAgreed, !condition.has_leader};
   }
-  if (const auto reason = sight.unreached.find(member.name); reason != sight.unreached.end()) {
+  if (const auto reason = condition.unreached.find(member.name);
+      reason != condition.unreached.end()) {
     if (explain_stop(reason->second, member.name, situation, incident)) {
       return {std::move(incident), Certainty::kAgreed};
     }
     incident.details.push_back(member.address + "  " + reason->second);
   }
-  const cluster::Member* leader = situation.map.find_member(sight.leader);
-  const group::LinkState* state = sight.connectivity.find(member.id);
+  const cluster::Member* leader = situation.map.find_member(condition.leader);
+  const group::LinkState* state = condition.connectivity.find(member.id);
   if (leader != nullptr && state != nullptr && !state->reaches(leader->id)) {
     incident.what = "is cut off from the leader";
     incident.why = "it runs, and reaches other members";
@@ -271,9 +272,9 @@ Finding member_down(const Situation& situation, const cluster::Member& member) {
                                   member.address, leader->address);
     incident.command.clear();
   }
-  if (situation.imitated.proxies.contains(member.name)) incident.drill = situation.imitated.drill;
+  if (situation.injected.proxies.contains(member.name)) incident.drill = situation.injected.drill;
   // Without a leader, the sessions in the map say nothing.
-  return {std::move(incident), Certainty::kPassing, !sight.in_touch};
+  return {std::move(incident), Certainty::kPassing, !condition.has_leader};
 }
 
 void assess_file(const Situation& situation, const cluster::Member& voter,
@@ -312,12 +313,12 @@ Finding stalled_disk() {
 }
 
 std::vector<Finding> assess_cluster(const Situation& situation) {
-  const ClusterSight& sight = situation.cluster;
+  const ClusterCondition& condition = situation.cluster;
   std::vector<Finding> findings;
-  if (sight.is_alone) return findings;
-  if (!sight.in_touch || sight.is_removed || !sight.stopped.empty())
+  if (condition.is_alone) return findings;
+  if (!condition.has_leader || condition.is_removed || !condition.stopped.empty())
     findings.push_back(out_of_touch(situation));
-  if (sight.is_disk_stalled) findings.push_back(stalled_disk());
+  if (condition.is_disk_stalled) findings.push_back(stalled_disk());
   // The leader ends the session of a member that it does not hear.
   std::set<cluster::MemberId> heard;
   for (const auto& [id, session] : situation.map.sessions) heard.insert(session.member);
@@ -331,7 +332,7 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
       finding.incident.advice = "start it";
       finding.incident.command.clear();
       findings.push_back(std::move(finding));
-    } else if (member.name != sight.self && member.name != sight.leader) {
+    } else if (member.name != condition.self && member.name != condition.leader) {
       findings.push_back(member_down(situation, member));
     }
   }
@@ -397,7 +398,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   for (const auto& pool : situation.plan.pools) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);
   }
-  if (!situation.cluster.in_touch) withhold_changes(findings);
+  if (!situation.cluster.has_leader) withhold_changes(findings);
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
   if (situation.is_overloaded) findings.push_back(overload());
@@ -406,7 +407,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   for (Finding& finding : findings) {
     Incident& incident = finding.incident;
     if (incident.drill == 0) continue;
-    incident.why += fmt::format(" (imitated by drill {})", incident.drill);
+    incident.why += fmt::format(" (injected by drill {})", incident.drill);
     incident.advice = "nothing, because the drill ends by itself; to end it now";
     incident.command = "quorate drill stop" + situation.admin_option;
   }

@@ -10,35 +10,35 @@
 
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_change.h"
-#include "proxy/control/incidents/wording.h"
+#include "proxy/control/incidents/phrases.h"
 
 namespace quorate::control {
 
 namespace {
 
-constexpr size_t kMostDetails = 5;
+constexpr size_t kMaxDetails = 5;
 /// With the default health checks, an ejection takes less than a second.
 constexpr uint64_t kEjectionMs = 3000;
 
-bool is_gone(const Cause& cause) { return cause.backend->reach == Reach::kFails; }
+bool is_gone(const Cause& cause) { return cause.backend->reach == Reachability::kFails; }
 
-/// Returns "down 14 s". The book does not know since when a server that is in use has a trouble.
-std::string state_text(const BackendSight& backend, uint64_t now_ms) {
+/// Returns "down 14 s". The tracker does not know since when a server that is in use has a trouble.
+std::string state_text(const BackendCondition& backend, uint64_t now_ms) {
   if (backend.in_use) return "in use";
-  const char* word = backend.reach == Reach::kFails    ? "down"
-                     : backend.reach == Reach::kSilent ? "silent"
-                                                       : "not in use";
-  return fmt::format("{} {}", word, length_text(elapsed_ms(backend.trouble_since_ms(), now_ms)));
+  const char* word = backend.reach == Reachability::kFails    ? "down"
+                     : backend.reach == Reachability::kSilent ? "silent"
+                                                              : "not in use";
+  return fmt::format("{} {}", word, length_text(elapsed_ms(backend.problem_since_ms(), now_ms)));
 }
 
-std::string drill_note(const BackendSight& backend) {
+std::string drill_note(const BackendCondition& backend) {
   return backend.drill != 0 ? fmt::format(" (drill {})", backend.drill) : std::string();
 }
 
 std::vector<std::string> single_details(const Causes& causes, uint64_t now_ms) {
   std::vector<std::string> lines;
   for (const Cause& cause : causes) {
-    const BackendSight& backend = *cause.backend;
+    const BackendCondition& backend = *cause.backend;
     lines.push_back(fmt::format("{}  {}  {}{}", backend.address, state_text(backend, now_ms),
                                 cause.reason, drill_note(backend)));
   }
@@ -58,7 +58,7 @@ std::vector<std::string> grouped_details(const Causes& causes) {
   std::vector<std::string> lines;
   size_t left = causes.size();
   for (const auto& [reason, addresses] : groups) {
-    if (lines.size() == kMostDetails) break;
+    if (lines.size() == kMaxDetails) break;
     lines.push_back(fmt::format("{}  {}", listed(addresses), reason));
     left -= addresses.size();
   }
@@ -67,14 +67,14 @@ std::vector<std::string> grouped_details(const Causes& causes) {
 }
 
 /// Returns nullopt if the backend is not in service, or is not the map's.
-std::optional<std::string> objection_to_ejection(const Situation& situation,
-                                                 const BackendSight& backend) {
+std::optional<std::string> refusal_for_ejection(const Situation& situation,
+                                                const BackendCondition& backend) {
   const auto agreed = situation.map.backends.find(backend.serial);
-  if (agreed == situation.map.backends.end() || backend.reach != Reach::kFails ||
+  if (agreed == situation.map.backends.end() || backend.reach != Reachability::kFails ||
       !is_in_service(situation.map, agreed->second)) {
     return std::nullopt;
   }
-  if (!situation.cluster.in_touch) return "that needs a leader of the cluster";
+  if (!situation.cluster.has_leader) return "that needs a leader of the cluster";
   const cluster::EjectBackend ejection{
       backend.serial, cluster::Cause::kEvidence, false, {cluster::MemberId{1}}};
   const auto refusal = cluster::validate(situation.map, cluster::Change(ejection));
@@ -86,7 +86,7 @@ bool is_about_script(std::string_view failure) {
          (failure.starts_with("BUSY") && failure.find(" KILL") != failure.npos);
 }
 
-void advise_of_script(const BackendSight& backend, Incident& incident) {
+void advise_of_script(const BackendCondition& backend, Incident& incident) {
   if (backend.failure.starts_with("UNKILLABLE")) {
     incident.advice = fmt::format(
         "wait for the script to end, or send SHUTDOWN NOSAVE to {} and start it again, which loses "
@@ -100,7 +100,7 @@ void advise_of_script(const BackendSight& backend, Incident& incident) {
   }
 }
 
-bool lacks_password(const Situation& situation, const BackendSight& backend) {
+bool lacks_password(const Situation& situation, const BackendCondition& backend) {
   return backend.failure.find("NOAUTH") != std::string::npos &&
          std::ranges::any_of(situation.plan.backends, [&](const auto& one) {
            return one != nullptr && one->serial == backend.serial && one->password.empty();
@@ -109,19 +109,19 @@ bool lacks_password(const Situation& situation, const BackendSight& backend) {
 
 /// Returns true if a voter gets answers from the backend, long after it has failed here. Within one
 /// interval and deadline, each voter would have missed a dead server at least once.
-bool answers_a_voter(const Situation& situation, const BackendSight& backend) {
+bool answers_a_voter(const Situation& situation, const BackendCondition& backend) {
   const auto agreed = situation.map.backends.find(backend.serial);
   if (agreed == situation.map.backends.end()) return false;
   const cluster::DetectionRules& rules =
       situation.map.pools.at(agreed->second.pool).rules.detection;
   return !situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {})
               .empty() &&
-         elapsed_ms(backend.unable_since_ms, situation.now_ms) >
+         elapsed_ms(backend.unusable_since_ms, situation.now_ms) >
              uint64_t{rules.interval_ms} + rules.deadline_ms;
 }
 
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
-                       const BackendSight& backend, bool is_one, Incident& incident) {
+                       const BackendCondition& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
   if (is_about_login(failure) && lacks_password(situation, backend)) {
     incident.advice = fmt::format(
@@ -143,7 +143,7 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
   } else if (failure.starts_with("LOADING")) {
     incident.advice = "wait until the server has loaded its data";
   } else if (failure.starts_with("MISCONF")) {
-    incident.advice = "mend the server's disk, so that it can save again";
+    incident.advice = "repair the server's disk, so that it can save again";
   } else if (failure.find("DNS") != std::string::npos ||
              failure.find("does not resolve") != std::string::npos) {
     // A stopped container loses its record, too.
@@ -187,17 +187,17 @@ Finding finding_from(const Situation& situation, const relay::PoolPlan& pool, In
   if (causes.empty()) return finding;
   Incident& incident = finding.incident;
   if (causes.size() == 1) incident.backend = causes.front().backend->address;
-  incident.details = causes.size() <= kMostDetails ? single_details(causes, situation.now_ms)
-                                                   : grouped_details(causes);
+  incident.details = causes.size() <= kMaxDetails ? single_details(causes, situation.now_ms)
+                                                  : grouped_details(causes);
   incident.drill = causes.front().backend->drill;
   bool are_ejected = true;
   for (const Cause& cause : causes) {
-    const BackendSight& backend = *cause.backend;
-    if (backend.is_away)
-      incident.since_ms = std::max(incident.since_ms, backend.trouble_since_ms());
+    const BackendCondition& backend = *cause.backend;
+    if (backend.is_in_outage)
+      incident.since_ms = std::max(incident.since_ms, backend.problem_since_ms());
     if (backend.drill != incident.drill) incident.drill = 0;
-    are_ejected = are_ejected && backend.duty == Duty::kEjected;
-    if (backend.is_away || backend.in_use) finding.certainty = Certainty::kSeen;
+    are_ejected = are_ejected && backend.assignment == Assignment::kEjected;
+    if (backend.is_in_outage || backend.in_use) finding.certainty = Certainty::kSeen;
   }
   if (are_ejected) finding.certainty = Certainty::kAgreed;
   return finding;
@@ -218,7 +218,7 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
           [](const Cause& one) { return is_gone(one) && is_mismatch(one.backend->failure); })) {
     return advise_of_failure(situation, pool, *unfit, true, incident);
   }
-  if (const BackendSight* gone = first(is_gone)) {
+  if (const BackendCondition* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;
     return advise_of_failure(situation, pool, *gone, is_one, incident);
   }
@@ -228,7 +228,8 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
                                    situation.admin_option);
     return;
   }
-  if (first([](const Cause& one) { return one.backend->reach == Reach::kSilent; }) != nullptr) {
+  if (first([](const Cause& one) { return one.backend->reach == Reachability::kSilent; }) !=
+      nullptr) {
     incident.advice = "look for a long command at the server; after busy_timeout it counts as dead";
     return;
   }
@@ -238,36 +239,35 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
-  if (first([](const Cause& one) {
-        return one.backend->objection.starts_with("could not join");
-      }) != nullptr) {
+  if (first([](const Cause& one) { return one.backend->refusal.starts_with("could not join"); }) !=
+      nullptr) {
     incident.advice =
         "check the server, its primary and the network between them; to see all reasons";
     incident.command = "quorate backend list" + situation.admin_option;
     return;
   }
   const bool needs_help = first([](const Cause& one) {
-                            return one.backend->in_use || !one.backend->objection.empty();
+                            return one.backend->in_use || !one.backend->refusal.empty();
                           }) != nullptr;
   incident.advice = needs_help ? "remove the reason at the server; to see all reasons"
                                : "wait, because this ends by itself; to watch it";
   incident.command = "quorate backend list" + situation.admin_option;
   const cluster::Member* self = situation.map.find_member(situation.cluster.self);
-  if (!needs_help && pool.versioned() && self == nullptr && !situation.cluster.is_alone) {
+  if (!needs_help && pool.is_quorum() && self == nullptr && !situation.cluster.is_alone) {
     incident.advice = "an observer does not learn whether copies fail; at a voter, watch";
     incident.command = "quorate backend list";
   }
 }
 
-bool fails_only_here(const Situation& situation, const BackendSight& backend) {
+bool fails_only_here(const Situation& situation, const BackendCondition& backend) {
   const auto agreed = situation.map.backends.find(backend.serial);
-  if (situation.cluster.is_alone || backend.reach != Reach::kFails ||
+  if (situation.cluster.is_alone || backend.reach != Reachability::kFails ||
       agreed == situation.map.backends.end() || !is_in_service(situation.map, agreed->second)) {
     return false;
   }
   const cluster::DetectionRules& rules =
       situation.map.pools.at(agreed->second.pool).rules.detection;
-  const uint64_t failing_ms = elapsed_ms(backend.unable_since_ms, situation.now_ms);
+  const uint64_t failing_ms = elapsed_ms(backend.unusable_since_ms, situation.now_ms);
   const auto voters = std::ranges::count_if(situation.map.members, [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
   });
@@ -282,18 +282,18 @@ bool fails_only_here(const Situation& situation, const BackendSight& backend) {
   if (answered == 0 && !table.members.empty()) return false;
   const uint64_t check_ms = uint64_t{rules.interval_ms} + rules.deadline_ms;
   // Otherwise, the voters have had the time to eject the backend, and nothing has kept them.
-  return objection_to_ejection(situation, backend) == "" &&
+  return refusal_for_ejection(situation, backend) == "" &&
          failing_ms > kEjectionMs + (uint64_t{rules.count} + 1) * check_ms;
 }
 
-std::string why_not_ejected(const Situation& situation, const BackendSight& backend) {
+std::string why_not_ejected(const Situation& situation, const BackendCondition& backend) {
   if (fails_only_here(situation, backend)) {
     return backend.address +
            " fails for this proxy, but is not ejected: no majority of the voters has seen it fail";
   }
-  const auto objection = objection_to_ejection(situation, backend);
-  if (!objection || objection->empty()) return {};
-  return backend.address + " is not ejected: " + *objection;
+  const auto refusal = refusal_for_ejection(situation, backend);
+  if (!refusal || refusal->empty()) return {};
+  return backend.address + " is not ejected: " + *refusal;
 }
 
 }  // namespace quorate::control

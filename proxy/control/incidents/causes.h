@@ -14,7 +14,7 @@ inline constexpr const char* kRestoreLeader =
     "first give this proxy a leader again: repair the voters, or check the network";
 
 struct Cause {
-  const BackendSight* backend = nullptr;
+  const BackendCondition* backend = nullptr;
   std::string reason;
 };
 using Causes = std::vector<Cause>;
@@ -33,9 +33,9 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
             Incident& incident);
 
 /// Returns true if the backend fails for this proxy, and the voters will not eject it.
-bool fails_only_here(const Situation& situation, const BackendSight& backend);
+bool fails_only_here(const Situation& situation, const BackendCondition& backend);
 
 /// Returns why the map still has the failing backend in service, or "" if that may change soon.
-std::string why_not_ejected(const Situation& situation, const BackendSight& backend);
+std::string why_not_ejected(const Situation& situation, const BackendCondition& backend);
 
 }  // namespace quorate::control

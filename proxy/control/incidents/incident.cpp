@@ -5,22 +5,22 @@
 #include <algorithm>
 #include <array>
 
-#include "proxy/control/incidents/wording.h"
+#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/metrics/metrics_page.h"
 
 namespace quorate::control {
 
 namespace {
 
-constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
+constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"unavailable", "pool refuses writes", "pool accepts writes again"},
     {"not_served", "pool is not served", "pool is served"},
     {"writes_refused", "servers refuse writes", "servers refuse no more writes"},
     {"prefix_refused", "prefix is refused", "prefix is served again"},
     {"discovery", "discovery failed", "discovery works again"},
-    {"one_copy", "only one copy", "second copy counts"},
+    {"one_copy", "only one copy", "second copy in sync"},
     {"fewer_copies", "pool lacks copies", "pool has all copies again"},
-    {"damage", "backend has damaged data", "damage is mended"},
+    {"damage", "backend has damaged data", "damage is repaired"},
     {"server_setup", "servers are not set up for the pool", "servers are set up for the pool"},
     {"silent", "pool waits for a backend", "pool waits no longer"},
     {"backends_out", "pool lacks backends", "pool lacks no more backends"},
@@ -28,7 +28,7 @@ constexpr std::array<KindWords, kIncidentKinds> kKindWords = {{
     {"script_refused", "script is refused", "scripts are allowed again"},
     {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
     {"commands_fail", "commands fail", "commands succeed again"},
-    {"no_quorum", "quorum lost", "quorum regained"},
+    {"no_leader", "majority lost", "majority regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},
     {"no_descriptors", "no file descriptor is left", "file descriptors are free again"},
@@ -53,7 +53,9 @@ std::string since_text(uint64_t since_ms, uint64_t now_ms) {
 
 }  // namespace
 
-const KindWords& words_of(IncidentKind kind) { return kKindWords.at(static_cast<size_t>(kind)); }
+const IncidentKindNames& names_of(IncidentKind kind) {
+  return kKindWords.at(static_cast<size_t>(kind));
+}
 
 const char* to_string(Severity severity) {
   return severity == Severity::kDown ? "down" : "degraded";
@@ -61,63 +63,64 @@ const char* to_string(Severity severity) {
 
 std::string Incident::id() const {
   const std::string& owner = pool.empty() ? member : pool;
-  return fmt::format("{}{}{}", words_of(kind).name, owner.empty() ? "" : ":", owner);
+  return fmt::format("{}{}{}", names_of(kind).name, owner.empty() ? "" : ":", owner);
 }
 
 std::string Incident::subject() const {
   if (!pool.empty()) return pool;
   if (!member.empty()) return "member " + member;
-  return kind == IncidentKind::kNoQuorum ? "the cluster" : "this proxy";
+  return kind == IncidentKind::kNoLeader ? "the cluster" : "this proxy";
 }
 
 std::string Incident::sentence() const { return fmt::format("{} {}: {}", subject(), what, why); }
 
 std::string Incident::next() const { return command.empty() ? advice : advice + ": " + command; }
 
-const char* Account::state() const {
-  return incidents.empty() ? "well" : to_string(incidents.front().severity);
+const char* IncidentList::state() const {
+  return active.empty() ? "well" : to_string(active.front().severity);
 }
 
-std::string Account::headline(uint64_t now_ms) const {
-  if (incidents.empty()) return "All is well";
-  const Incident& worst = incidents.front();
-  const size_t others = incidents.size() - 1;
+std::string IncidentList::headline(uint64_t now_ms) const {
+  if (active.empty()) return "All is well";
+  const Incident& worst = active.front();
+  const size_t others = active.size() - 1;
   return fmt::format("{} {} {}: {}{}", worst.subject(), worst.what,
                      since_text(worst.since_ms, now_ms), worst.why,
                      others == 0 ? "" : " (and " + counted(others, "more incident") + ")");
 }
 
-const Incident* Account::worst_of(std::string_view pool) const {
-  const auto found = std::ranges::find(incidents, pool, &Incident::pool);
-  return found != incidents.end() ? &*found : nullptr;
+const Incident* IncidentList::worst_of(std::string_view pool) const {
+  const auto found = std::ranges::find(active, pool, &Incident::pool);
+  return found != active.end() ? &*found : nullptr;
 }
 
-std::map<std::string, std::string> Account::by_pool() const {
+std::map<std::string, std::string> IncidentList::by_pool() const {
   std::map<std::string, std::string> worst;
-  for (const Incident& one : incidents) {
+  for (const Incident& one : active) {
     if (one.pool.empty()) continue;
     worst.try_emplace(one.pool, fmt::format("{}: {}", to_string(one.severity), one.sentence()));
   }
   return worst;
 }
 
-std::vector<std::string> readiness_lines(const Account& account) {
+std::vector<std::string> readiness_lines(const IncidentList& incidents) {
   std::vector<std::string> lines;
-  for (const Incident& incident : account.incidents) {
+  for (const Incident& incident : incidents.active) {
     lines.push_back((incident.pool.empty() ? "[!]" : "[!]pool ") + incident.sentence());
     for (const std::string& detail : incident.details) lines.push_back("   " + detail);
   }
   return lines;
 }
 
-std::string render_account_metrics(const Account& account, const std::vector<std::string>& pools) {
+std::string render_incident_metrics(const IncidentList& incidents,
+                                    const std::vector<std::string>& pools) {
   MetricsPage page;
   const auto sample_kinds = [&](const std::string& pool, const std::string& labels) {
     for (size_t number = 0; number < kIncidentKinds; ++number) {
       const auto kind = static_cast<IncidentKind>(number);
       if (is_of_pool(kind) == pool.empty()) continue;
-      page.sample(fmt::format("{}kind=\"{}\"", labels, words_of(kind).name),
-                  std::ranges::count_if(account.incidents, [&](const Incident& one) {
+      page.sample(fmt::format("{}kind=\"{}\"", labels, names_of(kind).name),
+                  std::ranges::count_if(incidents.active, [&](const Incident& one) {
                     return one.kind == kind && one.pool == pool;
                   }));
     }
@@ -125,7 +128,7 @@ std::string render_account_metrics(const Account& account, const std::vector<std
   const auto label_of = [](const std::string& pool) { return "pool=\"" + escaped(pool) + "\""; };
   page.family("quorate_pool_down", "gauge", "1 while the pool refuses some or all commands.");
   for (const std::string& pool : pools) {
-    const Incident* worst = account.worst_of(pool);
+    const Incident* worst = incidents.worst_of(pool);
     page.sample(label_of(pool), worst != nullptr && worst->severity == Severity::kDown ? 1 : 0);
   }
   page.family("quorate_pool_incident", "gauge", "1 while the pool has an incident of this kind.");

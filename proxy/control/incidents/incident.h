@@ -1,8 +1,9 @@
-// Account: the one statement of what is wrong. `quorate status`, /readyz, the metrics, the log, the
-// page and a drill's report all speak from it.
+// IncidentList: the one statement of what is wrong. `quorate status`, /readyz, the metrics, the
+// log, the page and a drill's report all speak from it.
 //
-//   probes, workers ─► BackendBook ─┐
-//   map, plan, standing ────────────┴─► assess() ── findings ──► Ledger ─► Account, log, Timeline
+//   probes, workers ─► BackendTracker ─┐
+//   map, plan, standing ────────────┴─► assess() ── findings ──► IncidentDebouncer ─► IncidentList,
+//   log, Timeline
 //
 // Invariant: a pool has at most one incident of each kind, however many backends it concerns.
 #pragma once
@@ -34,7 +35,7 @@ enum class IncidentKind : uint8_t {
   kOwnerUnreachable,  ///< this proxy has no link to the owners of some slots
   kCommandsFail,      ///< commands keep failing, and no other incident says so
   // Of the cluster.
-  kNoQuorum,
+  kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end
   kOverloaded,     ///< the host does not run this proxy in time
   kNoDescriptors,  ///< the process is at its limit of open files
@@ -49,13 +50,13 @@ enum class IncidentKind : uint8_t {
 };
 inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;
 
-struct KindWords {
+struct IncidentKindNames {
   std::string_view name;   ///< in JSON and in the metrics
   std::string_view began;  ///< the events of the log
   std::string_view ended;
 };
-const KindWords& words_of(IncidentKind kind);
-constexpr bool is_of_pool(IncidentKind kind) { return kind < IncidentKind::kNoQuorum; }
+const IncidentKindNames& names_of(IncidentKind kind);
+constexpr bool is_of_pool(IncidentKind kind) { return kind < IncidentKind::kNoLeader; }
 
 enum class Severity : uint8_t {
   kDegraded,  ///< the pool serves every key, but less safely or less well
@@ -75,7 +76,7 @@ struct Incident {
   std::string command{};               ///< follows the advice; may be empty
   std::vector<std::string> details{};  ///< a few lines, such as one for each backend
   uint64_t since_ms = 0;
-  uint64_t drill = 0;  ///< the drill that imitates all causes, or 0
+  uint64_t drill = 0;  ///< the drill that injects all causes, or 0
   /// True if the cause lies in the servers' data or in the owners of slots. Only some proxies see
   /// such an incident, but it would hit the commands of any other proxy as well.
   bool hits_all_proxies = false;
@@ -90,8 +91,8 @@ struct Incident {
   std::string next() const;
 };
 
-struct Account {
-  std::vector<Incident> incidents;  ///< the worst first
+struct IncidentList {
+  std::vector<Incident> active;  ///< the worst first
 
   /// Returns "well", "degraded" or "down".
   const char* state() const;
@@ -103,8 +104,9 @@ struct Account {
 };
 
 /// Returns the lines for /readyz?verbose.
-std::vector<std::string> readiness_lines(const Account& account);
-/// Returns the account as metrics, with a sample for each of `pools` and each kind.
-std::string render_account_metrics(const Account& account, const std::vector<std::string>& pools);
+std::vector<std::string> readiness_lines(const IncidentList& incidents);
+/// Returns the incident list as metrics, with a sample for each of `pools` and each kind.
+std::string render_incident_metrics(const IncidentList& incidents,
+                                    const std::vector<std::string>& pools);
 
 }  // namespace quorate::control

@@ -9,10 +9,10 @@ namespace quorate::control {
 const std::vector<double>& KeyShares::of(const relay::PoolPlan& pool) {
   constexpr uint32_t kSampledKeys = 10'000;
   Sampled& sampled = pools_[pool.id];
-  if (sampled.epoch == pool.epoch && sampled.shares.size() == pool.members.size()) {
+  if (sampled.epoch == pool.epoch && sampled.shares.size() == pool.nodes.size()) {
     return sampled.shares;
   }
-  sampled = {pool.epoch, std::vector<double>(pool.members.size())};
+  sampled = {pool.epoch, std::vector<double>(pool.nodes.size())};
   base::Random random(1);
   for (uint32_t i = 0; i < kSampledKeys; ++i) {
     sampled.shares.at(pool.placement.owner("key:" + std::to_string(i), random)) +=

@@ -12,7 +12,7 @@ namespace quorate::control {
 
 class KeyShares {
  public:
-  /// Returns a share from 0 to 1 for each of `pool.members`.
+  /// Returns a share from 0 to 1 for each of `pool.nodes`.
   const std::vector<double>& of(const relay::PoolPlan& pool);
 
  private:

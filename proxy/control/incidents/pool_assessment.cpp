@@ -6,13 +6,13 @@
 #include <utility>
 
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/wording.h"
+#include "proxy/control/incidents/phrases.h"
 
 namespace quorate::control {
 
 namespace {
 
-/// Commands wait while a shard fails over, or drops a follower. A longer wait is an outage.
+/// Commands wait while a shard fails over, or drops a replica. A longer wait is an outage.
 constexpr uint64_t kFailoverMs = 5000;
 /// The result of an older health check is told with its age.
 constexpr uint64_t kOldCheckMs = 3000;
@@ -24,8 +24,8 @@ const char* advice_on_write_error(std::string_view code, cluster::Protocol proto
                : "give the server more memory (-m), or let it evict (no -M)";
   }
   if (code == "READONLY") return "make the server a primary, or use its primary's address";
-  if (code == "MISCONF") return "mend the server's disk, so that it can save again";
-  if (code == "NOREPLICAS") return "bring the server's followers back, which it needs for writes";
+  if (code == "MISCONF") return "repair the server's disk, so that it can save again";
+  if (code == "NOREPLICAS") return "bring the server's replicas back, which it needs for writes";
   return "wait until the server has loaded its data";
 }
 
@@ -36,9 +36,9 @@ PoolAssessment::PoolAssessment(const Situation& situation, const relay::PoolPlan
     : situation_(situation), pool_(pool), shares_(shares), findings_(findings) {
   for (const auto& backend : situation.plan.backends) {
     if (backend == nullptr || backend->pool != pool.id) continue;
-    const BackendSight* sight = situation.backends.find(backend->id);
-    if (sight == nullptr) continue;
-    backends_[backend->id] = sight;
+    const BackendCondition* condition = situation.backends.find(backend->id);
+    if (condition == nullptr) continue;
+    backends_[backend->id] = condition;
     ids_[backend->serial] = backend->id;
   }
 }
@@ -67,7 +67,7 @@ bool PoolAssessment::is_served() {
             serves ? "keeps its backends, and does not follow DNS" : refusal_text(kAllKeys), Ids())
             .incident;
     incident.why = dns->second;
-    incident.advice = "mend the DNS records; to test them";
+    incident.advice = "repair the DNS records; to test them";
     incident.command = "quorate check --online " + situation_.config_file;
     return serves;
   }
@@ -84,7 +84,7 @@ bool PoolAssessment::is_served() {
     finding.certainty = Certainty::kSeen;
     incident.advice = "start a seed of the pool, or correct the seeds; to test them";
     incident.command = "quorate check --online " + situation_.config_file;
-  } else if (situation_.cluster.in_touch) {
+  } else if (situation_.cluster.has_leader) {
     incident.advice = "give the pool to a voter's file, and upgrade old members; to see them";
     incident.command = "quorate member list" + situation_.admin_option;
   } else {
@@ -95,52 +95,53 @@ bool PoolAssessment::is_served() {
 
 // ---- Pools in which a key has one server that serves it.
 
-bool PoolAssessment::is_unable(cluster::BackendId id) const {
+bool PoolAssessment::is_unusable(cluster::BackendId id) const {
   const auto backend = backends_.find(id);
-  return backend == backends_.end() || backend->second->is_unable() ||
+  return backend == backends_.end() || backend->second->is_unusable() ||
          !situation_.workers.connection_problem(id).empty();
 }
 
-/// Returns true if the backend is unable, and the cluster does not go on without it.
+/// Returns true if the backend is unusable, and the cluster does not go on without it.
 bool PoolAssessment::is_overdue(cluster::BackendId id) const {
-  if (!is_unable(id)) return false;
-  const BackendSight& backend = *backends_.at(id);
-  return !situation_.cluster.in_touch || !backend.is_unable() ||
+  if (!is_unusable(id)) return false;
+  const BackendCondition& backend = *backends_.at(id);
+  return !situation_.cluster.has_leader || !backend.is_unusable() ||
          fails_only_here(situation_, backend) ||
-         elapsed_ms(backend.unable_since_ms, situation_.now_ms) > kFailoverMs;
+         elapsed_ms(backend.unusable_since_ms, situation_.now_ms) > kFailoverMs;
 }
 
 /// Returns true if the shard has a replica that is in sync and answers.
 bool PoolAssessment::can_fail_over(size_t member) const {
-  const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
-  return pool_.shards[member].has_successor && std::ranges::any_of(pool_.replicas[member], is_able);
+  const auto is_able = [this](cluster::BackendId id) { return !is_unusable(id); };
+  return pool_.shards[member].has_failover_target &&
+         std::ranges::any_of(pool_.replicas[member], is_able);
 }
 
 /// Returns the backends that keep a member of the ring from serving; none if it serves.
 PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
-  const cluster::BackendId server = pool_.members[member];
+  const cluster::BackendId server = pool_.nodes[member];
   const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
   if (!has_keys || std::ranges::count(pool_.without_slots, server) != 0) return {};
-  if (!pool_.has_followers()) return is_unable(server) ? Ids{server} : Ids{};
+  if (!pool_.has_shard_replicas()) return is_unusable(server) ? Ids{server} : Ids{};
   const relay::ShardPlan& shard = pool_.shards[member];
   Ids blockers;
-  if (!is_unable(server)) {
-    for (const cluster::BackendId follower : shard.awaited) {
-      if (pool_.may_hold_replies() && is_overdue(follower)) blockers.insert(follower);
+  if (!is_unusable(server)) {
+    for (const cluster::BackendId replica : shard.awaited) {
+      if (pool_.may_hold_replies() && is_overdue(replica)) blockers.insert(replica);
     }
     return blockers;
   }
   if (can_fail_over(member) && !is_overdue(server)) return {};
   blockers.insert(server);
-  for (const cluster::BackendId follower : shard.followers) {
-    if (is_unable(follower)) blockers.insert(follower);
+  for (const cluster::BackendId replica : shard.replicas) {
+    if (is_unusable(replica)) blockers.insert(replica);
   }
-  const bool has_restarted = backends_.contains(server) && backends_.at(server)->is_stranger;
+  const bool has_restarted = backends_.contains(server) && backends_.at(server)->has_new_run_id;
   for (const auto& [id, backend] : backends_) {
     // The reason for which no server becomes the primary may lie at any server of the shard.
     const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
     const bool may_block =
-        !backend->objection.empty() || (has_restarted && backend->reach == Reach::kFails);
+        !backend->refusal.empty() || (has_restarted && backend->reach == Reachability::kFails);
     if (may_block && shard_name_of(rules) == shard.name) blockers.insert(id);
   }
   return blockers;
@@ -148,7 +149,7 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
 
 std::string PoolAssessment::keys_text(const std::set<size_t>& members) {
   Ids servers;
-  for (const size_t member : members) servers.insert(pool_.members[member]);
+  for (const size_t member : members) servers.insert(pool_.nodes[member]);
   if (std::ranges::includes(servers, pool_.holders)) return kAllKeys;
   const std::vector<double>& shares = shares_.of(pool_);
   double share = 0;
@@ -160,11 +161,11 @@ void PoolAssessment::assess_members() {
   std::set<size_t> refusing;
   Ids blockers;
   bool lacks_primary = false;
-  for (size_t member = 0; member < pool_.members.size(); ++member) {
+  for (size_t member = 0; member < pool_.nodes.size(); ++member) {
     Ids ids = blockers_of(member);
     if (ids.empty()) continue;
     refusing.insert(member);
-    lacks_primary = lacks_primary || ids.contains(pool_.members[member]);
+    lacks_primary = lacks_primary || ids.contains(pool_.nodes[member]);
     blockers.merge(ids);
   }
   if (!refusing.empty()) {
@@ -188,28 +189,29 @@ void PoolAssessment::assess_members() {
                  return fails_only_here(situation_, *backends_.at(id));
                })) {
       incident.why += "; other proxies do not see this failure";
-    } else if (pool_.has_followers()) {
-      incident.why += lacks_primary ? "; no follower has taken the lead"
-                                    : "; replies wait for a follower that is not dropped";
+    } else if (pool_.has_shard_replicas()) {
+      incident.why += lacks_primary ? "; no replica has been promoted"
+                                    : "; replies wait for a replica that is not dropped";
       advise_of_shard(refusing, lacks_primary, incident);
     }
   }
   // Only a leader could tell this proxy that the shard has changed.
-  if (refusing.empty() && !situation_.cluster.in_touch &&
+  if (refusing.empty() && !situation_.cluster.has_leader &&
       situation_.unacked_pools.contains(pool_.id)) {
     Incident& incident =
         add(IncidentKind::kUnavailable, Severity::kDown, "cannot confirm writes", Ids()).incident;
     incident.why = "replies wait in vain for their replicas, and this proxy's map may be old";
     incident.advice = kRestoreLeader;
   }
-  if (pool_.has_followers()) assess_shard_copies(refusing);
+  if (pool_.has_shard_replicas()) assess_shard_copies(refusing);
 }
 
 void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
                                      Incident& incident) const {
   if (!incident.command.starts_with("quorate backend replace")) return;
-  if (!situation_.cluster.in_touch) {
-    incident.advice = "start the server again, or restore the quorum, which a failover needs";
+  if (!situation_.cluster.has_leader) {
+    incident.advice =
+        "start the server again, or restore a majority of the voters, which a failover needs";
     incident.command.clear();
   } else if (lacks_primary &&
              std::ranges::any_of(refusing, [this](size_t one) { return can_fail_over(one); })) {
@@ -226,7 +228,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   std::set<std::string_view> lacking;
   size_t last = 0;
   for (size_t member = 0; member < pool_.shards.size(); ++member) {
-    const auto is_able = [this](cluster::BackendId id) { return !is_unable(id); };
+    const auto is_able = [this](cluster::BackendId id) { return !is_unusable(id); };
     const auto copies = std::ranges::count_if(pool_.replicas[member], is_able) +
                         (is_able(pool_.shards[member].primary) ? 1 : 0);
     if (copies >= 2 || refusing.contains(member)) continue;
@@ -240,7 +242,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   }
   Ids ids;
   for (const auto& [id, backend] : backends_) {
-    if (backend->duty == Duty::kRests || (backend->in_use && !is_unable(id))) continue;
+    if (backend->assignment == Assignment::kIdle || (backend->in_use && !is_unusable(id))) continue;
     const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
     if (lacking.contains(shard_name_of(rules))) ids.insert(id);
   }
@@ -254,7 +256,7 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
           .incident;
   if (!ids.empty()) return;
   incident.why = "no second server is in service";
-  incident.advice = "add a follower";
+  incident.advice = "add a replica";
   incident.command = fmt::format("quorate backend add NEW-ADDRESS --shard {} -p {}{}",
                                  backends_.at(pool_.shards[last].primary)->address, pool_.name,
                                  situation_.admin_option);
@@ -284,15 +286,15 @@ void PoolAssessment::assess_write_errors() {
       const cluster::SlotMembers& members = agreed.member_sets[run.members];
       const auto writers = std::ranges::count_if(members.all(), [&](const auto& place) {
         const auto id = ids_.find(place.backend);
-        return id != ids_.end() && !is_unable(id->second) && !refusers.contains(id->second);
+        return id != ids_.end() && !is_unusable(id->second) && !refusers.contains(id->second);
       });
       if (writers <= members.count / 2) slots += run.count;
     }
     if (slots != 0) keys = slots_text(slots);
   } else {
     std::set<size_t> members;
-    for (size_t member = 0; member < pool_.members.size(); ++member) {
-      if (refusers.contains(pool_.members[member])) members.insert(member);
+    for (size_t member = 0; member < pool_.nodes.size(); ++member) {
+      if (refusers.contains(pool_.nodes[member])) members.insert(member);
     }
     if (!members.empty()) keys = keys_text(members);
   }
@@ -309,16 +311,16 @@ void PoolAssessment::assess_write_errors() {
 }
 
 void PoolAssessment::assess_setup() {
-  if (!pool_.has_followers()) return;
+  if (!pool_.has_shard_replicas()) return;
   Causes causes;
   for (const auto& [id, backend] : backends_) {
     const cluster::Backend& agreed = situation_.map.backends.at(backend->serial);
     if (!backend->in_use) continue;
     const cluster::Shard& shard = *shard_of(situation_.map, agreed);
-    if (!agreed.obstacle.warning.empty()) {
-      causes.push_back({backend, agreed.obstacle.warning});
-    } else if (shard.find_follower(agreed.serial) != nullptr &&
-               std::ranges::none_of(shard.followers, &cluster::Follower::is_promotable)) {
+    if (!agreed.join_refusal.warning.empty()) {
+      causes.push_back({backend, agreed.join_refusal.warning});
+    } else if (shard.find_replica(agreed.serial) != nullptr &&
+               std::ranges::none_of(shard.replicas, &cluster::ShardReplica::is_promotable)) {
       causes.push_back(
           {backend, "has replica-priority 0, and its shard has no replica to promote"});
     }
@@ -331,16 +333,18 @@ void PoolAssessment::assess_setup() {
   finding.incident.command = "quorate check --online " + situation_.config_file;
 }
 
-/// Reports the troubled backends that cost no key its service, and no copy.
+/// Reports the unhealthy backends that cost no key its service, and no copy.
 void PoolAssessment::assess_other_backends() {
   Ids silent;
   Ids out;
   bool has_any = false;
   for (const auto& [id, backend] : backends_) {
-    if (!backend->is_troubled()) continue;
+    if (!backend->has_problem()) continue;
     has_any = true;
     if (explained_.contains(id)) continue;
-    (backend->reach == Reach::kSilent && backend->duty == Duty::kServes ? silent : out).insert(id);
+    (backend->reach == Reachability::kSilent && backend->assignment == Assignment::kServing ? silent
+                                                                                            : out)
+        .insert(id);
   }
   if (!silent.empty()) {
     add(IncidentKind::kSilent, Severity::kDegraded,
@@ -349,9 +353,9 @@ void PoolAssessment::assess_other_backends() {
   if (!has_any) return;
   const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
   std::string what = fmt::format("runs without {} of {} backends", out.size(), backends_.size());
-  if (agreed != nullptr && pool_.shards.empty() && !pool_.versioned() &&
+  if (agreed != nullptr && pool_.shards.empty() && !pool_.is_quorum() &&
       std::ranges::any_of(out, [this](auto id) {
-        return backends_.at(id)->duty == Duty::kEjected &&
+        return backends_.at(id)->assignment == Assignment::kEjected &&
                !situation_.map.backends.at(backends_.at(id)->serial).rules.spare;
       })) {
     what += agreed->rules.on_eject == cluster::OnEject::kSpare
@@ -363,7 +367,7 @@ void PoolAssessment::assess_other_backends() {
 }
 
 void PoolAssessment::assess_failed_commands() {
-  const FailureWatch::Streak* streak = situation_.failures.streak_of(pool_.id);
+  const ErrorRateMonitor::Streak* streak = situation_.failures.streak_of(pool_.id);
   const auto is_refusal = [this](const Finding& one) {
     return one.incident.pool == pool_.name && one.incident.severity == Severity::kDown;
   };
@@ -399,7 +403,7 @@ void PoolAssessment::assess_failed_commands() {
 Causes PoolAssessment::causes_of(const Ids& ids) const {
   Causes causes;
   for (const cluster::BackendId id : ids) {
-    const BackendSight* backend = backends_.at(id);
+    const BackendCondition* backend = backends_.at(id);
     causes.push_back(
         {backend, backend->in_use ? situation_.workers.connection_problem(id) : backend->reason()});
     const uint64_t age_ms = elapsed_ms(backend->checked_ms, situation_.now_ms);
@@ -407,7 +411,7 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
       causes.back().reason = "the connections for commands fail; the last health check was " +
                              length_text(age_ms) + " ago";
     }
-    if (causes.back().reason.empty()) causes.back().reason = backend->objection;
+    if (causes.back().reason.empty()) causes.back().reason = backend->refusal;
   }
   // The advice is about the first cause. A replica cannot be replaced while its primary is gone.
   std::stable_partition(causes.begin(), causes.end(), [this](const Cause& one) {
@@ -436,7 +440,8 @@ Finding& PoolAssessment::add(IncidentKind kind, Severity severity, std::string w
   incident.why = summary_of(causes, backends_.size());
   advise(situation_, pool_, causes, incident);
   const auto kept = std::ranges::find_if(causes, [](const Cause& one) {
-    return one.backend->reach == Reach::kFails && one.backend->duty == Duty::kServes;
+    return one.backend->reach == Reachability::kFails &&
+           one.backend->assignment == Assignment::kServing;
   });
   if (kept == causes.end()) return finding;
   std::string note = why_not_ejected(situation_, *kept->backend);

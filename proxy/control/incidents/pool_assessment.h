@@ -38,7 +38,7 @@ class PoolAssessment {
   void assess_other_backends();
   void assess_failed_commands();
 
-  bool is_unable(cluster::BackendId id) const;
+  bool is_unusable(cluster::BackendId id) const;
   bool is_copy(cluster::BackendSerial serial) const;
   bool is_overdue(cluster::BackendId id) const;
   Ids blockers_of(size_t member) const;
@@ -52,7 +52,7 @@ class PoolAssessment {
   const relay::PoolPlan& pool_;
   KeyShares& shares_;
   std::vector<Finding>& findings_;
-  std::map<cluster::BackendId, const BackendSight*> backends_;
+  std::map<cluster::BackendId, const BackendCondition*> backends_;
   std::map<cluster::BackendSerial, cluster::BackendId> ids_;
   Ids explained_;  ///< the backends that a finding names already
 };

@@ -9,20 +9,20 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/group/connectivity.h"
-#include "proxy/control/incidents/backend_book.h"
-#include "proxy/control/incidents/failure_watch.h"
-#include "proxy/control/incidents/imitated.h"
+#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/incidents/error_rate_monitor.h"
+#include "proxy/control/incidents/fault_targets.h"
 #include "proxy/control/incidents/incident.h"
 #include "proxy/control/incidents/key_shares.h"
-#include "proxy/control/incidents/worker_signs.h"
+#include "proxy/control/incidents/worker_symptoms.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
 
-/// This proxy's place in its cluster; see member::Standing.
-struct ClusterSight {
+/// This proxy's place in its cluster; see member::MemberStatus.
+struct ClusterCondition {
   bool is_alone = true;
-  bool in_touch = true;
+  bool has_leader = true;
   bool is_removed = false;
   bool is_disk_stalled = false;
   std::string self{};
@@ -34,16 +34,16 @@ struct ClusterSight {
   /// The members to which this proxy has no connection, by name, with the reason.
   std::map<std::string, std::string> unreached{};
   group::Connectivity connectivity{};
-  uint64_t in_touch_ms = 0;  ///< the last time at which this proxy had a leader, or 0
+  uint64_t leader_seen_ms = 0;  ///< the last time at which this proxy had a leader, or 0
 };
 
 struct Situation {
   const cluster::ClusterMap& map;
   const relay::ServingPlan& plan;
-  const BackendBook& backends;
-  const WorkerSigns& workers;
-  const FailureWatch& failures;
-  ClusterSight cluster{};
+  const BackendTracker& backends;
+  const WorkerSymptoms& workers;
+  const ErrorRateMonitor& failures;
+  ClusterCondition cluster{};
   /// By pool: why the map does not have the pool, or why its discovery fails.
   std::map<std::string, std::string> pool_problems{};
   std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
@@ -54,7 +54,7 @@ struct Situation {
   std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
   bool is_overloaded = false;
   bool lacks_descriptors = false;
-  Imitated imitated{};
+  FaultTargets injected{};
   std::string config_file{};
   std::string admin_option{};  ///< what a command needs to reach this proxy: "" or " --admin …"
   uint64_t now_ms = 0;

@@ -1,4 +1,4 @@
-// The part of PoolAssessment for replicated pools.
+// The part of PoolAssessment for quorum pools.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -8,8 +8,8 @@
 
 #include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/stop_reasons.h"
+#include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
-#include "proxy/control/incidents/wording.h"
 
 namespace quorate::control {
 
@@ -17,9 +17,9 @@ namespace quorate::control {
 /// server that is being filled is a copy of the slots that it has got.
 bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
   const auto id = ids_.find(serial);
-  if (id == ids_.end() || is_unable(id->second)) return false;
-  const BackendSight& backend = *backends_.at(id->second);
-  return (backend.in_use || backend.duty != Duty::kServes) &&
+  if (id == ids_.end() || is_unusable(id->second)) return false;
+  const BackendCondition& backend = *backends_.at(id->second);
+  return (backend.in_use || backend.assignment != Assignment::kServing) &&
          situation_.map.backends.at(serial).incarnation;
 }
 
@@ -27,7 +27,7 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
   const auto able_in = [this](const cluster::SlotMembers& members) {
     return std::ranges::count_if(members.all(), [this](const auto& place) {
       const auto id = ids_.find(place.backend);
-      return id != ids_.end() && !is_unable(id->second) &&
+      return id != ids_.end() && !is_unusable(id->second) &&
              situation_.map.backends.at(place.backend).incarnation;
     });
   };
@@ -58,7 +58,8 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
   }
   Ids ids;
   for (const auto& [id, backend] : backends_) {
-    if (backend->duty != Duty::kRests && (!backend->in_use || is_unable(id))) ids.insert(id);
+    if (backend->assignment != Assignment::kIdle && (!backend->in_use || is_unusable(id)))
+      ids.insert(id);
   }
   if (frozen + lacking != 0) {
     refuse_slots(agreed, frozen, lacking, ids);
@@ -84,11 +85,12 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
   Incident& incident = finding.incident;
   // A recovery needs a server that runs, if only an empty one.
   const bool has_server = std::ranges::any_of(
-      backends_, [](const auto& one) { return one.second->reach != Reach::kFails; });
+      backends_, [](const auto& one) { return one.second->reach != Reachability::kFails; });
   const std::string advice_on_servers = incident.advice;
   std::string without;
   for (const cluster::BackendId id : ids) {
-    if (backends_.at(id)->reach != Reach::kFails || ids.size() > cluster::kMaxReplicas) continue;
+    if (backends_.at(id)->reach != Reachability::kFails || ids.size() > cluster::kMaxReplicas)
+      continue;
     without += " --without " + backends_.at(id)->address;
   }
   if (frozen != 0) {
@@ -145,14 +147,14 @@ void PoolAssessment::assess_owners(const cluster::Pool& agreed) {
                            .incident;
   incident.why = fmt::format("{} of {} slots have no owner", unowned, cluster::kSlots);
   incident.advice = "wait until a member has taken the slots over; to see the members";
-  incident.hits_all_proxies = situation_.cluster.in_touch;
+  incident.hits_all_proxies = situation_.cluster.has_leader;
   incident.command = "quorate member list" + situation_.admin_option;
 }
 
 void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
-  const ClusterSight& sight = situation_.cluster;
-  const cluster::Member* self = situation_.map.find_member(sight.self);
-  const group::LinkState* own = self != nullptr ? sight.connectivity.find(self->id) : nullptr;
+  const ClusterCondition& condition = situation_.cluster;
+  const cluster::Member* self = situation_.map.find_member(condition.self);
+  const group::LinkState* own = self != nullptr ? condition.connectivity.find(self->id) : nullptr;
   std::map<cluster::SessionId, uint32_t> owned;
   for (const cluster::SlotRun& run : agreed.slots) owned[run.owner] += run.count;
   uint32_t slots = 0;
@@ -162,13 +164,13 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
     if (session == situation_.map.sessions.end()) continue;
     const cluster::MemberId owner = session->second.member;
     const std::string name = name_of(situation_.map, owner);
-    if (own != nullptr ? sight.connectivity.are_linked(self->id, owner)
-                       : !sight.unreached.contains(name)) {
+    if (own != nullptr ? condition.connectivity.are_linked(self->id, owner)
+                       : !condition.unreached.contains(name)) {
       continue;
     }
     // Voters take a slot over at once if its owner refuses them (quorum/ownership/router.cpp).
-    const auto why = sight.unreached.find(name);
-    if (own != nullptr && sight.in_touch && why != sight.unreached.end() &&
+    const auto why = condition.unreached.find(name);
+    if (own != nullptr && condition.has_leader && why != condition.unreached.end() &&
         why->second.find(cluster::kDiskFailed) != std::string::npos) {
       continue;
     }
@@ -177,14 +179,14 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
   }
   if (slots == 0) return;
   // Without a leader, a voter takes the slots of its clients' keys, unless another one competes.
-  Incident& incident =
-      add(IncidentKind::kOwnerUnreachable, Severity::kDown,
-          (sight.in_touch ? "refuses writes of " : "may refuse writes of ") + slots_text(slots),
-          Ids())
-          .incident;
+  Incident& incident = add(IncidentKind::kOwnerUnreachable, Severity::kDown,
+                           (condition.has_leader ? "refuses writes of " : "may refuse writes of ") +
+                               slots_text(slots),
+                           Ids())
+                           .incident;
   incident.why =
       "this proxy does not reach their owner, member " + listed({owners.begin(), owners.end()});
-  incident.advice = sight.in_touch
+  incident.advice = condition.has_leader
                         ? "start that member again, or check the network between it and this proxy"
                         : kRestoreLeader;
 }

@@ -13,7 +13,7 @@ const char* to_string(EventKind kind) {
     case EventKind::kConnected: return "connected";
     case EventKind::kFilling: return "filling";
     case EventKind::kInUse: return "in_use";
-    case EventKind::kLeadMoved: return "lead_moved";
+    case EventKind::kPrimaryChanged: return "primary_changed";
     case EventKind::kWritesLost: return "writes_lost";
     case EventKind::kLeader: return "leader";
     case EventKind::kMemberDown: return "member_down";

@@ -14,15 +14,15 @@
 namespace quorate::control {
 
 enum class EventKind : uint8_t {
-  kNoticed,      ///< this proxy has seen the first sign that a backend fails
-  kEjected,      ///< a backend is out of service; `seen_by` names the members that saw it fail
-  kRingChanged,  ///< this proxy has handed the pool's new ring, `epoch`, to its workers
-  kConnected,    ///< a backend answers this proxy again; it may not be in use yet
-  kFilling,      ///< a backend has begun to receive its data
-  kInUse,        ///< a backend serves again, or counts as a copy
-  kLeadMoved,    ///< `backend` is the new primary of its shard
-  kWritesLost,   ///< a failover has lost writes; a later event with the same `number` knows more
-  kLeader,       ///< `member` leads the cluster
+  kNoticed,         ///< this proxy has seen the first sign that a backend fails
+  kEjected,         ///< a backend is out of service; `seen_by` names the members that saw it fail
+  kRingChanged,     ///< this proxy has handed the pool's new ring, `epoch`, to its workers
+  kConnected,       ///< a backend answers this proxy again; it may not be in use yet
+  kFilling,         ///< a backend has begun to receive its data
+  kInUse,           ///< a backend serves again, or counts as a copy
+  kPrimaryChanged,  ///< `backend` is the new primary of its shard
+  kWritesLost,      ///< a failover has lost writes; a later event with the same `number` knows more
+  kLeader,          ///< `member` leads the cluster
   kMemberDown,
   kMemberUp,
   kIncidentBegan,

@@ -47,7 +47,7 @@ std::vector<std::string> written_keys(std::string_view commands) {
       if (cluster::is_canary_key(words[key.index])) continue;
       std::string name = quorum::printable(words[key.index], kWrittenKeyBytes);
       if (std::ranges::find(keys, name) == keys.end()) keys.push_back(std::move(name));
-      if (keys.size() == kMostWrittenKeys) return keys;
+      if (keys.size() == kMaxWrittenKeys) return keys;
     }
   }
   return keys;

@@ -8,7 +8,7 @@
 
 namespace quorate::control {
 
-inline constexpr size_t kMostWrittenKeys = 50;
+inline constexpr size_t kMaxWrittenKeys = 50;
 
 /// Returns the first different keys of `commands`, as printable text of a bounded length. The
 /// commands are RESP arrays of any origin, and may be cut off anywhere. The keys of a drill are

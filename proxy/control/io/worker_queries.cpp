@@ -49,16 +49,16 @@ void WorkerQueries::gather_samples(std::function<void(std::vector<relay::Sample>
       });
 }
 
-void WorkerQueries::gather_witnessed(uint64_t drill,
-                                     std::function<void(relay::WitnessedPools)> answer) {
-  gather<relay::WitnessedPools>(
+void WorkerQueries::gather_recorded(uint64_t drill,
+                                    std::function<void(relay::RecordedPools)> answer) {
+  gather<relay::RecordedPools>(
       [drill](worker::Worker& worker, auto then) {
-        worker.report_witnessed(drill, std::move(then));
+        worker.report_recorded(drill, std::move(then));
       },
-      [answer = std::move(answer)](const std::vector<relay::WitnessedPools>& replies) {
-        relay::WitnessedPools sum;
-        for (const relay::WitnessedPools& pools : replies) {
-          for (const auto& [id, witnessed] : pools) sum[id] += witnessed;
+      [answer = std::move(answer)](const std::vector<relay::RecordedPools>& replies) {
+        relay::RecordedPools sum;
+        for (const relay::RecordedPools& pools : replies) {
+          for (const auto& [id, recorded] : pools) sum[id] += recorded;
         }
         answer(std::move(sum));
       });

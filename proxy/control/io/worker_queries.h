@@ -32,7 +32,7 @@ class WorkerQueries {
   /// Calls `answer` later, with what the real clients of all workers have seen since the first call
   /// with this drill's number. The workers time every command until 10 s after the last call. A
   /// pool without commands is left out.
-  void gather_witnessed(uint64_t drill, std::function<void(relay::WitnessedPools)> answer);
+  void gather_recorded(uint64_t drill, std::function<void(relay::RecordedPools)> answer);
   /// Runs a client's command, such as CLIENT LIST, on all workers. Worker `asker` gets the replies.
   void ask_for_client(uint32_t asker, const relay::Gathering& gathering,
                       const relay::ServingPlan& plan);

@@ -16,7 +16,7 @@ using link::PoolCounters;
 
 /// A counter of the workers as a metric. One row is enough to have a counter summed and written.
 template <class Counters>
-struct Figure {
+struct CounterMetric {
   std::string_view name;  ///< empty for another sample of the metric in the row above
   std::string_view type;
   std::string_view help;
@@ -24,7 +24,7 @@ struct Figure {
   const char* label = "";  ///< appended to the labels of the pool or backend
 };
 
-constexpr Figure<PoolCounters> kPoolFigures[] = {
+constexpr CounterMetric<PoolCounters> kPoolMetrics[] = {
     {"quorate_clients", "gauge", "Client connections.", &PoolCounters::clients},
     {"quorate_blocked_clients", "gauge", "Client connections in a blocking command.",
      &PoolCounters::blocked},
@@ -54,7 +54,7 @@ constexpr Figure<PoolCounters> kPoolFigures[] = {
     {"quorate_client_sent_bytes_total", "counter", "Bytes to clients.", &PoolCounters::bytes_out},
 };
 
-constexpr Figure<BackendCounters> kBackendFigures[] = {
+constexpr CounterMetric<BackendCounters> kBackendMetrics[] = {
     {"quorate_backend_connections", "gauge", "Connections ready for requests.",
      &BackendCounters::connected},
     {"quorate_backend_in_flight", "gauge", "Sent or queued requests that wait for a reply.",
@@ -87,12 +87,12 @@ constexpr Figure<BackendCounters> kBackendFigures[] = {
      &BackendCounters::connections_lost},
     {"quorate_backend_reply_mismatches_total", "counter",
      "Times that replies did not match their requests.", &BackendCounters::reply_mismatches},
-    {"quorate_backend_waiting_replies", "gauge",
-     "Replies of a primary that wait for its followers.", &BackendCounters::waiting_replies},
-    {"quorate_backend_echo_rounds_total", "counter",
-     "Times that a primary's followers were asked to confirm the replies so far.",
+    {"quorate_backend_waiting_replies", "gauge", "Replies of a primary that wait for its replicas.",
+     &BackendCounters::waiting_replies},
+    {"quorate_backend_ack_rounds_total", "counter",
+     "Times that a primary's replicas were asked to confirm the replies so far.",
      &BackendCounters::rounds},
-    {"quorate_backend_echo_rounds_repeated_total", "counter",
+    {"quorate_backend_ack_rounds_repeated_total", "counter",
      "Rounds that were sent again, because a confirmation was missing.",
      &BackendCounters::repeated_rounds},
 };
@@ -101,13 +101,13 @@ struct PoolSum {
   std::string labels;
   PoolCounters counters;
   quorum::Counters replication;
-  session::Holdings holdings;
+  session::ClientMemory client_memory;
   size_t largest_client = 0;
   uint64_t epoch = 0;
   uint32_t owned_slots = 0;
   uint32_t unowned_slots = 0;
   uint32_t slots_in_sync = 0;
-  const cluster::PoolMotion* motion = nullptr;  ///< only for a replicated pool
+  const cluster::RebalanceStatus* motion = nullptr;  ///< only for a quorum pool
 };
 struct BackendSum {
   std::string labels;
@@ -120,7 +120,7 @@ struct BackendSum {
 };
 
 void add(PoolCounters& sum, const PoolCounters& more) {
-  for (const auto& figure : kPoolFigures) sum.*figure.counter += more.*figure.counter;
+  for (const auto& metric : kPoolMetrics) sum.*metric.counter += more.*metric.counter;
   for (size_t i = 0; i < sum.limits_reached.size(); ++i) {
     sum.limits_reached[i] += more.limits_reached[i];
   }
@@ -131,7 +131,7 @@ void add(PoolCounters& sum, const PoolCounters& more) {
 }
 
 void add(BackendCounters& sum, const BackendCounters& more) {
-  for (const auto& figure : kBackendFigures) sum.*figure.counter += more.*figure.counter;
+  for (const auto& metric : kBackendMetrics) sum.*metric.counter += more.*metric.counter;
   sum.latency += more.latency;
   for (size_t i = 0; i < sum.error_replies.size(); ++i) {
     sum.error_replies[i] += more.error_replies[i];
@@ -187,27 +187,27 @@ void render_group(Page& page, const GroupReport& group) {
   };
   gauge("quorate_raft_term", "Current Raft term.", group.term);
   gauge("quorate_raft_is_leader", "1 if this member leads.", group.leads ? 1 : 0);
-  gauge("quorate_cluster_in_touch", "1 if the leader, or the followed voter, responds.",
-        group.in_touch ? 1 : 0);
+  gauge("quorate_cluster_has_leader", "1 if the leader, or the followed voter, responds.",
+        group.has_leader ? 1 : 0);
   gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
         group.stopped ? 1 : 0);
   gauge("quorate_cluster_applied_index", "Index of the last applied log entry.", group.applied);
   gauge("quorate_cluster_behind_entries", "Committed log entries that are not applied yet.",
         group.behind);
   gauge("quorate_cluster_epoch", "Latest epoch of any pool.", group.epoch);
-  gauge("quorate_cluster_rules_version", "Rules version in this proxy's map.", group.rules);
-  gauge("quorate_member_known_rules_version", "Newest rules version that this proxy knows.",
-        group.known_rules);
-  gauge("quorate_cluster_rules_held", "1 on the leader while a proxy keeps the rules from rising.",
-        group.rules_held ? 1 : 0);
+  gauge("quorate_cluster_version", "Cluster version in this proxy's map.", group.cluster_version);
+  gauge("quorate_member_known_cluster_version", "Newest cluster version that this proxy knows.",
+        group.known_cluster_version);
+  gauge("quorate_cluster_version_held",
+        "1 on the leader while a proxy keeps the rules from rising.", group.version_held ? 1 : 0);
   gauge("quorate_member_outdated", "1 if this proxy is too old for the rules of its cluster.",
         group.outdated ? 1 : 0);
 }
 
-using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
 /// Returns nullptr if the pool is not replicated.
-const cluster::PoolMotion* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
+const cluster::RebalanceStatus* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
   if (pool.replica_table == nullptr) return nullptr;
   const auto found = motions.find(pool.replica_table->pool());
   return found != motions.end() ? &found->second : nullptr;
@@ -227,13 +227,13 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
     for (const auto& pool : report.pools) {
       if (pool.id >= pools.size()) continue;
       add(pools[pool.id].counters, pool.counters);
-      pools[pool.id].holdings += pool.holdings;
+      pools[pool.id].client_memory += pool.client_memory;
       pools[pool.id].largest_client = std::max(pools[pool.id].largest_client, pool.largest_client);
       pools[pool.id].owned_slots += pool.owned_slots;
       pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
       pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
-      for (const ReplicationFigure& figure : kReplicationFigures) {
-        pools[pool.id].replication.*figure.counter += pool.replication.*figure.counter;
+      for (const QuorumCounter& metric : kQuorumCounters) {
+        pools[pool.id].replication.*metric.counter += pool.replication.*metric.counter;
       }
     }
   }
@@ -247,14 +247,14 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
   std::vector<BackendSum> backends(plan.backends.size());
   for (size_t id = 0; id < backends.size(); ++id) {
     const auto& backend = plan.backends[id];
-    if (backend == nullptr || backend->is_nobody()) continue;
+    if (backend == nullptr || backend->is_placeholder()) continue;
     const relay::PoolPlan& pool = *plan.pools[backend->pool];
     backends[id].labels =
         fmt::format("pool=\"{}\",backend=\"{}\"", escaped(pool.name), escaped(backend->label));
     backends[id].ejected = backend->state == cluster::BackendState::kEjected;
     backends[id].draining = backend->state == cluster::BackendState::kDraining;
     backends[id].down = !reports.empty();
-    const cluster::PoolMotion* motion = find_motion(motions, pool);
+    const cluster::RebalanceStatus* motion = find_motion(motions, pool);
     if (motion == nullptr) continue;
     backends[id].damaged = relay::find_damage(reports, backend->serial) != nullptr;
     const auto slots = motion->backends.find(backend->serial);
@@ -272,8 +272,8 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
 }
 
 template <class Counters, class Sum>
-void render_figures(Page& page, std::span<const Figure<Counters>> rows,
-                    const std::vector<Sum>& sums) {
+void render_counters(Page& page, std::span<const CounterMetric<Counters>> rows,
+                     const std::vector<Sum>& sums) {
   while (!rows.empty()) {
     size_t samples = 1;
     while (samples < rows.size() && rows[samples].name.empty()) ++samples;
@@ -323,7 +323,7 @@ void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
 }
 
 void render_pools(Page& page, const std::vector<PoolSum>& pools) {
-  render_figures<PoolCounters>(page, kPoolFigures, pools);
+  render_counters<PoolCounters>(page, kPoolMetrics, pools);
   page.family("quorate_client_limits_reached_total", "counter",
               "Clients that were closed or refused, by the configuration key of the limit.");
   for (const PoolSum& pool : pools) {
@@ -335,8 +335,9 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
   page.family("quorate_client_memory_bytes", "gauge",
               "Memory that is held or reserved for the pool's clients, by its purpose.");
   for (const PoolSum& pool : pools) {
-    for (const session::HoldingKind& kind : session::kHoldingKinds) {
-      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, kind.name), pool.holdings.*kind.bytes);
+    for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds) {
+      page.sample(fmt::format("{},kind=\"{}\"", pool.labels, kind.name),
+                  pool.client_memory.*kind.bytes);
     }
   }
   page.family("quorate_largest_client_memory_bytes", "gauge",
@@ -354,7 +355,7 @@ void render_backends(Page& page, const std::vector<BackendSum>& backends) {
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
   page.family("quorate_backend_draining", "gauge", "1 if the backend is draining or drained.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.draining ? 1 : 0);
-  render_figures<BackendCounters>(page, kBackendFigures, backends);
+  render_counters<BackendCounters>(page, kBackendMetrics, backends);
   page.family("quorate_backend_latency_seconds", "histogram",
               "Time from a command's arrival to its reply.");
   for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
@@ -363,13 +364,13 @@ void render_backends(Page& page, const std::vector<BackendSum>& backends) {
 /// Writes nothing if no pool is replicated.
 void render_replication(Page& page, const std::vector<PoolSum>& pools,
                         const std::vector<BackendSum>& backends) {
-  const auto is_replicated = [](const PoolSum& pool) { return pool.motion != nullptr; };
-  if (std::ranges::none_of(pools, is_replicated)) return;
+  const auto is_quorum_pool = [](const PoolSum& pool) { return pool.motion != nullptr; };
+  if (std::ranges::none_of(pools, is_quorum_pool)) return;
   const auto each = [&](std::string_view name, std::string_view type, std::string_view help,
                         auto sample) {
     page.family(name, type, help);
     for (const PoolSum& pool : pools) {
-      if (is_replicated(pool)) sample(pool);
+      if (is_quorum_pool(pool)) sample(pool);
     }
   };
   each("quorate_replication_slots", "gauge",
@@ -392,10 +393,10 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   each("quorate_replication_slots_in_sync", "gauge",
        "Slots of this proxy whose replicas were all in sync at the last sweep.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
-  for (const ReplicationFigure& figure : kReplicationFigures) {
-    const std::string name = fmt::format("quorate_replication_{}_total", figure.name);
-    each(name, "counter", figure.help,
-         [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*figure.counter); });
+  for (const QuorumCounter& metric : kQuorumCounters) {
+    const std::string name = fmt::format("quorate_replication_{}_total", metric.name);
+    each(name, "counter", metric.help,
+         [&](const PoolSum& pool) { page.sample(pool.labels, pool.replication.*metric.counter); });
   }
   page.family("quorate_backend_damaged", "gauge",
               "1 if the backend recently sent a reply that shows damaged data.");
@@ -403,7 +404,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
     if (backend.slots != nullptr) page.sample(backend.labels, backend.damaged ? 1 : 0);
   }
   page.family("quorate_backend_slots", "gauge",
-              "Slots of a replicated pool that the backend holds (held), is receiving (arriving), "
+              "Slots of a quorum pool that the backend holds (held), is receiving (arriving), "
               "or should hold (wanted).");
   for (const BackendSum& backend : backends) {
     if (backend.slots == nullptr) continue;
@@ -433,7 +434,7 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
 std::string render_metrics(const relay::ServingPlan& plan,
                            const std::vector<relay::WorkerReport>& reports,
                            const GroupReport& group,
-                           const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,
+                           const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& motions,
                            const ProcessUsage& usage, std::string_view version) {
   const std::vector<PoolSum> pools = sum_pools(plan, reports, motions);
   const std::vector<BackendSum> backends = sum_backends(plan, reports, motions);

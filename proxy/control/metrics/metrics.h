@@ -27,25 +27,25 @@ struct ProcessUsage {
 struct GroupReport {
   std::string role;
   bool leads = false;
-  bool in_touch = false;
+  bool has_leader = false;
   bool stopped = false;
   uint64_t term = 0;
   uint64_t applied = 0;
   uint64_t behind = 0;
   uint64_t epoch = 0;  ///< the latest epoch of any pool
-  uint64_t rules = 0;
-  uint64_t known_rules = 0;
-  bool rules_held = false;
+  uint64_t cluster_version = 0;
+  uint64_t known_cluster_version = 0;
+  bool version_held = false;
   bool outdated = false;
 };
 
 /// A counter of the coordinator, with its name in /metrics and on the status page.
-struct ReplicationFigure {
+struct QuorumCounter {
   const char* name;  ///< the middle part of quorate_replication_…_total
   const char* help;
   uint64_t quorum::Counters::*counter;
 };
-inline constexpr ReplicationFigure kReplicationFigures[] = {
+inline constexpr QuorumCounter kQuorumCounters[] = {
     {"direct_reads", "Reads answered by a majority of backends that agreed.",
      &quorum::Counters::direct_reads},
     {"inconclusive_reads", "Reads passed to the slot's owner for lack of an agreeing majority.",
@@ -57,13 +57,14 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
     {"takeovers", "Slots that this proxy took over with a new term.", &quorum::Counters::takeovers},
     {"emergency_takeovers", "Slots taken without waiting for the group.",
      &quorum::Counters::emergencies},
-    {"self_bumps", "Terms raised to give up a write that could not be finished.",
-     &quorum::Counters::self_bumps},
-    {"depositions", "Slots lost to a higher term.", &quorum::Counters::depositions},
-    {"first_touches", "States of keys read from a majority by the owner.",
-     &quorum::Counters::first_touches},
-    {"settlements", "Key states that the owner rewrote, for lack of a majority or for a resync.",
-     &quorum::Counters::settlements},
+    {"term_bumps", "Terms raised to give up a write that could not be finished.",
+     &quorum::Counters::term_bumps},
+    {"ownership_lost", "Slots lost to a higher term.", &quorum::Counters::ownership_lost},
+    {"owner_reads", "States of keys read from a majority by the owner.",
+     &quorum::Counters::owner_reads},
+    {"reconciliations",
+     "Key states that the owner rewrote, for lack of a majority or for a resync.",
+     &quorum::Counters::reconciliations},
     {"repairs", "Key states sent to lagging replicas.", &quorum::Counters::transfers},
     {"copies", "Repairs of large keys that were sent in parts.", &quorum::Counters::copies},
     {"stale_bases", "Writes that found a backend with another version.",
@@ -71,11 +72,11 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
     {"stale_versions", "Writes that found a backend with a later version.",
      &quorum::Counters::old_sequence},
     {"expiries", "Keys deleted because they expired.", &quorum::Counters::expiries},
-    {"late_installs", "Fences raised on a backend later than on the majority.",
+    {"late_fences", "Fences raised on a backend later than on the majority.",
      &quorum::Counters::lazy_installs},
     {"transactions", "Commands of several keys that were committed.",
      &quorum::Counters::transactions},
-    {"attempts_given_up", "Attempts of commands of several keys that had to begin again.",
+    {"transaction_retries", "Attempts of commands of several keys that had to begin again.",
      &quorum::Counters::attempts_given_up},
     {"recovered_transactions", "Records of committed transactions that a later term has found.",
      &quorum::Counters::recovered_transactions},
@@ -84,18 +85,19 @@ inline constexpr ReplicationFigure kReplicationFigures[] = {
     {"lock_waits", "Operations that have met the lock of a transaction.",
      &quorum::Counters::lock_waits},
     {"sweeps", "Completed sweeps over the keys of slots.", &quorum::Counters::sweeps},
-    {"swept_keys", "Keys checked by sweeps.", &quorum::Counters::keys_looked_at},
-    {"mended_keys", "Swept keys that were rewritten because replicas differed.",
-     &quorum::Counters::keys_mended},
+    {"swept_keys", "Keys checked by sweeps.", &quorum::Counters::keys_checked},
+    {"repaired_keys", "Swept keys that were rewritten because replicas differed.",
+     &quorum::Counters::keys_repaired},
     {"failed_copies", "Backend errors while copying a key to a replica.",
      &quorum::Counters::failed_copies},
     {"lost_keys", "Keys lost because no backend had a whole copy of the newest value.",
      &quorum::Counters::lost_keys},
-    {"forgotten_deletes", "Tombstones removed from a backend.", &quorum::Counters::forgotten},
+    {"tombstones_dropped", "Tombstones removed from a backend.",
+     &quorum::Counters::tombstones_dropped},
     {"purged_keys", "Keys dropped from backends where they do not belong any more.",
      &quorum::Counters::purged},
-    {"unknown_ends", "Commands with an unknown outcome.", &quorum::Counters::unknown_ends},
-    {"failed_ends", "Commands that certainly had no effect, now or later.",
+    {"unknown_outcomes", "Commands with an unknown outcome.", &quorum::Counters::unknown_ends},
+    {"failed_outcomes", "Commands that certainly had no effect, now or later.",
      &quorum::Counters::failed_ends},
 };
 
@@ -107,7 +109,7 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
 std::string render_metrics(const relay::ServingPlan& plan,
                            const std::vector<relay::WorkerReport>& reports,
                            const GroupReport& group,
-                           const std::map<cluster::PoolSerial, cluster::PoolMotion>& motions,
+                           const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& motions,
                            const ProcessUsage& usage, std::string_view version);
 
 }  // namespace quorate::control

@@ -15,15 +15,15 @@ namespace {
 template <class Subject>
 using Labelled = std::vector<std::pair<std::string, Subject>>;
 
-struct ShardFigures {
+struct ShardStats {
   uint32_t view;
   uint32_t copies;
   bool lacks_copy;
 };
-struct ServerFigures {
+struct ServerStats {
   std::string_view role;
   std::optional<failover::Lag> lag;
-  const cluster::Obstacle* obstacle;
+  const cluster::JoinRefusal* join_refusal;
 };
 
 template <class Subject, class Value>
@@ -46,47 +46,48 @@ void render_losses(MetricsPage& page, const Labelled<const cluster::Losses*>& po
                 [](const auto* losses) { return losses->estimated_writes; });
 }
 
-void render_shards(MetricsPage& page, const Labelled<ShardFigures>& shards) {
-  render_family(page, "quorate_shard_view", "Grows when the shard's primary or followers change.",
+void render_shards(MetricsPage& page, const Labelled<ShardStats>& shards) {
+  render_family(page, "quorate_shard_view", "Grows when the shard's primary or replicas change.",
                 shards, [](const auto& shard) { return shard.view; });
-  render_family(page, "quorate_shard_copies",
-                "The primary and the followers that count, without ejected and failing servers.",
-                shards, [](const auto& shard) { return shard.copies; });
+  render_family(
+      page, "quorate_shard_copies",
+      "The primary and the replicas that are in sync, without ejected and failing servers.", shards,
+      [](const auto& shard) { return shard.copies; });
   render_family(page, "quorate_shard_only_one_copy",
-                "1 if a shard of a pool with followers has exactly one server left.", shards,
+                "1 if a shard of a pool with replicas has exactly one server left.", shards,
                 [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
 }
 
-void render_servers(MetricsPage& page, const Labelled<ServerFigures>& servers) {
+void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
   page.family("quorate_shard_role", "gauge", "1 for the role that the server has in its shard.");
   Labelled<failover::Lag> lags;
   for (const auto& [labels, server] : servers) {
     page.sample(fmt::format("{},role=\"{}\"", labels, server.role), 1);
     if (server.lag) lags.emplace_back(labels, *server.lag);
   }
-  render_family(page, "quorate_shard_obstacle",
+  render_family(page, "quorate_shard_join_refused",
                 "1 if the server is not admitted to its shard, or its last join failed.", servers,
-                [](const auto& server) { return server.obstacle->text.empty() ? 0 : 1; });
+                [](const auto& server) { return server.join_refusal->text.empty() ? 0 : 1; });
   render_family(page, "quorate_shard_failed_joins", "Joins of the server that failed in a row.",
-                servers, [](const auto& server) { return server.obstacle->failed_joins; });
-  render_family(page, "quorate_follower_lag_bytes",
-                "Bytes of the primary's replication stream that the follower lacks.", lags,
+                servers, [](const auto& server) { return server.join_refusal->failed_joins; });
+  render_family(page, "quorate_replica_lag_bytes",
+                "Bytes of the primary's replication stream that the replica lacks.", lags,
                 [](const auto& lag) { return lag.bytes; });
-  render_family(page, "quorate_follower_lag_seconds",
-                "Age of the oldest byte that the follower lacks.", lags,
+  render_family(page, "quorate_replica_lag_seconds",
+                "Age of the oldest byte that the replica lacks.", lags,
                 [](const auto& lag) { return std::chrono::duration<double>(lag.time).count(); });
 }
 
 }  // namespace
 
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
-                                 const ProgressBook& progress) {
+                                 const ProgressTable& progress) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
     return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name),
                        escaped(cluster::shown_shard_name(shard.name)));
   };
   Labelled<const cluster::Losses*> pools;
-  Labelled<ShardFigures> shards;
+  Labelled<ShardStats> shards;
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;
     pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.rules.name)), &pool.losses);
@@ -97,14 +98,14 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
     }
   }
   if (pools.empty()) return {};
-  Labelled<ServerFigures> servers;
+  Labelled<ServerStats> servers;
   for (const auto& [serial, backend] : map.backends) {
     const cluster::Shard* shard = shard_of(map, backend);
     if (shard == nullptr) continue;
     servers.push_back(
         {fmt::format("{},backend=\"{}\"", labels_of(map.pools.at(backend.pool), *shard),
                      escaped(backend.rules.address)),
-         {role_in(*shard, serial), progress.lag_of(*shard, serial), &backend.obstacle}});
+         {role_in(*shard, serial), progress.lag_of(*shard, serial), &backend.join_refusal}});
   }
   MetricsPage page;
   render_losses(page, pools);

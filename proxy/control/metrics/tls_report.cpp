@@ -66,19 +66,20 @@ std::vector<std::string> expired_certificates(const config::Settings& settings,
   return sentences;
 }
 
-void HandshakeLog::on_counts(const tls::Tally::Counts& counts, base::Instant now, News& news) {
+void HandshakeLog::on_counts(const tls::Tally::Counts& counts, base::Instant now,
+                             EventBatch& batch) {
   for (size_t party = 0; party < counts.size(); ++party) {
     for (size_t reason = 0; reason < tls::kReasonNames.size(); ++reason) {
       const tls::Tally::Failures& failures = counts[party].failures[reason];
       Told& told = told_[party][reason];
       if (failures.total == told.total || now < told.pause_ends) continue;
-      news.lines.push_back({EventLevel::kWarn,
-                            "TLS handshakes failed",
-                            {{"party", std::string(tls::kPartyNames[party])},
-                             {"reason", std::string(tls::kReasonNames[reason])},
-                             {"times", std::to_string(failures.total - told.total)},
-                             {"last_address", failures.last_address},
-                             {"last_why", failures.last_why}}});
+      batch.lines.push_back({EventLevel::kWarn,
+                             "TLS handshakes failed",
+                             {{"party", std::string(tls::kPartyNames[party])},
+                              {"reason", std::string(tls::kReasonNames[reason])},
+                              {"times", std::to_string(failures.total - told.total)},
+                              {"last_address", failures.last_address},
+                              {"last_why", failures.last_why}}});
       told = {failures.total, now + kPause};
     }
   }

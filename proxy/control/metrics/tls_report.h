@@ -1,5 +1,5 @@
-// What the operator learns about TLS: the metrics, the expired certificates of the account, and the
-// log of failed handshakes. Pure.
+// What the operator learns about TLS: the metrics, the expired certificates of the incident list,
+// and the log of failed handshakes. Pure.
 #pragma once
 
 #include <array>
@@ -11,7 +11,7 @@
 #include "backends/tls/tally.h"
 #include "consensus/base/time.h"
 #include "proxy/config/settings.h"
-#include "proxy/control/incidents/news.h"
+#include "proxy/control/incidents/event_batch.h"
 
 namespace quorate::control {
 
@@ -28,7 +28,7 @@ class HandshakeLog {
  public:
   static constexpr base::Duration kPause = std::chrono::minutes(1);
 
-  void on_counts(const tls::Tally::Counts& counts, base::Instant now, News& news);
+  void on_counts(const tls::Tally::Counts& counts, base::Instant now, EventBatch& batch);
 
  private:
   struct Told {

@@ -29,9 +29,9 @@ std::string shown_key(const relay::Sample& sample) {
 }
 
 template <class Entry, class Rank>
-void keep_highest(std::vector<Entry>& entries, size_t most, Rank rank) {
+void keep_highest(std::vector<Entry>& entries, size_t max, Rank rank) {
   std::ranges::stable_sort(entries, std::greater(), rank);
-  if (entries.size() > most) entries.resize(most);
+  if (entries.size() > max) entries.resize(max);
 }
 
 }  // namespace
@@ -76,7 +76,7 @@ void Top::add(Period& period, const relay::Sample& sample) {
     key.command = sample.name;
   }
   period.key_uses[sample.pool] += key.uses;
-  if (period.keys.size() == kMostKeys) thin_out_keys(period);
+  if (period.keys.size() == kMaxKeys) thin_out_keys(period);
   period.keys[{sample.pool, shown_key(sample)}].add(key);
 }
 
@@ -84,8 +84,8 @@ void Top::thin_out_keys(Period& period) {
   std::vector<const KeyCount*> hottest;
   for (const auto& [key, count] : period.keys) hottest.push_back(&count);
   std::vector<const KeyCount*> largest = hottest;
-  keep_highest(hottest, kMostKeys * 3 / 8, &KeyCount::samples);
-  keep_highest(largest, kMostKeys / 8, &KeyCount::bytes);
+  keep_highest(hottest, kMaxKeys * 3 / 8, &KeyCount::samples);
+  keep_highest(largest, kMaxKeys / 8, &KeyCount::bytes);
   std::set<const KeyCount*> kept(hottest.begin(), hottest.end());
   kept.insert(largest.begin(), largest.end());
   std::erase_if(period.keys, [&kept](const auto& entry) { return !kept.contains(&entry.second); });
@@ -120,13 +120,13 @@ std::vector<Top::Command> Top::commands(cluster::PoolId pool) const {
   std::vector<Command> all;
   for (const auto& [name, sum] : sums) {
     const double seconds = seconds_from(first);
-    Figures figures{.rate = static_cast<double>(sum.latency.count()) / seconds,
-                    .error_rate = static_cast<double>(sum.errors) / seconds,
-                    .client_error_rate = static_cast<double>(sum.client_errors) / seconds};
-    figures.set_latency(sum.latency);
-    all.push_back({name, sum.command_class, figures});
+    Stats stats{.rate = static_cast<double>(sum.latency.count()) / seconds,
+                .error_rate = static_cast<double>(sum.errors) / seconds,
+                .client_error_rate = static_cast<double>(sum.client_errors) / seconds};
+    stats.set_latency(sum.latency);
+    all.push_back({name, sum.command_class, stats});
   }
-  keep_highest(all, all.size(), [](const Command& command) { return command.figures.rate; });
+  keep_highest(all, all.size(), [](const Command& command) { return command.stats.rate; });
   return all;
 }
 

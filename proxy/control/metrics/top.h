@@ -16,20 +16,20 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/control/metrics/figures.h"
+#include "proxy/control/metrics/stats.h"
 #include "proxy/relay/shared/sample.h"
 
 namespace quorate::control {
 
 class Top {
  public:
-  static constexpr size_t kMostKeys = 1024;
+  static constexpr size_t kMaxKeys = 1024;
   static constexpr size_t kShownKeys = 20;
 
   struct Command {
     std::string_view name;
     link::CommandClass command_class;
-    Figures figures;
+    Stats stats;
   };
   // A `key` below is plain ASCII: other bytes are \xHH, and a long key ends in "\...".
   struct HotKey {

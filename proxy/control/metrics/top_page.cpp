@@ -27,25 +27,25 @@ void add_keys(const Top& top, cluster::PoolId pool, TopJson& json) {
 
 }  // namespace
 
-std::string top_json(const relay::ServingPlan& plan, const Recent& recent, const Top& top,
+std::string top_json(const relay::ServingPlan& plan, const RecentStats& recent, const Top& top,
                      bool with_keys) {
   TopJson pools = TopJson::array();
   for (const auto& pool : plan.pools) {
     if (pool == nullptr) continue;
     TopJson json = {{"name", pool->name},
-                    {"figures", json_of(recent.of_pool(pool->name))},
+                    {"stats", json_of(recent.of_pool(pool->name))},
                     {"backends", TopJson::array()},
                     {"commands", TopJson::array()}};
     for (const auto& backend : plan.backends) {
-      if (backend == nullptr || backend->pool != pool->id || backend->is_nobody()) continue;
+      if (backend == nullptr || backend->pool != pool->id || backend->is_placeholder()) continue;
       json["backends"].push_back(
-          {{"address", backend->label}, {"figures", json_of(recent.of_backend(*backend))}});
+          {{"address", backend->label}, {"stats", json_of(recent.of_backend(*backend))}});
     }
     for (const Top::Command& command : top.commands(pool->id)) {
       json["commands"].push_back(
           {{"name", command.name},
            {"class", link::kCommandClassNames[static_cast<size_t>(command.command_class)]},
-           {"figures", json_of(command.figures)}});
+           {"stats", json_of(command.stats)}});
     }
     if (with_keys) add_keys(top, pool->id, json);
     pools.push_back(std::move(json));

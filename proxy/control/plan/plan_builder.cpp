@@ -66,8 +66,8 @@ const std::string& run_id_of(const cluster::ClusterMap& map, const cluster::Back
   const cluster::Shard* shard = cluster::shard_of(map, backend);
   if (shard == nullptr) return backend.run_id;
   if (shard->primary.backend == backend.serial) return shard->primary.run_id;
-  const cluster::Follower* follower = shard->find_follower(backend.serial);
-  return follower != nullptr ? follower->server.run_id : backend.run_id;
+  const cluster::ShardReplica* replica = shard->find_replica(backend.serial);
+  return replica != nullptr ? replica->server.run_id : backend.run_id;
 }
 
 void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const cluster::Shard& agreed,
@@ -77,14 +77,14 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
   shard.primary = ids.at(agreed.primary.backend);
   shard.view = agreed.view;
   shard.since = agreed.since;
-  shard.has_successor = cluster::has_successor(map, agreed);
-  shard.hands_over = agreed.heir != cluster::BackendSerial{};
+  shard.has_failover_target = cluster::has_failover_target(map, agreed);
+  shard.is_switching_over = agreed.failover_target != cluster::BackendSerial{};
   std::vector<cluster::BackendId>& readable = pool.replicas.emplace_back();
-  for (const cluster::Follower& follower : agreed.followers) {
-    const cluster::BackendId id = ids.at(follower.server.backend);
-    shard.followers.push_back(id);
-    if (follower.stage != cluster::FollowerStage::kJoining) shard.awaited.push_back(id);
-    if (follower.stage == cluster::FollowerStage::kCounts) readable.push_back(id);
+  for (const cluster::ShardReplica& replica : agreed.replicas) {
+    const cluster::BackendId id = ids.at(replica.server.backend);
+    shard.replicas.push_back(id);
+    if (replica.stage != cluster::ReplicaStage::kJoining) shard.awaited.push_back(id);
+    if (replica.stage == cluster::ReplicaStage::kInSync) readable.push_back(id);
   }
 }
 
@@ -99,7 +99,7 @@ cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
                          backend.user + '\n' + backend.password;
   const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
   if (is_new) {
-    const std::string& pool = roster_.entries().at(backend.pool).settings.name;
+    const std::string& pool = registry_.entries().at(backend.pool).settings.name;
     const auto kept = kept_backend_ids_.extract(pool + '\n' + backend.label);
     known->second = kept ? kept.mapped() : free_backend_ids_.take();
   }
@@ -114,7 +114,7 @@ void PlanBuilder::keep_backend_ids(std::map<std::string, cluster::BackendId> ids
 std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPlan& plan) {
   std::map<std::string, cluster::BackendId> ids;
   for (const auto& backend : plan.backends) {
-    if (backend == nullptr || backend->is_nobody()) continue;
+    if (backend == nullptr || backend->is_placeholder()) continue;
     ids.emplace(plan.pools[backend->pool]->name + '\n' + backend->label, backend->id);
   }
   return ids;
@@ -138,7 +138,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                     agreed.rules.on_eject != cluster::OnEject::kKeep;
   for (const cluster::PrefixRule& rule : agreed.rules.prefixes) pool.add_prefix(rule);
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
-  if (agreed.rules.versioned()) {
+  if (agreed.rules.is_quorum()) {
     pool.replicas_per_key = agreed.rules.replicas;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A replicated command needs a deadline, because replicas may never reply.
@@ -150,24 +150,24 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     relay::BackendPlan one = backend_of(from, pool.id, backend);
     one.label = label_of(map, backend);
     one.run_id = run_id_of(map, backend);
-    if (agreed.rules.versioned()) one.database = 0;
+    if (agreed.rules.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
     ids[serial] = add(plan, std::move(one), backend.rules.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
   for (const cluster::BackendView& one : view.members) {
     const cluster::BackendId server = ids.at(one.server);
-    pool.members.push_back(server);
+    pool.nodes.push_back(server);
     if (one.member.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
   pool.placement = placement_of(pool.id, map, view);
   if (pool.placement.empty()) {
-    place_nobody(plan, pool, from);
+    add_placeholder_pool(plan, pool, from);
   } else {
     for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
   }
-  if (!agreed.rules.versioned()) return;
+  if (!agreed.rules.is_quorum()) return;
   auto table = cluster::ReplicaTable::build(map, agreed);
   auto& last = replicas_[pool.id];
   if (last == nullptr || !last->says_the_same_as(*table)) last = std::move(table);
@@ -182,23 +182,23 @@ const ring::Placement& PlanBuilder::placement_of(cluster::PoolId pool,
       placed.epoch == view.epoch) {
     return placed.placement;
   }
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
   for (const cluster::BackendView& one : view.members) members.push_back(one.member);
   ASSERT(!ring::problem_with(view.rules, members));
   placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.rules, members)};
   return placed.placement;
 }
 
-void PlanBuilder::place_nobody(relay::ServingPlan& plan, relay::PoolPlan& pool,
-                               const config::PoolSettings& from) {
+void PlanBuilder::add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan& pool,
+                                       const config::PoolSettings& from) {
   relay::BackendPlan nobody;
   nobody.pool = pool.id;
   nobody.label = "of pool " + from.name;
   nobody.host = "invalid.";
   nobody.state = cluster::BackendState::kEjected;
-  pool.members = {add(plan, std::move(nobody), "nobody")};
-  pool.holders = {pool.members.front()};
-  ring::PlacementMember member;
+  pool.nodes = {add(plan, std::move(nobody), "nobody")};
+  pool.holders = {pool.nodes.front()};
+  ring::RingNode member;
   member.name = "nobody";
   pool.placement = ring::Placement::build(from.placement_rules(), std::vector{member});
 }
@@ -224,7 +224,7 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
                               const config::PoolSettings& from, const FoundServers& found) {
   for (const FoundPrimary& primary : found.primaries) {
     const cluster::BackendId id = add_found(plan, pool, from, primary.address);
-    pool.members.push_back(id);
+    pool.nodes.push_back(id);
     pool.holders.insert(id);
     if (pool.by_slot && primary.slots.empty()) pool.without_slots.push_back(id);
     auto& replicas = pool.replicas.emplace_back();
@@ -241,14 +241,14 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.epoch = placed.epoch;
   if (!pool.by_slot) {
     if (is_new) {
-      ring::PlacementMember member;
+      ring::RingNode member;
       member.name = found.primaries.front().address.text();
       placed.placement = ring::Placement::build({}, std::vector{member});
     }
     pool.placement = placed.placement;
     return;
   }
-  const auto nobody = static_cast<uint32_t>(pool.members.size());
+  const auto nobody = static_cast<uint32_t>(pool.nodes.size());
   std::vector<uint32_t> owners(ring::kRedisClusterSlots, nobody);
   for (uint32_t i = 0; i < found.primaries.size(); ++i) {
     for (const SlotRange& range : found.primaries[i].slots) {
@@ -261,7 +261,7 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
     unserved.label = "of a slot that no node serves:";
     unserved.host = "invalid.";
     unserved.state = cluster::BackendState::kEjected;
-    pool.members.push_back(add(plan, std::move(unserved), "nobody"));
+    pool.nodes.push_back(add(plan, std::move(unserved), "nobody"));
     pool.replicas.emplace_back();
   }
   if (is_new) placed.placement = ring::Placement::of_redis_cluster(owners);
@@ -307,10 +307,10 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   is_in_cluster_ = settings.cluster.grouped();
   plan->drill = drill;
   plan->session = session;
-  plan->rules = map.rules;
+  plan->cluster_version = map.cluster_version;
   plan->epoch = ++version_;
   std::vector<relay::PoolPlan*> routing;
-  const std::vector<cluster::PoolId> ids = roster_.update(settings, map);
+  const std::vector<cluster::PoolId> ids = registry_.update(settings, map);
   for (size_t i = 0; i < ids.size(); ++i) {
     const config::PoolSettings& from = settings.pools[i];
     auto pool = local_part(from);
@@ -318,19 +318,19 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
     const bool has_copies =
-        agreed != nullptr && (agreed->rules.versioned() || !agreed->shards.empty());
+        agreed != nullptr && (agreed->rules.is_quorum() || !agreed->shards.empty());
     if (pool->follows_servers && !has_copies) {
       // The map does not have this pool, so the rules of the file apply.
       for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
       if (servers != found.end()) {
         place_found(*plan, *pool, from, servers->second);
       } else {
-        place_nobody(*plan, *pool, from);
+        add_placeholder_pool(*plan, *pool, from);
       }
     } else if (agreed != nullptr && agreed->rules.protocol == from.protocol) {
       place(*plan, *pool, from, map, *agreed);
     } else {
-      place_nobody(*plan, *pool, from);
+      add_placeholder_pool(*plan, *pool, from);
     }
     pool->is_drilled = drill.is_running();
     if (pool->reserves_keys()) add_key_refuser(*plan, *pool);
@@ -343,16 +343,16 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   add_others(*whole, settings, map);
   remember(*whole);
   for_workers_ = std::move(whole);
-  for (const cluster::PoolId gone : roster_.free_ids()) forget(gone);
+  for (const cluster::PoolId gone : registry_.free_ids()) forget(gone);
   return plan;
 }
 
 void PlanBuilder::add_others(relay::ServingPlan& plan, const config::Settings& settings,
                              const cluster::ClusterMap& map) {
-  for (const auto& [id, entry] : roster_.entries()) {
+  for (const auto& [id, entry] : registry_.entries()) {
     if (entry.presence == relay::Presence::kServed) continue;
     for (const auto& backend : entry.backends) {
-      if (entry.presence == relay::Presence::kForPeers && !backend->is_nobody()) continue;
+      if (entry.presence == relay::Presence::kForPeers && !backend->is_placeholder()) continue;
       plan.backends.resize(std::max<size_t>(plan.backends.size(), backend->id + 1));
       plan.backends[backend->id] = backend;
     }
@@ -369,7 +369,7 @@ void PlanBuilder::add_others(relay::ServingPlan& plan, const config::Settings& s
 
 std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan& plan,
                                                              cluster::PoolId id,
-                                                             const PoolRoster::Entry& entry,
+                                                             const PoolRegistry::Entry& entry,
                                                              const cluster::ClusterMap& map) {
   auto pool = local_part(entry.settings);
   pool->id = id;
@@ -381,7 +381,7 @@ std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan&
 }
 
 void PlanBuilder::remember(const relay::ServingPlan& plan) {
-  auto& entries = roster_.entries();
+  auto& entries = registry_.entries();
   for (auto& [id, entry] : entries) {
     entry.plan = plan.pools[id];
     entry.backends.clear();

@@ -3,7 +3,7 @@
 //
 // The builder gives pools and backends dense ids. A backend keeps its id, and so its connections,
 // from plan to plan. The ids of a pool and its backends are used again after the pool has left
-// (pool_roster.h). The builder does no I/O.
+// (pool_registry.h). The builder does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -14,8 +14,8 @@
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
-#include "proxy/control/plan/id_supply.h"
-#include "proxy/control/plan/pool_roster.h"
+#include "proxy/control/plan/id_allocator.h"
+#include "proxy/control/plan/pool_registry.h"
 #include "proxy/relay/shared/serving_plan.h"
 
 namespace quorate::control {
@@ -37,16 +37,16 @@ class PlanBuilder {
   const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const { return for_workers_; }
   /// Gives backends the ids that they have in another process. REQUIRES: no plan was built.
   void keep_backend_ids(std::map<std::string, cluster::BackendId> ids);
-  PoolRoster& roster() { return roster_; }
+  PoolRegistry& registry() { return registry_; }
 
  private:
   /// Adds the pools that the file does not have.
   void add_others(relay::ServingPlan& plan, const config::Settings& settings,
                   const cluster::ClusterMap& map);
   std::shared_ptr<relay::PoolPlan> plan_for_peers(relay::ServingPlan& plan, cluster::PoolId id,
-                                                  const PoolRoster::Entry& entry,
+                                                  const PoolRegistry::Entry& entry,
                                                   const cluster::ClusterMap& map);
-  /// Gives each entry of the roster its part of the plan.
+  /// Gives each entry of the registry its part of the plan.
   void remember(const relay::ServingPlan& plan);
   void forget(cluster::PoolId pool);
   cluster::BackendId backend_id(const relay::BackendPlan& backend, const std::string& name);
@@ -54,8 +54,8 @@ class PlanBuilder {
                          const std::string& name);
   void place(relay::ServingPlan& plan, relay::PoolPlan& pool, const config::PoolSettings& from,
              const cluster::ClusterMap& map, const cluster::Pool& agreed);
-  void place_nobody(relay::ServingPlan& plan, relay::PoolPlan& pool,
-                    const config::PoolSettings& from);
+  void add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan& pool,
+                            const config::PoolSettings& from);
   void place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
                    const config::PoolSettings& from, const FoundServers& found);
   cluster::BackendId add_found(relay::ServingPlan& plan, const relay::PoolPlan& pool,
@@ -88,9 +88,9 @@ class PlanBuilder {
   std::map<cluster::PoolId, Placed> placed_;
   /// The last table of each pool that keeps replicas.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> replicas_;
-  PoolRoster roster_;
+  PoolRegistry registry_;
   std::map<cluster::PoolId, std::map<std::string, cluster::BackendId>> backend_ids_;
-  IdSupply free_backend_ids_;
+  IdAllocator free_backend_ids_;
   std::map<std::string, cluster::BackendId> kept_backend_ids_;  ///< until their backends appear
   std::shared_ptr<const relay::ServingPlan> for_workers_;
 };

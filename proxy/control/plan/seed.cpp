@@ -105,11 +105,11 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
   return warnings;
 }
 
-std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
-                                const cluster::ClusterMap& map) {
+std::string refusal_for_reload(const config::Settings& running, const config::Settings& wanted,
+                               const cluster::ClusterMap& map) {
   for (const config::PoolSettings& pool : wanted.pools) {
     if (!running.cluster.grouped()) {
-      if (!wanted.cluster.grouped() || !(pool.versioned() || pool.has_shards())) continue;
+      if (!wanted.cluster.grouped() || !(pool.is_quorum() || pool.has_shards())) continue;
       return "pool " + pool.name +
              " needs the [cluster], which needs quorate upgrade, or a restart";
     }
@@ -125,14 +125,16 @@ std::string objection_to_reload(const config::Settings& running, const config::S
   return {};
 }
 
-std::string wait_for_rules(const config::Settings& settings, std::string_view name,
-                           const cluster::ClusterMap& map) {
+std::string wait_for_version(const config::Settings& settings, std::string_view name,
+                             const cluster::ClusterMap& map) {
   const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
   if (pool == settings.pools.end() || !map.cluster) return {};
-  const cluster::RulesVersion needed = cluster::rules_of_change(seed_of(*pool, settings.cluster));
-  if (needed <= map.rules) return {};
-  return "not served, because its settings need rules " + std::to_string(needed) +
-         " and the cluster uses rules " + std::to_string(map.rules) + "; see quorate member list";
+  const cluster::ClusterVersion needed =
+      cluster::version_needed_by(seed_of(*pool, settings.cluster));
+  if (needed <= map.cluster_version) return {};
+  return "not served, because its settings need cluster version " + std::to_string(needed) +
+         " and the cluster uses version " + std::to_string(map.cluster_version) +
+         "; see quorate member list";
 }
 
 std::vector<std::string> differences(const config::Settings& settings,
@@ -147,7 +149,7 @@ std::vector<std::string> differences(const config::Settings& settings,
     if (pool.resolve == config::Resolve::kAll && (agreed == nullptr || !settings.cluster.grouped()))
       continue;
     if (agreed == nullptr) {
-      std::string why = wait_for_rules(settings, pool.name, map);
+      std::string why = wait_for_version(settings, pool.name, map);
       if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
       found.push_back(where + why);
       continue;
@@ -155,8 +157,8 @@ std::vector<std::string> differences(const config::Settings& settings,
     add_prefix_differences(settings, pool, agreed->rules, found);
     cluster::DefinePool seed = seed_of(pool, settings.cluster);
     seed.rules.prefixes = agreed->rules.prefixes;
-    if (agreed->rules.consistency != pool.consistency && !agreed->rules.versioned() &&
-        !pool.versioned()) {
+    if (agreed->rules.consistency != pool.consistency && !agreed->rules.is_quorum() &&
+        !pool.is_quorum()) {
       found.push_back(
           where + "the cluster uses consistency \"" + to_string(agreed->rules.consistency) +
           "\", unlike the configuration file; change the file, or run quorate pool set -p " +

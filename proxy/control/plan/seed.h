@@ -16,16 +16,16 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
 
 /// Returns why the cluster cannot adopt the file's pool `name` under its rules, or an empty text.
-std::string wait_for_rules(const config::Settings& settings, std::string_view name,
-                           const cluster::ClusterMap& map);
+std::string wait_for_version(const config::Settings& settings, std::string_view name,
+                             const cluster::ClusterMap& map);
 
 /// Returns one warning for each difference between the file's pools and the map.
 std::vector<std::string> differences(const config::Settings& settings,
                                      const cluster::ClusterMap& map);
 
 /// Returns why the pools of `wanted` cannot replace those of `running`, or an empty text.
-std::string objection_to_reload(const config::Settings& running, const config::Settings& wanted,
-                                const cluster::ClusterMap& map);
+std::string refusal_for_reload(const config::Settings& running, const config::Settings& wanted,
+                               const cluster::ClusterMap& map);
 
 /// Returns a warning if the backend gets none of its pool's passwords, because the file does not
 /// cover its address. Otherwise returns "".

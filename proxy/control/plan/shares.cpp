@@ -31,8 +31,8 @@ const std::vector<double>& Shares::sample(const cluster::ClusterMap& map,
                                           const relay::PoolPlan& pool) {
   Sampled& known = sampled_[pool.id];
   const std::tuple ring{map.cluster, map.generation, pool.epoch};
-  if (known.ring == ring && known.shares.size() == pool.members.size()) return known.shares;
-  known = {ring, std::vector<double>(pool.members.size(), 0)};
+  if (known.ring == ring && known.shares.size() == pool.nodes.size()) return known.shares;
+  known = {ring, std::vector<double>(pool.nodes.size(), 0)};
   base::Random random(1);
   std::string key;
   for (uint32_t i = 0; i < kSampledKeys; ++i) {
@@ -56,8 +56,8 @@ std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterM
   } else {
     const std::vector<double>& shares = sample(map, pool);
     for (size_t i = 0; i < shares.size(); ++i) {
-      const relay::BackendPlan& server = *plan.backends[pool.members[i]];
-      if (server.is_nobody()) continue;
+      const relay::BackendPlan& server = *plan.backends[pool.nodes[i]];
+      if (server.is_placeholder()) continue;
       std::string name =
           pool.shards.empty() ? server.name : cluster::shown_shard_name(pool.shards[i].name);
       std::string address = server.label;

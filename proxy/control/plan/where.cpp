@@ -18,7 +18,7 @@ namespace {
 using Json = nlohmann::ordered_json;
 
 /// A larger ring is not built for a question, because the control loop would stand still.
-constexpr uint64_t kMostPointsToBuild = 250'000;
+constexpr uint64_t kMaxPointsToBuild = 250'000;
 
 /// `outcome`: "served", "moves", "fails", or "unknown" if the servers decide.
 Json fate(const char* outcome, std::string text, const std::string& to = {}) {
@@ -39,19 +39,19 @@ class KeyPlace {
     json["hashed"] = how.hashed;
     json["epoch"] = pool_.epoch;
     if (pool_.replica_table != nullptr) return describe_slot(json);
-    if (!how.member) {
+    if (!how.node) {
       json["remark"] = "The distribution is random: each command goes to any backend.";
       return;
     }
     if (pool_.by_slot) json["slot"] = ring::redis_cluster_slot(key_);
-    if (backend(pool_.members[*how.member]).is_nobody()) {
+    if (backend(pool_.nodes[*how.node]).is_placeholder()) {
       json["remark"] = "No backend serves this key now.";
     } else if (pool_.follows_servers) {
-      describe_discovered(*how.member, json);
+      describe_discovered(*how.node, json);
     } else if (!pool_.shards.empty()) {
-      describe_shard(*how.member, json);
+      describe_shard(*how.node, json);
     } else {
-      describe_single(*how.member, json);
+      describe_single(*how.node, json);
     }
   }
 
@@ -78,7 +78,7 @@ class KeyPlace {
   }
 
   void describe_single(uint32_t member, Json& json) const {
-    const cluster::Backend& server = agreed(pool_.members[member]);
+    const cluster::Backend& server = agreed(pool_.nodes[member]);
     const auto replaced = map_.backends.find(server.stands_in_for);
     const bool is_spare = replaced != map_.backends.end();
     json["holders"].push_back(holder(server, (is_spare ? replaced->second : server).rules.name,
@@ -86,19 +86,19 @@ class KeyPlace {
   }
 
   void describe_shard(uint32_t member, Json& json) const {
-    const cluster::Backend& primary = agreed(pool_.members[member]);
+    const cluster::Backend& primary = agreed(pool_.nodes[member]);
     const cluster::Shard& shard = *shard_of(map_, primary);
     json["shard"] = cluster::shown_shard_name(shard.name);
-    json["consistency"] = pool_.holds_reply_for(key_) ? "all"
-                          : pool_.has_followers()     ? "async"
-                                                      : "none";
+    json["consistency"] = pool_.holds_reply_for(key_)  ? "all"
+                          : pool_.has_shard_replicas() ? "async"
+                                                       : "none";
     json["holders"].push_back(
         holder(primary, cluster::shown_shard_name(shard.name), "primary", without(shard, primary)));
-    for (const cluster::Follower& follower : shard.followers) {
-      const bool counts = follower.stage == cluster::FollowerStage::kCounts;
+    for (const cluster::ShardReplica& replica : shard.replicas) {
+      const bool counts = replica.stage == cluster::ReplicaStage::kInSync;
       json["holders"].push_back(
-          holder(map_.backends.at(follower.server.backend), cluster::shown_shard_name(shard.name),
-                 counts ? "follower" : "joining follower",
+          holder(map_.backends.at(replica.server.backend), cluster::shown_shard_name(shard.name),
+                 counts ? "replica" : "joining replica",
                  !is_gone(primary) ? fate("served", "The key stays on the primary.")
                                    : fate("unknown", "The primary is gone, too.")));
     }
@@ -106,19 +106,19 @@ class KeyPlace {
 
   /// Returns what happens to the key when the primary of its shard dies.
   Json without(const cluster::Shard& shard, const cluster::Backend& primary) const {
-    std::vector<std::string> heirs;
-    for (const cluster::Follower& follower : shard.followers) {
-      const cluster::Backend& server = map_.backends.at(follower.server.backend);
-      if (follower.stage == cluster::FollowerStage::kCounts && !is_gone(server)) {
-        heirs.push_back(server.rules.address);
+    std::vector<std::string> candidates;
+    for (const cluster::ShardReplica& replica : shard.replicas) {
+      const cluster::Backend& server = map_.backends.at(replica.server.backend);
+      if (replica.stage == cluster::ReplicaStage::kInSync && !is_gone(server)) {
+        candidates.push_back(server.rules.address);
       }
     }
-    if (heirs.empty() || !pool_.has_followers()) return without_copy(primary);
+    if (candidates.empty() || !pool_.has_shard_replicas()) return without_copy(primary);
     return fate("served",
-                fmt::format("{} takes the lead. {}", fmt::join(heirs, " or "),
+                fmt::format("{} takes the lead. {}", fmt::join(candidates, " or "),
                             pool_.holds_reply_for(key_) ? "No acknowledged write is lost."
                                                         : "The last writes may be lost."),
-                heirs.size() == 1 ? heirs.front() : "");
+                candidates.size() == 1 ? candidates.front() : "");
   }
 
   /// Returns what happens to the key when the server of its only copy dies.
@@ -143,17 +143,17 @@ class KeyPlace {
   }
 
   Json place_in(const cluster::PoolView& view, std::string_view fails) const {
-    std::vector<ring::PlacementMember> members;
+    std::vector<ring::RingNode> members;
     uint64_t points = 0;
     for (const cluster::BackendView& one : view.members) {
       members.push_back(one.member);
       points += uint64_t{one.member.weight} * view.rules.points;
     }
-    if (view.rules.distribution == ring::Distribution::kRing && points > kMostPointsToBuild) {
+    if (view.rules.distribution == ring::Distribution::kRing && points > kMaxPointsToBuild) {
       return fate("unknown", "The ring has too many points to work this out in passing.");
     }
     const ring::Placement placement = ring::Placement::build(view.rules, members);
-    const auto member = placement.explain(key_).member;
+    const auto member = placement.explain(key_).node;
     if (!member || view.members[*member].refuses) {
       return fate("fails", fmt::format("{}: no other server is free to take the key.", fails));
     }
@@ -166,7 +166,7 @@ class KeyPlace {
   }
 
   void describe_discovered(uint32_t member, Json& json) const {
-    const relay::BackendPlan& primary = backend(pool_.members[member]);
+    const relay::BackendPlan& primary = backend(pool_.nodes[member]);
     const auto add = [&](const relay::BackendPlan& server, const char* role, Json if_dead) {
       cluster::Backend found;
       found.serial = server.serial;

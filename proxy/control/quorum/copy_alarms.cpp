@@ -38,11 +38,11 @@ bool CopyAlarms::wants_reports(base::Instant now) {
   return true;
 }
 
-CopyAlarms::News CopyAlarms::on_reports(const std::vector<relay::WorkerReport>& reports,
-                                        const relay::ServingPlan& plan,
-                                        const cluster::ClusterMap& map, base::Instant now) {
+CopyAlarms::EventBatch CopyAlarms::on_reports(const std::vector<relay::WorkerReport>& reports,
+                                              const relay::ServingPlan& plan,
+                                              const cluster::ClusterMap& map, base::Instant now) {
   next_reports_ = now + kReportPause;
-  News news;
+  EventBatch news;
   std::erase_if(locked_keys_, [](const auto& one) { return one.second.reports_left == 0; });
   for (auto& [pool, locked] : locked_keys_) --locked.reports_left;
   std::map<cluster::BackendSerial, std::string> failures;
@@ -90,7 +90,7 @@ void CopyAlarms::read_versions(const relay::WorkerReport& report, const relay::S
 }
 
 void CopyAlarms::read_losses(uint32_t worker, const relay::WorkerReport::Pool& pool,
-                             const std::string& name, News& news) {
+                             const std::string& name, EventBatch& news) {
   const uint64_t total = pool.replication.lost_keys;
   const uint64_t logged = std::exchange(logged_losses_[{worker, pool.id}], total);
   if (total <= logged) return;

@@ -1,12 +1,13 @@
 // CopyAlarms: reports problems with copying keys between replicas: failed copies, lost keys, and
-// servers of different versions. Reads the workers' reports once a second. WorkerSigns reports
+// servers of different versions. Reads the workers' reports once a second. WorkerSymptoms reports
 // problems of whole slots.
 //
 // Only the owner of a slot sees a copy fail. While the failure lasts, the owner sends notes to the
 // other members, so that every proxy can show the failure. A note travels as a forward whose header
 // is all zeros. A note gets no reply and changes no decision.
 //
-// Bounds: one version and one failure for each backend of the map. Pure. Called by ReplicaUpkeep.
+// Bounds: one version and one failure for each backend of the map. Pure. Called by
+// QuorumController.
 #pragma once
 
 #include <cstdint>
@@ -30,7 +31,7 @@ class CopyAlarms {
     std::vector<std::string> keys;  ///< printable
     uint64_t unnamed = 0;           ///< number of lost keys that did not fit into `keys`
   };
-  struct News {
+  struct EventBatch {
     std::vector<cluster::BackendSerial> failing;  ///< to be logged; each at most once a minute
     std::vector<Loss> losses;                     ///< to be logged
     std::vector<std::string> notes;               ///< to be forwarded to every other member
@@ -38,8 +39,9 @@ class CopyAlarms {
 
   /// Returns true if reports are due, and then false until on_reports().
   bool wants_reports(base::Instant now);
-  News on_reports(const std::vector<relay::WorkerReport>& reports, const relay::ServingPlan& plan,
-                  const cluster::ClusterMap& map, base::Instant now);
+  EventBatch on_reports(const std::vector<relay::WorkerReport>& reports,
+                        const relay::ServingPlan& plan, const cluster::ClusterMap& map,
+                        base::Instant now);
   /// Returns false if `bytes`, which another member has forwarded, are not a note.
   bool take_note(std::string_view bytes, const cluster::ClusterMap& map);
 
@@ -68,7 +70,7 @@ class CopyAlarms {
 
   void read_versions(const relay::WorkerReport& report, const relay::ServingPlan& plan);
   void read_losses(uint32_t worker, const relay::WorkerReport::Pool& pool, const std::string& name,
-                   News& news);
+                   EventBatch& news);
 
   base::Instant next_reports_{};
   std::map<cluster::BackendSerial, Server> servers_;

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/shard_name.h"
-#include "proxy/control/incidents/wording.h"
+#include "proxy/control/incidents/phrases.h"
 
 namespace quorate::control {
 
@@ -21,10 +21,10 @@ std::string copies_warning(const cluster::ClusterMap& map, const Failing& failin
                            const cluster::Shard& shard) {
   const std::string& primary = map.backends.at(shard.primary.backend).rules.address;
   if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
-  return copies_of(map, failing, shard) == 0 || !has_successor(map, shard)
+  return copies_of(map, failing, shard) == 0 || !has_failover_target(map, shard)
              ? "does not serve: it waits for its primary " + primary +
-                   ", because no follower can take the lead"
-             : "has only one copy, on the follower that takes the lead from " + primary;
+                   ", because no replica can be promoted"
+             : "has only one copy, on the replica that takes the lead from " + primary;
 }
 
 }  // namespace
@@ -32,37 +32,38 @@ std::string copies_warning(const cluster::ClusterMap& map, const Failing& failin
 uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
                    const cluster::Shard& shard) {
   uint32_t copies = is_out(map, failing, shard.primary) ? 0 : 1;
-  for (const cluster::Follower& one : shard.followers) {
-    if (one.stage == cluster::FollowerStage::kCounts && !is_out(map, failing, one.server)) ++copies;
+  for (const cluster::ShardReplica& one : shard.replicas) {
+    if (one.stage == cluster::ReplicaStage::kInSync && !is_out(map, failing, one.server)) ++copies;
   }
   return copies;
 }
 
 bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies) {
-  return has_followers(pool.rules.consistency) && copies == 1;
+  return has_shard_replicas(pool.rules.consistency) && copies == 1;
 }
 
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend) {
   if (shard.primary.backend == backend) return "primary";
-  const cluster::Follower* follower = shard.find_follower(backend);
-  return follower != nullptr ? to_string(follower->stage) : "idle";
+  const cluster::ShardReplica* replica = shard.find_replica(backend);
+  return replica != nullptr ? to_string(replica->stage) : "idle";
 }
 
-std::string obstacle_text(const cluster::Obstacle& obstacle, uint64_t unix_seconds) {
-  if (obstacle.text.empty() || obstacle.failed_joins == 0) return obstacle.text;
+std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t unix_seconds) {
+  if (join_refusal.text.empty() || join_refusal.failed_joins == 0) return join_refusal.text;
   const std::string next =
-      obstacle.next_attempt > unix_seconds
-          ? fmt::format(", next attempt in {} s", obstacle.next_attempt - unix_seconds)
+      join_refusal.next_attempt > unix_seconds
+          ? fmt::format(", next attempt in {} s", join_refusal.next_attempt - unix_seconds)
           : "";
-  return fmt::format("{} ({}{})", obstacle.text, counted(obstacle.failed_joins, "failed join"),
-                     next);
+  return fmt::format("{} ({}{})", join_refusal.text,
+                     counted(join_refusal.failed_joins, "failed join"), next);
 }
 
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
                                         const cluster::Pool& pool, uint64_t unix_seconds) {
   std::vector<std::string> lines;
   for (const cluster::Shard& shard : pool.shards) {
-    if (!has_followers(pool.rules.consistency) || copies_of(map, failing, shard) >= 2) continue;
+    if (!has_shard_replicas(pool.rules.consistency) || copies_of(map, failing, shard) >= 2)
+      continue;
     lines.push_back(fmt::format("pool {}: shard {} {}", pool.rules.name,
                                 cluster::shown_shard_name(shard.name),
                                 copies_warning(map, failing, shard)));
@@ -73,7 +74,7 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
                               pool.rules.protocol == cluster::Protocol::kMemcached;
     if (backend.pool != pool.serial || is_forgotten) continue;
     for (const std::string& text :
-         {obstacle_text(backend.obstacle, unix_seconds), backend.obstacle.warning}) {
+         {join_refusal_text(backend.join_refusal, unix_seconds), backend.join_refusal.warning}) {
       if (text.empty()) continue;
       lines.push_back(fmt::format("pool {}: {}: {}", pool.rules.name, backend.rules.address, text));
     }
@@ -83,7 +84,7 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
 
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds) {
-  if (!has_followers(pool.rules.consistency)) return {};
+  if (!has_shard_replicas(pool.rules.consistency)) return {};
   std::vector<std::string> lines = shard_warnings(map, failing, pool, unix_seconds);
   for (std::string& line : lines) line.insert(0, "[!]");
   const auto safe = static_cast<size_t>(std::ranges::count_if(
@@ -133,7 +134,7 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
 }
 
 relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
-                              const ProgressBook& progress, uint64_t unix_seconds) {
+                              const ProgressTable& progress, uint64_t unix_seconds) {
   relay::ShardFacts facts;
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "consensus/cluster/cluster_map.h"
-#include "proxy/control/shards/progress_book.h"
+#include "proxy/control/shards/progress_table.h"
 #include "proxy/relay/shared/shard_facts.h"
 
 namespace quorate::control {
@@ -23,7 +23,7 @@ inline constexpr std::string_view kLostFolder = "lost";
 using Failing = std::set<cluster::BackendSerial>;
 
 /// Returns the number of servers that have the shard's data, and are neither ejected nor failing:
-/// the primary, and the followers that count.
+/// the primary, and the replicas that are in sync.
 uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
                    const cluster::Shard& shard);
 /// Returns true if the pool is meant to survive the loss of a server, and the shard has one left.
@@ -31,13 +31,13 @@ bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies);
 
 /// Returns "primary", "counts", "awaited", "joining", or "idle" for a server that does not follow.
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend);
-/// Returns the obstacle with the failed joins and the time to the next attempt, or "".
-std::string obstacle_text(const cluster::Obstacle& obstacle, uint64_t unix_seconds);
+/// Returns the refusal with the failed joins and the time to the next attempt, or "".
+std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t unix_seconds);
 
-/// Returns a line for each shard that lacks a second copy, and for each server with an obstacle.
+/// Returns a line for each shard that lacks a second copy, and for each server with a refusal.
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
                                         const cluster::Pool& pool, uint64_t unix_seconds);
-/// Returns the pool's lines of /readyz?verbose; none for a pool without followers.
+/// Returns the pool's lines of /readyz?verbose; none for a pool without replicas.
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds);
 
@@ -47,10 +47,10 @@ const char* cause_text(cluster::LossCause cause);
 std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss);
 
 relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& failing,
-                              const ProgressBook& progress, uint64_t unix_seconds);
+                              const ProgressTable& progress, uint64_t unix_seconds);
 
 /// Returns the metrics of all shards, or "" if no pool has shards.
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
-                                 const ProgressBook& progress);
+                                 const ProgressTable& progress);
 
 }  // namespace quorate::control

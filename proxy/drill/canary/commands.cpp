@@ -22,14 +22,14 @@ constexpr const char* kBadReply = "bad reply";
 std::string stem_of(const Key& key) { return "k" + std::to_string(key.number) + "w"; }
 
 std::string value_of(const Key& key, uint32_t write) {
-  if (key.shape == Shape::kCounter) return std::to_string(amount_of(write));
+  if (key.shape == KeyType::kCounter) return std::to_string(amount_of(write));
   return stem_of(key) + std::to_string(write);
 }
 
-const char* verb_of(Protocol protocol, Shape shape) {
+const char* verb_of(Protocol protocol, KeyType shape) {
   const bool is_redis = protocol == Protocol::kRedis;
-  if (shape == Shape::kRegister) return is_redis ? "SET" : "set";
-  if (shape == Shape::kCounter) return is_redis ? "INCRBY" : "incr";
+  if (shape == KeyType::kRegister) return is_redis ? "SET" : "set";
+  if (shape == KeyType::kCounter) return is_redis ? "INCRBY" : "incr";
   return is_redis ? "SADD" : "append";
 }
 
@@ -39,71 +39,71 @@ std::string resp(std::initializer_list<std::string_view> words) {
   return bytes;
 }
 
-Request redis_request(const Order& order, const std::string& life) {
-  const Key& key = order.key;
-  if (order.action == Action::kDelete) return {{resp({"DEL", key.name})}};
-  if (order.action == Action::kRead) {
+Request redis_request(const Operation& operation, const std::string& life) {
+  const Key& key = operation.key;
+  if (operation.action == Action::kDelete) return {{resp({"DEL", key.name})}};
+  if (operation.action == Action::kRead) {
     // quorate sends a canary's read in lower case to the primary, also if replicas serve reads.
-    const std::string verb = key.shape == Shape::kSet ? "SMEMBERS" : "GET";
-    return {{resp({order.is_check ? base::lower(verb) : verb, key.name})}};
+    const std::string verb = key.shape == KeyType::kSet ? "SMEMBERS" : "GET";
+    return {{resp({operation.is_check ? base::lower(verb) : verb, key.name})}};
   }
-  const std::string value = value_of(key, order.write);
-  if (key.shape == Shape::kRegister) return {{resp({"SET", key.name, value, "EX", life})}};
+  const std::string value = value_of(key, operation.write);
+  if (key.shape == KeyType::kRegister) return {{resp({"SET", key.name, value, "EX", life})}};
   return {{resp({verb_of(Protocol::kRedis, key.shape), key.name, value}),
            resp({"EXPIRE", key.name, life})}};
 }
 
-Request memcached_request(const Order& order, const std::string& life) {
-  const Key& key = order.key;
-  if (order.action == Action::kDelete) return {{"delete " + key.name + "\r\n"}};
-  if (order.action == Action::kRead) return {{"get " + key.name + "\r\n"}};
+Request memcached_request(const Operation& operation, const std::string& life) {
+  const Key& key = operation.key;
+  if (operation.action == Action::kDelete) return {{"delete " + key.name + "\r\n"}};
+  if (operation.action == Action::kRead) return {{"get " + key.name + "\r\n"}};
   const auto store = [&](const std::string& verb, const std::string& data) {
     return verb + " " + key.name + " 0 " + life + " " + std::to_string(data.size()) + "\r\n" +
            data + "\r\n";
   };
-  const std::string value = value_of(key, order.write);
-  if (key.shape == Shape::kRegister) return {{store("set", value)}};
-  if (key.shape == Shape::kSet) return {{store("add", ""), store("append", value + " ")}, 1};
+  const std::string value = value_of(key, operation.write);
+  if (key.shape == KeyType::kRegister) return {{store("set", value)}};
+  if (key.shape == KeyType::kSet) return {{store("add", ""), store("append", value + " ")}, 1};
   return {{store("add", "0"), "incr " + key.name + " " + value + "\r\n"}, 1};
 }
 
-void add_value(const Key& key, std::string_view value, Sight& sight) {
+void add_value(const Key& key, std::string_view value, ObservedValue& observed) {
   const std::string stem = stem_of(key);
   const auto write = value.starts_with(stem)
                          ? base::parse_integer<uint32_t>(value.substr(stem.size()))
                          : std::nullopt;
   if (!write || *write >= kWritesPerKey) {
-    sight.is_foreign = true;
+    observed.is_foreign = true;
     return;
   }
-  sight.twice |= sight.once & Writes{1} << *write;
-  sight.once |= Writes{1} << *write;
+  observed.twice |= observed.once & Writes{1} << *write;
+  observed.once |= Writes{1} << *write;
 }
 
-Sight sight_of_count(std::optional<int64_t> count) {
+ObservedValue sight_of_count(std::optional<int64_t> count) {
   if (!count || *count < 0 || *count >= amount_of(kWritesPerKey)) return {.is_foreign = true};
-  Sight sight;
+  ObservedValue observed;
   for (uint32_t write = 0; write < kWritesPerKey; ++write) {
     const int64_t times = *count / amount_of(write) % 4;
-    if (times >= 1) sight.once |= Writes{1} << write;
-    if (times >= 2) sight.twice |= Writes{1} << write;
+    if (times >= 1) observed.once |= Writes{1} << write;
+    if (times >= 2) observed.twice |= Writes{1} << write;
   }
-  return sight;
+  return observed;
 }
 
-Sight sight_of_text(const Key& key, std::string_view text) {
+ObservedValue sight_of_text(const Key& key, std::string_view text) {
   while (text.ends_with(' ')) text.remove_suffix(1);  // memcached may pad a counter
-  if (key.shape == Shape::kCounter) return sight_of_count(base::parse_integer<int64_t>(text));
-  Sight sight;
+  if (key.shape == KeyType::kCounter) return sight_of_count(base::parse_integer<int64_t>(text));
+  ObservedValue observed;
   while (!text.empty()) {
-    const size_t end = key.shape == Shape::kSet ? text.find(' ') : std::string_view::npos;
-    add_value(key, text.substr(0, end), sight);
+    const size_t end = key.shape == KeyType::kSet ? text.find(' ') : std::string_view::npos;
+    add_value(key, text.substr(0, end), observed);
     text.remove_prefix(end == std::string_view::npos ? text.size() : end + 1);
   }
-  return sight;
+  return observed;
 }
 
-Reply success(Sight sight = {}) { return {Known::kSucceeded, sight, {}}; }
+Reply success(ObservedValue observed = {}) { return {EventOutcome::kSucceeded, observed, {}}; }
 
 /// Returns the first word of an error if it looks like a code. The rest may hold anything.
 std::string code_of(std::string_view error) {
@@ -115,71 +115,72 @@ std::string code_of(std::string_view error) {
   return std::string(is_code ? word : "ERR");
 }
 
-Reply read_error(const Order& order, std::string_view error, bool is_quorate) {
+Reply read_error(const Operation& operation, std::string_view error, bool is_quorate) {
   // A server sends these instead of running a command. Another proxy may send ERR at any time.
   constexpr auto kRefusals = std::to_array<std::string_view>(
       {"ASK", "BUSY", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "MISCONF", "MOVED", "NOAUTH",
        "NOPERM", "NOREPLICAS", "OOM", "READONLY", "TRYAGAIN", "WRONGTYPE", "NOT_FOUND",
        "NOT_STORED"});
   if (error.find("INDETERMINATE") != std::string_view::npos) {
-    return no_reply(order, "INDETERMINATE");
+    return no_reply(operation, "INDETERMINATE");
   }
   std::string code = code_of(error);
   const bool is_refusal = is_quorate ? error.find("the reply") == std::string_view::npos
                                      : std::ranges::count(kRefusals, code) != 0;
-  if (!is_refusal) return no_reply(order, std::move(code));
+  if (!is_refusal) return no_reply(operation, std::move(code));
   if (error.ends_with(" unavailable")) code = "unavailable";
   if (error.ends_with(" timed out")) code = "timeout";
-  return {Known::kFailed, {}, std::move(code)};
+  return {EventOutcome::kFailed, {}, std::move(code)};
 }
 
-Reply read_redis_value(const Order& order, const RespTree& reply) {
-  if (order.key.shape != Shape::kSet) {
+Reply read_redis_value(const Operation& operation, const RespTree& reply) {
+  if (operation.key.shape != KeyType::kSet) {
     if (reply.kind == RespTree::Kind::kNil) return success();
-    if (reply.kind != RespTree::Kind::kText) return no_reply(order, kBadReply);
-    return success(sight_of_text(order.key, reply.text));
+    if (reply.kind != RespTree::Kind::kText) return no_reply(operation, kBadReply);
+    return success(sight_of_text(operation.key, reply.text));
   }
-  if (reply.kind != RespTree::Kind::kArray) return no_reply(order, kBadReply);
-  Sight sight;
-  for (const RespTree& member : reply.elements) add_value(order.key, member.text, sight);
-  return success(sight);
+  if (reply.kind != RespTree::Kind::kArray) return no_reply(operation, kBadReply);
+  ObservedValue observed;
+  for (const RespTree& member : reply.elements) add_value(operation.key, member.text, observed);
+  return success(observed);
 }
 
-Reply read_redis(const Order& order, std::string_view bytes, bool is_quorate) {
+Reply read_redis(const Operation& operation, std::string_view bytes, bool is_quorate) {
   const auto parsed = wire::parse_resp_tree(bytes);
-  if (!parsed) return no_reply(order, kBadReply);
+  if (!parsed) return no_reply(operation, kBadReply);
   const RespTree& reply = parsed.value();
-  if (reply.kind == RespTree::Kind::kError) return read_error(order, reply.text, is_quorate);
-  if (order.action == Action::kRead) return read_redis_value(order, reply);
-  if (order.action == Action::kDelete) return success();
-  if (order.key.shape == Shape::kRegister) {
-    return bytes == "+OK\r\n" ? success() : no_reply(order, kBadReply);
+  if (reply.kind == RespTree::Kind::kError) return read_error(operation, reply.text, is_quorate);
+  if (operation.action == Action::kRead) return read_redis_value(operation, reply);
+  if (operation.action == Action::kDelete) return success();
+  if (operation.key.shape == KeyType::kRegister) {
+    return bytes == "+OK\r\n" ? success() : no_reply(operation, kBadReply);
   }
-  if (reply.kind != RespTree::Kind::kInteger) return no_reply(order, kBadReply);
-  if (order.key.shape == Shape::kCounter) return success(sight_of_count(reply.integer));
-  return success({.twice = reply.integer == 0 ? Writes{1} << order.write : 0});
+  if (reply.kind != RespTree::Kind::kInteger) return no_reply(operation, kBadReply);
+  if (operation.key.shape == KeyType::kCounter) return success(sight_of_count(reply.integer));
+  return success({.twice = reply.integer == 0 ? Writes{1} << operation.write : 0});
 }
 
-Reply read_memcached(const Order& order, std::string_view bytes, bool is_quorate) {
+Reply read_memcached(const Operation& operation, std::string_view bytes, bool is_quorate) {
   constexpr std::string_view kEnd = "\r\nEND\r\n";
   const std::string_view line = bytes.substr(0, bytes.find("\r\n"));
-  if (order.action == Action::kRead) {
+  if (operation.action == Action::kRead) {
     if (line == "END") return success();
     const size_t head = line.size() + 2;
-    if (line.starts_with("VALUE " + order.key.name + " ") && bytes.size() >= head + kEnd.size()) {
+    if (line.starts_with("VALUE " + operation.key.name + " ") &&
+        bytes.size() >= head + kEnd.size()) {
       return success(
-          sight_of_text(order.key, bytes.substr(head, bytes.size() - head - kEnd.size())));
+          sight_of_text(operation.key, bytes.substr(head, bytes.size() - head - kEnd.size())));
     }
-  } else if (order.action == Action::kDelete) {
+  } else if (operation.action == Action::kDelete) {
     if (line == "DELETED" || line == "NOT_FOUND") return success();
-  } else if (order.key.shape != Shape::kCounter) {
+  } else if (operation.key.shape != KeyType::kCounter) {
     if (line == "STORED") return success();
   } else if (!line.empty() && base::is_digit(line.front())) {
-    return success(sight_of_text(order.key, line));
+    return success(sight_of_text(operation.key, line));
   }
   const std::string code = code_of(line);
-  if (!code.ends_with("ERROR") && !code.starts_with("NOT_")) return no_reply(order, kBadReply);
-  return read_error(order, line, is_quorate);
+  if (!code.ends_with("ERROR") && !code.starts_with("NOT_")) return no_reply(operation, kBadReply);
+  return read_error(operation, line, is_quorate);
 }
 
 std::optional<size_t> memcached_reply_size(std::string_view bytes) {
@@ -197,10 +198,10 @@ std::optional<size_t> memcached_reply_size(std::string_view bytes) {
 
 }  // namespace
 
-Request request_for(Protocol protocol, const Order& order, std::chrono::seconds life) {
+Request request_for(Protocol protocol, const Operation& operation, std::chrono::seconds life) {
   const std::string seconds = std::to_string(life.count());
-  return protocol == Protocol::kRedis ? redis_request(order, seconds)
-                                      : memcached_request(order, seconds);
+  return protocol == Protocol::kRedis ? redis_request(operation, seconds)
+                                      : memcached_request(operation, seconds);
 }
 
 std::string describe_write(Protocol protocol, const Key& key, uint32_t write) {
@@ -215,13 +216,16 @@ std::optional<size_t> reply_size(Protocol protocol, std::string_view bytes) {
   return progress.done ? progress.consumed : 0;
 }
 
-Reply read_reply(Protocol protocol, const Order& order, std::string_view bytes, bool is_quorate) {
-  return protocol == Protocol::kRedis ? read_redis(order, bytes, is_quorate)
-                                      : read_memcached(order, bytes, is_quorate);
+Reply read_reply(Protocol protocol, const Operation& operation, std::string_view bytes,
+                 bool is_quorate) {
+  return protocol == Protocol::kRedis ? read_redis(operation, bytes, is_quorate)
+                                      : read_memcached(operation, bytes, is_quorate);
 }
 
-Reply no_reply(const Order& order, std::string why) {
-  return {order.action == Action::kWrite ? Known::kUnknown : Known::kFailed, {}, std::move(why)};
+Reply no_reply(const Operation& operation, std::string why) {
+  return {operation.action == Action::kWrite ? EventOutcome::kUnknown : EventOutcome::kFailed,
+          {},
+          std::move(why)};
 }
 
 }  // namespace quorate::canary

@@ -13,7 +13,7 @@
 #include <vector>
 
 #include "consensus/cluster/topology.h"
-#include "proxy/drill/canary/order.h"
+#include "proxy/drill/canary/operation.h"
 
 namespace quorate::canary {
 
@@ -22,7 +22,8 @@ struct Request {
   size_t main = 0;                    ///< the command whose reply tells the outcome
 };
 
-Request request_for(cluster::Protocol protocol, const Order& order, std::chrono::seconds life);
+Request request_for(cluster::Protocol protocol, const Operation& operation,
+                    std::chrono::seconds life);
 
 /// Returns a write as an operator would type it, such as "SADD ~q:d:7:set:3 k3w11".
 std::string describe_write(cluster::Protocol protocol, const Key& key, uint32_t write);
@@ -32,10 +33,10 @@ std::string describe_write(cluster::Protocol protocol, const Key& key, uint32_t 
 std::optional<size_t> reply_size(cluster::Protocol protocol, std::string_view bytes);
 
 /// `bytes` is one whole reply. `is_quorate` says that the errors follow quorate's promise.
-Reply read_reply(cluster::Protocol protocol, const Order& order, std::string_view bytes,
+Reply read_reply(cluster::Protocol protocol, const Operation& operation, std::string_view bytes,
                  bool is_quorate);
 
 /// Returns the end of an order that was sent and got no usable reply.
-Reply no_reply(const Order& order, std::string why);
+Reply no_reply(const Operation& operation, std::string why);
 
 }  // namespace quorate::canary

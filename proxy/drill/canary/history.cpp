@@ -112,7 +112,7 @@ std::string apply(const Event& event, Value& value) {
   return reply;
 }
 
-/// A depth-first search for a legal order. These rules prune it:
+/// A depth-first search for a legal order. These options prune it:
 /// - A visited state consists of the placed acknowledged operations, the key's value, and the
 ///   unknown operations that were used. Using fewer unknown operations is never worse.
 /// - An acknowledged operation that fits and changes nothing is placed at once.
@@ -128,10 +128,10 @@ class Search {
         sent_before_(events_.size()),
         shows_(events_.size()),
         texts_(events_.size()) {
-    ASSERT(events_.size() <= History::kMostEvents);
+    ASSERT(events_.size() <= History::kMaxEvents);
     for (size_t i = 0; i < events_.size(); ++i) {
-      if (events_[i].known == Known::kFailed) continue;
-      const bool is_acknowledged = events_[i].known == Known::kSucceeded;
+      if (events_[i].known == EventOutcome::kFailed) continue;
+      const bool is_acknowledged = events_[i].known == EventOutcome::kSucceeded;
       if (!is_acknowledged && is_read(events_[i])) continue;
       (is_acknowledged ? acknowledged_ : unknown_).push_back(i);
       if (!is_acknowledged) continue;
@@ -168,7 +168,7 @@ class Search {
   static bool is_read(const Event& event) {
     return event.verb == Verb::kGet || event.verb == Verb::kRange || event.verb == Verb::kMembers;
   }
-  /// Returns true if the operation's text must stay as it is. The rules about texts leave it out.
+  /// Returns true if the operation's text must stay as it is. The options about texts leave it out.
   static bool keeps_text(const Event& event) {
     return event.verb == Verb::kIncrement || event.verb == Verb::kAdd;
   }
@@ -248,7 +248,7 @@ class Search {
     if (event.verb == Verb::kPop) value.holds &= ~first;
     const bool has_written = is_writer(event) && reply != kWrongType && reply[0] != '_';
     if (has_written) value.holds |= writer_of(event.text);
-    if (event.known != Known::kSucceeded) return true;
+    if (event.known != EventOutcome::kSucceeded) return true;
     // Errors are compared by their code only.
     return reply == kWrongType ? event.reply.starts_with(reply) : event.reply == reply;
   }
@@ -291,7 +291,7 @@ class Search {
 
 std::optional<std::string> History::read_after_its_time(base::Duration skew) const {
   for (const Event& read : events_) {
-    if (read.verb != Verb::kGet || read.known != Known::kSucceeded) continue;
+    if (read.verb != Verb::kGet || read.known != EventOutcome::kSucceeded) continue;
     for (const Event& write : events_) {
       if (write.verb != Verb::kSetExpiring || read.began <= write.expires_at + skew) continue;
       const size_t at = read.reply.find("\n" + write.text);
@@ -326,7 +326,7 @@ std::string History::describe() const {
     for (char& c : reply) c = c == '\r' || c == '\n' ? ' ' : c;
     text += "\n  client " + std::to_string(event.client) + " " +
             std::to_string(event.began.time_since_epoch().count() / 1000) + ".." +
-            (event.known == Known::kSucceeded
+            (event.known == EventOutcome::kSucceeded
                  ? std::to_string(event.ended.time_since_epoch().count() / 1000)
                  : "") +
             " us " + kVerbs[static_cast<int>(event.verb)] + " " + event.text + " " +

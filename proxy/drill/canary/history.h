@@ -35,7 +35,7 @@ enum class Verb : uint8_t {
   kMembers,    ///< the reply is an array in ascending order
 };
 
-enum class Known : uint8_t { kOpen, kSucceeded, kFailed, kUnknown };
+enum class EventOutcome : uint8_t { kOpen, kSucceeded, kFailed, kUnknown };
 
 struct Event {
   uint32_t client = 0;
@@ -44,13 +44,13 @@ struct Event {
   base::Instant began{};
   base::Instant ended{};                    ///< only for kSucceeded
   base::Instant expires_at = base::kNever;  ///< by a clock without skew
-  Known known = Known::kOpen;
+  EventOutcome known = EventOutcome::kOpen;
   std::string reply;  ///< RESP3; only for kSucceeded
 };
 
 class History {
  public:
-  static constexpr size_t kMostEvents = 64;
+  static constexpr size_t kMaxEvents = 64;
 
   size_t add(Event event) {
     events_.push_back(std::move(event));

@@ -4,31 +4,32 @@
 #include <cstdint>
 #include <string>
 
-#include "proxy/drill/canary/findings.h"
-#include "proxy/drill/canary/key_book.h"
-#include "proxy/drill/canary/rules.h"
-#include "proxy/drill/canary/tally.h"
+#include "proxy/drill/canary/canary_results.h"
+#include "proxy/drill/canary/canary_stats.h"
+#include "proxy/drill/canary/key_tracker.h"
+#include "proxy/drill/canary/workload_options.h"
 
 namespace quorate::canary {
 
-struct BookedKey {
+struct TrackedKey {
   Key key;
   base::Instant created{};
-  KeyBook book;
+  KeyTracker tracker;
 };
 
 class Verdicts {
  public:
   /// Adds the writes of a key. Without `is_checked`, those that are not proven lost are unchecked.
-  void add(const BookedKey& booked, bool is_checked, const Rules& rules, const Tally& tally);
-  /// Searches the key's history for an order that explains it, if the rules ask for that.
-  void search(const BookedKey& booked, const Rules& rules);
+  void add(const TrackedKey& tracked, bool is_checked, const WorkloadOptions& options,
+           const CanaryStats& stats);
+  /// Searches the key's history for an order that explains it, if the options ask for that.
+  void search(const TrackedKey& tracked, const WorkloadOptions& options);
 
-  /// Returns findings that have only the judgements.
-  drill::Findings findings() const;
+  /// Returns results that have only the judgements.
+  drill::CanaryResults results() const;
 
  private:
-  drill::Findings sum_;
+  drill::CanaryResults sum_;
   bool has_searched_ = false;
   bool has_given_up_ = false;
 };

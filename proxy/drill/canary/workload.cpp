@@ -12,159 +12,163 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr uint32_t kFewestLanes = 12;
+constexpr uint32_t kMinClients = 12;
 constexpr base::Duration kRetryAfter = milliseconds(5);
 /// Turns that are late by up to this time are made up for.
 constexpr base::Duration kSlack = milliseconds(20);
 constexpr base::Duration kLastChecksInterval = std::chrono::microseconds(500);
 
-/// Returns the same number of lanes for each member.
-size_t lanes_for(uint32_t members) {
+/// Returns the same number of clients for each member.
+size_t clients_for(uint32_t members) {
   const uint32_t count = std::max(members, 1u);
-  return size_t{count} * ((kFewestLanes + count - 1) / count);
+  return size_t{count} * ((kMinClients + count - 1) / count);
 }
 
 /// A long run is slowed down, so that the archive has room for all of its keys.
-base::Duration interval_for(const Rules& rules) {
+base::Duration interval_for(const WorkloadOptions& options) {
   constexpr int64_t kCommandsPerKey = int64_t{2} * kWritesPerKey;  // at least
-  return std::max(base::Duration(std::chrono::seconds(1)) / std::max(rules.rate, 1u),
-                  base::Duration(rules.watch_for) / (int64_t{kMostKeys} * kCommandsPerKey));
+  return std::max(base::Duration(std::chrono::seconds(1)) / std::max(options.rate, 1u),
+                  base::Duration(options.watch_for) / (int64_t{kMaxKeys} * kCommandsPerKey));
 }
 
 }  // namespace
 
-Workload::Workload(Rules rules, uint64_t seed, base::Instant now, int64_t now_ms)
-    : rules_(std::move(rules)),
+Workload::Workload(WorkloadOptions options, uint64_t seed, base::Instant now, int64_t now_ms)
+    : options_(std::move(options)),
       random_(seed),
-      tally_(now, now_ms),
-      lanes_(lanes_for(rules_.members)),
-      archive_(rules_, tally_, lanes_.size()),
-      interval_(interval_for(rules_)),
+      stats_(now, now_ms),
+      clients_(clients_for(options_.members)),
+      verifier_(options_, stats_, clients_.size()),
+      interval_(interval_for(options_)),
       next_turn_(now) {
-  base::append_number(rules_.key_prefix, random_.next() >> 24, 36);
+  base::append_number(options_.key_prefix, random_.next() >> 24, 36);
 }
 
-Key Workload::make_key(uint32_t lane) {
+Key Workload::make_key(uint32_t client) {
   constexpr auto kWords = std::to_array({":register:", ":counter:", ":set:"});
-  const uint32_t members = std::max(rules_.members, 1u);
-  // Lanes of one member begin with different shapes.
-  const uint64_t shape = keys_made_ < lanes_.size() ? (lane + lane / members) % kWords.size()
-                                                    : random_.below(kWords.size());
-  Key key{++keys_made_, {}, static_cast<Shape>(shape)};
-  const std::string stem = rules_.key_prefix + kWords[shape] + std::to_string(key.number) + ":";
+  const uint32_t members = std::max(options_.members, 1u);
+  // Clients of one member begin with different shapes.
+  const uint64_t shape = keys_made_ < clients_.size() ? (client + client / members) % kWords.size()
+                                                      : random_.below(kWords.size());
+  Key key{++keys_made_, {}, static_cast<KeyType>(shape)};
+  const std::string stem = options_.key_prefix + kWords[shape] + std::to_string(key.number) + ":";
   // A member without keys, or with very few, cannot be hit. Then any key will do.
   for (uint32_t tries = 0; tries < 30 * members + 1000; ++tries) {
     key.name = stem;
     base::append_number(key.name, random_.next() >> 40, 36);
-    if (!rules_.member_of || rules_.member_of(key.name) == lane % members) break;
+    if (!options_.member_of || options_.member_of(key.name) == client % members) break;
   }
   return key;
 }
 
-void Workload::close_key(uint32_t lane, base::Instant now) {
-  if (auto closed = lanes_[lane].close()) archive_.add(std::move(*closed), lane, now);
+void Workload::close_key(uint32_t client, base::Instant now) {
+  if (auto closed = clients_[client].close()) verifier_.add(std::move(*closed), client, now);
 }
 
-Order Workload::order_of(uint32_t lane, bool is_retry, base::Instant now) {
-  Lane& one = lanes_[lane];
-  if (one.is_idle() && one.needs_key(rules_, now)) {
-    close_key(lane, now);
-    Key key = make_key(lane);
-    KeyBook book(key.shape, rules_.is_cache);
-    one.open({std::move(key), now, std::move(book)});
+Operation Workload::operation_of(uint32_t client, bool is_retry, base::Instant now) {
+  CanaryClient& one = clients_[client];
+  if (one.is_idle() && one.needs_key(options_, now)) {
+    close_key(client, now);
+    Key key = make_key(client);
+    KeyTracker tracker(key.shape, options_.is_cache);
+    one.open({std::move(key), now, std::move(tracker)});
   }
-  Order order = one.next(is_retry, rules_, random_, now);
-  order.lane = lane;
-  if (one.is_in_a_hurry()) hurried_.push_back(lane);
-  return order;
+  Operation operation = one.next(is_retry, options_, random_, now);
+  operation.client = client;
+  if (one.has_follow_up()) follow_ups_.push_back(client);
+  return operation;
 }
 
-std::optional<Order> Workload::retry(base::Instant now) {
+std::optional<Operation> Workload::retry(base::Instant now) {
   while (!retries_.empty() && retries_.front().first <= now) {
-    const uint32_t lane = retries_.front().second;
+    const uint32_t client = retries_.front().second;
     retries_.pop_front();
-    if (lanes_[lane].is_idle() && lanes_[lane].waiting_since()) return order_of(lane, true, now);
+    if (clients_[client].is_idle() && clients_[client].waiting_since())
+      return operation_of(client, true, now);
   }
   return std::nullopt;
 }
 
-std::optional<Order> Workload::choose(base::Instant now) {
-  while (!hurried_.empty()) {
-    const uint32_t lane = hurried_.front();
-    hurried_.pop_front();
-    if (lanes_[lane].is_in_a_hurry()) return order_of(lane, false, now);
+std::optional<Operation> Workload::choose(base::Instant now) {
+  while (!follow_ups_.empty()) {
+    const uint32_t client = follow_ups_.front();
+    follow_ups_.pop_front();
+    if (clients_[client].has_follow_up()) return operation_of(client, false, now);
   }
   if (now < next_turn_) return std::nullopt;
-  if (finished_ != base::kNever) return archive_.next(now);
+  if (finished_ != base::kNever) return verifier_.next(now);
   ++turns_;
-  if (auto order = turns_ % 2 == 1 ? retry(now) : std::nullopt) return order;
-  if (auto order = turns_ % 4 == 0 ? archive_.next(now) : std::nullopt) return order;
-  for (size_t tried = 0; tried < lanes_.size(); ++tried) {
-    const auto lane = static_cast<uint32_t>(next_lane_++ % lanes_.size());
-    if (lanes_[lane].is_idle()) return order_of(lane, false, now);
+  if (auto operation = turns_ % 2 == 1 ? retry(now) : std::nullopt) return operation;
+  if (auto operation = turns_ % 4 == 0 ? verifier_.next(now) : std::nullopt) return operation;
+  for (size_t tried = 0; tried < clients_.size(); ++tried) {
+    const auto client = static_cast<uint32_t>(next_client_++ % clients_.size());
+    if (clients_[client].is_idle()) return operation_of(client, false, now);
   }
   return std::nullopt;
 }
 
-std::optional<Order> Workload::next(base::Instant now) {
-  std::optional<Order> order = choose(now);
-  if (!order) return order;
-  const bool is_two = order->action == Action::kWrite && order->key.shape != Shape::kRegister;
+std::optional<Operation> Workload::next(base::Instant now) {
+  std::optional<Operation> operation = choose(now);
+  if (!operation) return operation;
+  const bool is_two =
+      operation->action == Action::kWrite && operation->key.shape != KeyType::kRegister;
   next_turn_ = std::max(next_turn_, now - kSlack) + (is_two ? 2 : 1) * interval_;
-  return order;
+  return operation;
 }
 
 base::Instant Workload::next_deadline(base::Instant now) const {
   return next_turn_ > now ? next_turn_ : now + kRetryAfter;
 }
 
-void Workload::on_reply(const Order& order, const Reply& reply, base::Instant now) {
-  if (order.is_check) return archive_.on_reply(order, reply, now);
-  Lane& lane = lanes_[order.lane];
-  lane.on_reply(order, reply, rules_, tally_, now);
-  if (!lane.is_idle()) return;
-  if (finished_ != base::kNever) return close_key(order.lane, now);
-  if (lane.is_in_a_hurry()) {
-    hurried_.push_back(order.lane);
-  } else if (lane.waiting_since() &&
-             std::ranges::none_of(retries_, [&](auto one) { return one.second == order.lane; })) {
-    retries_.emplace_back(now + kRetryAfter, order.lane);
+void Workload::on_reply(const Operation& operation, const Reply& reply, base::Instant now) {
+  if (operation.is_check) return verifier_.on_reply(operation, reply, now);
+  CanaryClient& client = clients_[operation.client];
+  client.on_reply(operation, reply, options_, stats_, now);
+  if (!client.is_idle()) return;
+  if (finished_ != base::kNever) return close_key(operation.client, now);
+  if (client.has_follow_up()) {
+    follow_ups_.push_back(operation.client);
+  } else if (client.waiting_since() && std::ranges::none_of(retries_, [&](auto one) {
+               return one.second == operation.client;
+             })) {
+    retries_.emplace_back(now + kRetryAfter, operation.client);
   }
 }
 
-void Workload::finish(base::Duration patience, base::Instant now) {
+void Workload::finish(base::Duration timeout, base::Instant now) {
   finished_ = now;
-  patience_ = patience;
+  timeout_ = timeout;
   interval_ = std::min(interval_, kLastChecksInterval);
   next_turn_ = now;
-  hurried_.clear();
-  archive_.finish(now);
-  for (uint32_t lane = 0; lane < lanes_.size(); ++lane) {
-    if (lanes_[lane].is_idle()) close_key(lane, now);
+  follow_ups_.clear();
+  verifier_.finish(now);
+  for (uint32_t client = 0; client < clients_.size(); ++client) {
+    if (clients_[client].is_idle()) close_key(client, now);
   }
 }
 
 bool Workload::is_over(base::Instant now) const {
-  if (finished_ == base::kNever || !std::ranges::all_of(lanes_, &Lane::is_idle)) return false;
-  return archive_.empty() ||
-         (now - finished_ >= patience_ && now - archive_.last_progress() > 2 * kProofTime);
+  if (finished_ == base::kNever || !std::ranges::all_of(clients_, &CanaryClient::is_idle))
+    return false;
+  return verifier_.empty() ||
+         (now - finished_ >= timeout_ && now - verifier_.last_progress() > 2 * kProofTime);
 }
 
-drill::Findings Workload::findings(bool is_final, base::Instant now) const {
-  Verdicts verdicts = archive_.verdicts(is_final);
-  for (const Lane& lane : lanes_) {
-    if (const auto& key = lane.key()) verdicts.add(*key, !is_final, rules_, tally_);
+drill::CanaryResults Workload::results(bool is_final, base::Instant now) const {
+  Verdicts verdicts = verifier_.verdicts(is_final);
+  for (const CanaryClient& client : clients_) {
+    if (const auto& key = client.key()) verdicts.add(*key, !is_final, options_, stats_);
   }
-  drill::Findings findings = verdicts.findings();
-  findings.checks_linearizability = rules_.checks_linearizability;
-  tally_.add_to(findings);
-  for (const Lane& lane : lanes_) {
-    const std::optional<base::Instant> since = lane.waiting_since();
-    if (!since || std::min(now, finished_) - *since <= findings.longest_pause) continue;
-    findings.longest_pause = std::min(now, finished_) - *since;
-    findings.longest_pause_began_ms = tally_.wall_ms(*since);
+  drill::CanaryResults results = verdicts.results();
+  results.checks_linearizability = options_.checks_linearizability;
+  stats_.add_to(results);
+  for (const CanaryClient& client : clients_) {
+    const std::optional<base::Instant> since = client.waiting_since();
+    if (!since || std::min(now, finished_) - *since <= results.longest_pause) continue;
+    results.longest_pause = std::min(now, finished_) - *since;
+    results.longest_pause_began_ms = stats_.wall_ms(*since);
   }
-  return findings;
+  return results;
 }
 
 }  // namespace quorate::canary

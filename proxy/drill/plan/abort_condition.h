@@ -21,9 +21,9 @@ inline constexpr base::Duration kAbortWindow = std::chrono::seconds(5);
 inline constexpr uint64_t kFewestJudgedCommands = 20;
 
 struct AbortCondition {
-  enum class Figure : uint8_t { kErrors, kUnknown, kLost, kPause, kP99 };
+  enum class Metric : uint8_t { kErrors, kUnknown, kLost, kPause, kP99 };
 
-  Figure figure = Figure::kErrors;
+  Metric metric = Metric::kErrors;
   bool is_share = false;  ///< only for kErrors and kUnknown
   double limit = 0;       ///< a share from 0 to 1, or a count
   base::Duration time{};  ///< the limit of kPause and kP99
@@ -31,13 +31,13 @@ struct AbortCondition {
   bool operator==(const AbortCondition&) const = default;
 };
 
-/// In the order of AbortCondition::Figure.
-inline constexpr const char* kAbortFigures[] = {"errors", "unknown", "lost", "pause", "p99"};
+/// In the order of AbortCondition::Metric.
+inline constexpr const char* kAbortMetrics[] = {"errors", "unknown", "lost", "pause", "p99"};
 
 /// Returns the condition as an operator writes it.
 std::string written(const AbortCondition& condition);
 
-/// The figures of one kind of traffic since the drill began.
+/// The stats of one kind of traffic since the drill began.
 struct TrafficReading {
   uint64_t commands = 0;
   uint64_t errors = 0;
@@ -47,14 +47,15 @@ struct TrafficReading {
   base::Duration p99{};
 };
 
-class AbortJudge {
+class AbortMonitor {
  public:
-  explicit AbortJudge(std::vector<AbortCondition> conditions)
+  explicit AbortMonitor(std::vector<AbortCondition> conditions)
       : conditions_(std::move(conditions)) {}
 
   /// Returns why the drill must end, or an empty string. `traffic` names who was read, such as "the
   /// canaries of pool cache".
-  std::string judge(const std::string& traffic, const TrafficReading& reading, base::Instant now);
+  std::string evaluate(const std::string& traffic, const TrafficReading& reading,
+                       base::Instant now);
 
  private:
   struct Past {

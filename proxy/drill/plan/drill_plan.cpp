@@ -18,20 +18,20 @@ bool lists(const std::vector<std::string>& names, const std::string& name) {
   return std::ranges::find(names, name) != names.end();
 }
 
-size_t voters_without(const Fleet& fleet, const std::vector<std::string>& names) {
+size_t voters_without(const FleetSnapshot& fleet, const std::vector<std::string>& names) {
   return static_cast<size_t>(std::ranges::count_if(fleet.proxies, [&](const FleetProxy& proxy) {
-    return proxy.votes && proxy.in_touch && !lists(names, proxy.name);
+    return proxy.votes && proxy.is_reachable && !lists(names, proxy.name);
   }));
 }
 
-bool has_leader(const Fleet& fleet, const std::vector<std::string>& names) {
+bool has_leader(const FleetSnapshot& fleet, const std::vector<std::string>& names) {
   return std::ranges::any_of(fleet.proxies, [&](const FleetProxy& proxy) {
-    return proxy.leads && lists(names, proxy.name);
+    return proxy.is_leader && lists(names, proxy.name);
   });
 }
 
 /// Returns the side that hears fewer voters, or else the side without the leader.
-const std::vector<std::string>& weaker_side(const control::Fault& cut, const Fleet& fleet) {
+const std::vector<std::string>& weaker_side(const control::Fault& cut, const FleetSnapshot& fleet) {
   const auto strength = [&](const auto& own, const auto& other) {
     return std::pair(voters_without(fleet, other), has_leader(fleet, own));
   };
@@ -39,10 +39,10 @@ const std::vector<std::string>& weaker_side(const control::Fault& cut, const Fle
                                                                               : cut.side_a;
 }
 
-void find_targets(StepPlan& plan, const Fleet& fleet) {
+void find_targets(StepPlan& plan, const FleetSnapshot& fleet) {
   control::Fault& fault = plan.step.fault;
   for (const FleetProxy& proxy : fleet.proxies) {
-    if (plan.step.hits_leader && proxy.leads) fault.proxies = {proxy.name};
+    if (plan.step.hits_leader && proxy.is_leader) fault.proxies = {proxy.name};
     if (control::hits_proxy(fault, {proxy.name, proxy.zone})) plan.proxies.push_back(proxy.name);
   }
   if (!fault.side_a.empty()) plan.proxies = weaker_side(fault, fleet);
@@ -57,15 +57,15 @@ void find_targets(StepPlan& plan, const Fleet& fleet) {
 }
 
 /// Returns words such as " (out of touch already: b)", or an empty string.
-std::string silent_voters(const Fleet& fleet) {
+std::string silent_voters(const FleetSnapshot& fleet) {
   std::vector<std::string> names;
   for (const FleetProxy& proxy : fleet.proxies) {
-    if (proxy.votes && !proxy.in_touch) names.push_back(proxy.name);
+    if (proxy.votes && !proxy.is_reachable) names.push_back(proxy.name);
   }
   return names.empty() ? "" : fmt::format(" (out of touch already: {})", fmt::join(names, ", "));
 }
 
-void plan_cluster(StepPlan& plan, const Fleet& fleet) {
+void plan_cluster(StepPlan& plan, const FleetSnapshot& fleet) {
   const control::Fault& fault = plan.step.fault;
   if (fault.side_a.empty()) {
     plan.notes.push_back(fmt::format(
@@ -88,7 +88,7 @@ void plan_cluster(StepPlan& plan, const Fleet& fleet) {
       has_leader(fleet, plan.proxies) ? ", and elect a new leader" : "", silent_voters(fleet)));
 }
 
-void note_routed_keys(PoolImpact& impact, const Fleet& fleet) {
+void note_routed_keys(PoolImpact& impact, const FleetSnapshot& fleet) {
   for (const FleetPool& other : fleet.pools) {
     for (const FleetPrefix& rule : other.prefixes) {
       if (rule.pool != impact.pool) continue;
@@ -99,7 +99,7 @@ void note_routed_keys(PoolImpact& impact, const Fleet& fleet) {
   }
 }
 
-void plan_pools(StepPlan& plan, const Fleet& fleet) {
+void plan_pools(StepPlan& plan, const FleetSnapshot& fleet) {
   const bool canaries_move = std::ranges::any_of(
       fleet.reached, [&](const std::string& name) { return !lists(plan.proxies, name); });
   // Any proxy may lead when the step begins.
@@ -132,7 +132,8 @@ void plan_pools(StepPlan& plan, const Fleet& fleet) {
   }
 }
 
-void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact, const Fleet& fleet) {
+void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact,
+                const FleetSnapshot& fleet) {
   const auto known = std::ranges::find(records, impact.pool, &PoolRecord::name);
   if (known != records.end()) {
     known->hypothesis = weaker_of(known->hypothesis, impact.hypothesis);
@@ -153,7 +154,7 @@ void add_impact(std::vector<PoolRecord>& records, const PoolImpact& impact, cons
        .hypothesis = impact.hypothesis});
 }
 
-void apply_wishes(DrillPlan& plan, const Scenario& scenario) {
+void apply_overrides(DrillPlan& plan, const Scenario& scenario) {
   for (PoolRecord& pool : plan.pools) {
     pool.hypothesis = overridden(pool.hypothesis, scenario.hypothesis);
     const auto own = scenario.pool_hypotheses.find(pool.name);
@@ -161,12 +162,12 @@ void apply_wishes(DrillPlan& plan, const Scenario& scenario) {
       pool.hypothesis = overridden(pool.hypothesis, own->second);
     }
     plan.recovery =
-        std::max(plan.recovery, pool.hypothesis.whole_within.value_or(kDefaultWholeWithin));
+        std::max(plan.recovery, pool.hypothesis.healthy_within.value_or(kDefaultHealthyWithin));
   }
   plan.recovery = scenario.recovery.value_or(plan.recovery);
 }
 
-/// The figures are written as in the report.
+/// The stats are written as in the report.
 std::string hypothesis_line(const Hypothesis& limits) {
   const auto time = [](base::Duration limit) {
     return wording::time_us(static_cast<uint64_t>(limit / std::chrono::microseconds(1)));
@@ -179,7 +180,8 @@ std::string hypothesis_line(const Hypothesis& limits) {
   }
   if (limits.longest_pause) parts.push_back("no pause over " + time(*limits.longest_pause));
   if (limits.errors) parts.push_back("at most " + wording::percent(*limits.errors) + " errors");
-  if (limits.whole_within) parts.push_back("whole again within " + time(*limits.whole_within));
+  if (limits.healthy_within)
+    parts.push_back("healthy again within " + time(*limits.healthy_within));
   return fmt::format("{}", fmt::join(parts, ", "));
 }
 
@@ -240,7 +242,7 @@ std::vector<std::string> DrillPlan::refusals() const {
   return all;
 }
 
-StepPlan plan_step(const Step& step, const Fleet& fleet) {
+StepPlan plan_step(const Step& step, const FleetSnapshot& fleet) {
   StepPlan plan{.step = step};
   if (step.kind == Step::Kind::kPause) return plan;
   if (!step.has_target()) {
@@ -253,13 +255,13 @@ StepPlan plan_step(const Step& step, const Fleet& fleet) {
   return plan;
 }
 
-DrillPlan plan_drill(const Scenario& scenario, const Fleet& fleet) {
+DrillPlan plan_drill(const Scenario& scenario, const FleetSnapshot& fleet) {
   DrillPlan plan;
   for (const Step& step : scenario.steps) {
     plan.steps.push_back(plan_step(step, fleet));
     for (const PoolImpact& impact : plan.steps.back().pools) add_impact(plan.pools, impact, fleet);
   }
-  apply_wishes(plan, scenario);
+  apply_overrides(plan, scenario);
   return plan;
 }
 
@@ -268,8 +270,8 @@ DrillPlan plan_for_endpoint(const Scenario& scenario, const std::string& name) {
   for (const Step& step : scenario.steps) plan.steps.push_back({.step = step});
   plan.pools.push_back({.name = name,
                         .expected = "not known: the endpoint is not quorate",
-                        .hypothesis = {.lost_writes = 0, .whole_within = kDefaultWholeWithin}});
-  apply_wishes(plan, scenario);
+                        .hypothesis = {.lost_writes = 0, .healthy_within = kDefaultHealthyWithin}});
+  apply_overrides(plan, scenario);
   return plan;
 }
 

@@ -1,16 +1,16 @@
 // DrillPlan: what a scenario does to a fleet, and whether the fleet survives it.
 //
-// Each step is planned against the fleet as it is now, because the conductor waits between steps
-// until all is whole again. The conductor plans a step once more before it begins.
+// Each step is planned against the fleet as it is now, because the runner waits between steps
+// until all is healthy again. The runner plans a step once more before it begins.
 #pragma once
 
 #include <string>
 #include <vector>
 
-#include "proxy/drill/plan/fleet.h"
+#include "proxy/drill/plan/fleet_snapshot.h"
 #include "proxy/drill/plan/pool_impact.h"
 #include "proxy/drill/plan/scenario.h"
-#include "proxy/drill/report/record.h"
+#include "proxy/drill/report/drill_record.h"
 
 namespace quorate::drill {
 
@@ -26,15 +26,15 @@ struct StepPlan {
 struct DrillPlan {
   std::vector<StepPlan> steps;
   std::vector<PoolRecord> pools;  ///< those that any step hits, with the hypothesis of the drill
-  base::Duration recovery{};      ///< the longest wait until all is whole again
+  base::Duration recovery{};      ///< the longest wait until all is healthy again
 
   /// Returns the refusals of all steps.
   std::vector<std::string> refusals() const;
 };
 
 /// REQUIRES: the step's targets are in the fleet, and backends are named by their addresses.
-StepPlan plan_step(const Step& step, const Fleet& fleet);
-DrillPlan plan_drill(const Scenario& scenario, const Fleet& fleet);
+StepPlan plan_step(const Step& step, const FleetSnapshot& fleet);
+DrillPlan plan_drill(const Scenario& scenario, const FleetSnapshot& fleet);
 /// Returns the plan for an endpoint that is not quorate. Its only pool is called `name`.
 DrillPlan plan_for_endpoint(const Scenario& scenario, const std::string& name);
 

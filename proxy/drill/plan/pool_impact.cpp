@@ -71,7 +71,7 @@ class ServerHit {
     impact_.hypothesis = {.lost_writes = 0,
                           .longest_pause = kPauseMargin,
                           .errors = kErrorMargin,
-                          .whole_within = kDefaultWholeWithin};
+                          .healthy_within = kDefaultHealthyWithin};
     for (const KeyGroup& group : pool.groups) {
       if (is_hit(group)) impact_.keys_hit = std::min(1.0, impact_.keys_hit + group.share);
     }
@@ -84,7 +84,7 @@ class ServerHit {
       fail_some_clients();
     } else {
       if (pool_.consistency == "quorum") {
-        lose_replicas();
+        lose_quorum_replicas();
       } else if (pool_.consistency != "none") {
         lose_shard_servers();
       } else {
@@ -174,7 +174,7 @@ class ServerHit {
     if (!is_outvoted) expect_outage();
   }
 
-  void lose_replicas() {
+  void lose_quorum_replicas() {
     const size_t majority = pool_.replicas / 2 + 1;
     size_t fewest = pool_.replicas;
     double without_majority = 0;
@@ -197,7 +197,7 @@ class ServerHit {
     expect_gap(is_silent() ? 0 : impact_.keys_hit, false);
   }
 
-  bool has_heir(const KeyGroup& group) const {
+  bool has_failover_target(const KeyGroup& group) const {
     if (!pool_.ejects) return false;
     if (!pool_.memcached) return copies_left(group) > 0;
     const auto primary = backends_.find(group.holders.front());
@@ -213,25 +213,25 @@ class ServerHit {
     for (const KeyGroup& group : pool_.groups) {
       const std::string& primary = group.holders.front();
       if (!is_hit(group) || is_left(primary)) continue;
-      (has_heir(group) ? failing_over : unserved) += group.share;
+      (has_failover_target(group) ? failing_over : unserved) += group.share;
     }
     if (failing_over > 0) fail_over(failing_over);
     if (unserved > 0) {
-      const char* why = pool_.ejects ? "no follower with a full copy would be left"
+      const char* why = pool_.ejects ? "no replica with a full copy would be left"
                                      : "the pool never ejects a primary (probe_failures = 0)";
       impact_.expected = fmt::format("{} get errors: {}", share_of_keys(unserved), why);
       impact_.refusal = fmt::format("{} would have no server: {}", share_of_keys(unserved), why);
       if (is_real()) impact_.hypothesis.lost_writes.reset();
       expect_outage();
     } else if (failing_over == 0) {
-      lose_followers();
+      lose_shard_replicas();
     }
   }
 
   void fail_over(double share) {
     const bool keeps_writes = pool_.consistency == "all";
     impact_.expected =
-        fmt::format("{} wait about {} until a follower leads; {}", share_of_keys(share),
+        fmt::format("{} wait about {} until a replica is promoted; {}", share_of_keys(share),
                     rough_time(time_to_eject()),
                     keeps_writes      ? "no acknowledged write is lost"
                     : pool_.memcached ? "items that it lacks are misses"
@@ -251,7 +251,7 @@ class ServerHit {
     expect_gap(share, is_silent());
   }
 
-  void lose_followers() {
+  void lose_shard_replicas() {
     if (impact_.keys_hit == 0) {
       impact_.expected = "no key has a full copy on these servers";
       return;
@@ -260,15 +260,15 @@ class ServerHit {
         pool_.consistency == "all" ||
         std::ranges::find(pool_.prefixes, "all", &FleetPrefix::consistency) != pool_.prefixes.end();
     impact_.expected = fmt::format(
-        "{} lose a follower; {}", share_of_keys(impact_.keys_hit),
+        "{} lose a replica; {}", share_of_keys(impact_.keys_hit),
         waits ? "replies wait until the cluster has dropped it" : "the primary serves on");
-    impact_.notes.push_back(fmt::format("the follower is really dropped, and {} afterwards",
+    impact_.notes.push_back(fmt::format("the replica is really dropped, and {} afterwards",
                                         pool_.memcached ? "emptied" : "resynced"));
     expect_gap(impact_.keys_hit, waits && is_silent());
   }
 
   /// Returns why the health checks leave a server that is hit on the ring, or an empty string.
-  std::string obstacle_to_ejection(size_t left, size_t spares) const {
+  std::string refusal_for_ejection(size_t left, size_t spares) const {
     if (!pool_.ejects) return "the pool never ejects a backend";
     if (left + (pool_.on_eject == "spare" ? spares : 0) < pool_.min_up) {
       return fmt::format("min_up = {} forbids an ejection", pool_.min_up);
@@ -311,7 +311,7 @@ class ServerHit {
     impact_.notes.emplace_back(
         "writes during the drill are really lost when the keys move back, and the old values "
         "return");
-    if (const std::string why = obstacle_to_ejection(left, spares); !why.empty()) {
+    if (const std::string why = refusal_for_ejection(left, spares); !why.empty()) {
       impact_.expected = fmt::format("up to {} get errors until the fault ends: {}", keys, why);
       return expect_outage();
     }
@@ -333,7 +333,7 @@ class ServerHit {
     }
     impact_.expected = fmt::format("{} get errors until the fault ends", keys);
     impact_.notes.push_back(fmt::format(
-        "{} does not see an imitated fault, and does not fail over; `run` in a drill file can "
+        "{} does not see an injected fault, and does not fail over; `run` in a drill file can "
         "stop the real server",
         manager));
     if (left == 0) impact_.refusal = "no primary would be left";
@@ -356,8 +356,8 @@ PoolImpact impact_of_servers(const FleetPool& pool, const Step& step,
 
 PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canaries_move) {
   PoolImpact impact{.pool = pool.name,
-                    .hypothesis = {.lost_writes = 0, .whole_within = kDefaultWholeWithin}};
-  // A new leader may flush a follower of memcached, and a cache promises no write anyway.
+                    .hypothesis = {.lost_writes = 0, .healthy_within = kDefaultHealthyWithin}};
+  // A new leader may flush a replica of memcached, and a cache promises no write anyway.
   if (pool.memcached && pool.consistency != "none") impact.hypothesis.lost_writes.reset();
   if (step.fault.side_a.empty()) {
     impact.expected = "no key loses a copy; clients must move to another proxy";
@@ -380,7 +380,7 @@ PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canar
 PoolImpact impact_of_commands(const FleetPool& pool) {
   PoolImpact impact{.pool = pool.name,
                     .expected = "not known: the step does not name what its commands hit",
-                    .hypothesis = {.whole_within = kDefaultWholeWithin}};
+                    .hypothesis = {.healthy_within = kDefaultHealthyWithin}};
   if (pool.consistency == "quorum" || pool.consistency == "all") impact.hypothesis.lost_writes = 0;
   return impact;
 }
@@ -392,7 +392,7 @@ Hypothesis weaker_of(const Hypothesis& a, const Hypothesis& b) {
   return {.lost_writes = larger(a.lost_writes, b.lost_writes),
           .longest_pause = larger(a.longest_pause, b.longest_pause),
           .errors = larger(a.errors, b.errors),
-          .whole_within = larger(a.whole_within, b.whole_within)};
+          .healthy_within = larger(a.healthy_within, b.healthy_within)};
 }
 
 }  // namespace quorate::drill

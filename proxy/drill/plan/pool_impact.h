@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/drill/plan/fleet.h"
+#include "proxy/drill/plan/fleet_snapshot.h"
 #include "proxy/drill/plan/scenario.h"
 
 namespace quorate::drill {
@@ -19,7 +19,7 @@ inline constexpr base::Duration kPauseMargin = std::chrono::seconds(2);
 /// The commands in flight at a failure fail, too.
 inline constexpr double kErrorMargin = 0.01;
 /// A server that was ejected several times stays out for up to a minute, and is filled afterwards.
-inline constexpr base::Duration kDefaultWholeWithin = std::chrono::minutes(2);
+inline constexpr base::Duration kDefaultHealthyWithin = std::chrono::minutes(2);
 
 struct PoolImpact {
   std::string pool;

@@ -8,7 +8,7 @@ namespace quorate::drill {
 
 namespace {
 
-constexpr size_t kMostNamedTargets = 3;
+constexpr size_t kMaxNamedTargets = 3;
 
 std::string shortened(std::string text) {
   size_t size = 200;
@@ -33,7 +33,7 @@ std::string hypothesis_toml(const std::string& heading, const Hypothesis& limits
   if (limits.lost_writes) toml += fmt::format("lost_writes = {}\n", *limits.lost_writes);
   if (limits.longest_pause) add_text(toml, "longest_pause", written_time(*limits.longest_pause));
   if (limits.errors) add_text(toml, "errors", written_share(*limits.errors));
-  if (limits.whole_within) add_text(toml, "whole_within", written_time(*limits.whole_within));
+  if (limits.healthy_within) add_text(toml, "healthy_within", written_time(*limits.healthy_within));
   return toml.empty() ? toml : "\n[" + heading + "]\n" + toml;
 }
 
@@ -67,7 +67,7 @@ std::string step_toml(const Step& step) {
   add_text(toml, "run", step.run);
   add_text(toml, "undo", step.undo);
   if (step.kind == Step::Kind::kCommand) add_text(toml, "timeout", written_time(step.timeout));
-  if (!step.waits_until_whole) toml += "wait_until_whole = false\n";
+  if (!step.waits_until_healthy) toml += "wait_until_healthy = false\n";
   return toml;
 }
 
@@ -87,7 +87,7 @@ std::string describe(const Step& step) {
   if (step.kind == Step::Kind::kCommand) {
     return step.name.empty() ? shortened("run " + written_text(step.run)) : step.name;
   }
-  if (step.fault.backends.size() > kMostNamedTargets) {
+  if (step.fault.backends.size() > kMaxNamedTargets) {
     control::Fault fewer = step.fault;
     fewer.backends = {fmt::format("{} and {} more", fewer.backends[0], fewer.backends.size() - 1)};
     return describe(fewer);
@@ -141,11 +141,11 @@ std::string scenario_toml(const Scenario& scenario) {
   return toml;
 }
 
-Hypothesis overridden(Hypothesis base, const Hypothesis& wishes) {
-  if (wishes.lost_writes) base.lost_writes = wishes.lost_writes;
-  if (wishes.longest_pause) base.longest_pause = wishes.longest_pause;
-  if (wishes.errors) base.errors = wishes.errors;
-  if (wishes.whole_within) base.whole_within = wishes.whole_within;
+Hypothesis overridden(Hypothesis base, const Hypothesis& overrides) {
+  if (overrides.lost_writes) base.lost_writes = overrides.lost_writes;
+  if (overrides.longest_pause) base.longest_pause = overrides.longest_pause;
+  if (overrides.errors) base.errors = overrides.errors;
+  if (overrides.healthy_within) base.healthy_within = overrides.healthy_within;
   return base;
 }
 

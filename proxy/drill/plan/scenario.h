@@ -13,7 +13,7 @@
 #include "consensus/base/time.h"
 #include "proxy/control/faults/fault.h"
 #include "proxy/drill/plan/abort_condition.h"
-#include "proxy/drill/report/record.h"
+#include "proxy/drill/report/drill_record.h"
 
 namespace quorate::drill {
 
@@ -24,7 +24,7 @@ inline constexpr uint32_t kDefaultCanaryRate = 200;
 
 struct Step {
   enum class Kind : uint8_t {
-    kFault,    ///< the proxies imitate `fault`
+    kFault,    ///< the proxies inject `fault`
     kCommand,  ///< the shell runs `run`, and later `undo`; `fault` may say what the commands do
     kPause,
   };
@@ -36,7 +36,7 @@ struct Step {
   std::string run;
   std::string undo;
   base::Duration timeout = kDefaultCommandTimeout;  ///< of `run`, and of `undo`
-  bool waits_until_whole = true;                    ///< before the next step begins
+  bool waits_until_healthy = true;                  ///< before the next step begins
 
   bool has_target() const;
   bool operator==(const Step&) const = default;
@@ -49,7 +49,7 @@ struct Scenario {
   std::map<std::string, Hypothesis> pool_hypotheses;  ///< overrides `hypothesis`
   std::vector<AbortCondition> abort_if;
   base::Duration warm_up = kDefaultWarmUp;  ///< the canaries run so long before the first step
-  /// The longest wait until all is whole again. Nullopt: as long as the hypothesis allows.
+  /// The longest wait until all is healthy again. Nullopt: as long as the hypothesis allows.
   std::optional<base::Duration> recovery;
   uint32_t rate = kDefaultCanaryRate;  ///< the canaries' commands per second, in each pool
   std::vector<Step> steps;
@@ -64,8 +64,8 @@ std::string kind_of(const Scenario& scenario);
 /// Returns the scenario as a drill file.
 std::string scenario_toml(const Scenario& scenario);
 
-/// Returns `base` with the limits that `wishes` sets.
-Hypothesis overridden(Hypothesis base, const Hypothesis& wishes);
+/// Returns `base` with the limits that `overrides` sets.
+Hypothesis overridden(Hypothesis base, const Hypothesis& overrides);
 
 /// These three return a value as a drill file has it: 1500ms, 0.1%, "a\nb". The quoted text shows
 /// every character that a terminal would hide or obey as an escape.

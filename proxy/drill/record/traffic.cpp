@@ -15,7 +15,7 @@ constexpr double kStepsPerDoubling = 8;
 void join(TrafficSample& into, const TrafficSample& other) {
   into.begin_ms = std::min(into.begin_ms, other.begin_ms);
   into.end_ms = std::max(into.end_ms, other.end_ms);
-  into.tally.add(other.tally);
+  into.counts.add(other.counts);
 }
 
 }  // namespace
@@ -30,7 +30,7 @@ uint8_t latency_step(double microseconds) {
   return static_cast<uint8_t>(std::min(step, 255.0));
 }
 
-void Tally::add(const Tally& other) {
+void CommandCounts::add(const CommandCounts& other) {
   commands = bounded_sum(commands, other.commands);
   errors = bounded_sum(errors, other.errors);
   unknown = bounded_sum(unknown, other.unknown);
@@ -40,7 +40,7 @@ void Tally::add(const Tally& other) {
   }
 }
 
-uint64_t Tally::percentile_us(double share) const {
+uint64_t CommandCounts::percentile_us(double share) const {
   uint64_t timed = 0;
   for (const auto& [step, count] : latencies) timed += count;
   uint64_t seen = 0;
@@ -56,7 +56,7 @@ uint64_t Tally::percentile_us(double share) const {
 void Traffic::add(Traffic other) {
   for (TrafficSample& sample : other.samples) add_sample(std::move(sample));
   for (const auto& [kind, count] : other.errors_by_kind) add_errors(kind, count);
-  for (HitClient& client : other.worst) add_client(std::move(client));
+  for (AffectedClient& client : other.worst) add_client(std::move(client));
 }
 
 void Traffic::add_sample(TrafficSample sample) {
@@ -73,33 +73,33 @@ void Traffic::add_sample(TrafficSample sample) {
 
 void Traffic::add_errors(const std::string& kind, uint64_t count) {
   if (count == 0) return;
-  const bool fits = errors_by_kind.size() < kMostKinds || errors_by_kind.contains(kind);
+  const bool fits = errors_by_kind.size() < kMaxKinds || errors_by_kind.contains(kind);
   uint64_t& sum = errors_by_kind[fits ? kind : "other"];
   sum = bounded_sum(sum, count);
 }
 
-void Traffic::add_client(HitClient client) {
-  const auto harm = [](const HitClient& one) {
+void Traffic::add_client(AffectedClient client) {
+  const auto harm = [](const AffectedClient& one) {
     return std::tuple(one.errors + one.unknown, one.longest_us);
   };
   const auto place = std::ranges::find_if(
-      worst, [&](const HitClient& known) { return harm(known) < harm(client); });
+      worst, [&](const AffectedClient& known) { return harm(known) < harm(client); });
   worst.insert(place, std::move(client));
-  if (worst.size() > kMostClients) worst.pop_back();
+  if (worst.size() > kMaxClients) worst.pop_back();
 }
 
 // Samples are joined within cells that begin at multiples of their length. The joined samples of
 // two proxies therefore never overlap in a chain.
-void Traffic::shorten(size_t most) {
-  if (samples.size() <= most) return;
-  const size_t head = most / 8;
-  const size_t tail = samples.size() - most / 4;
+void Traffic::shorten(size_t max) {
+  if (samples.size() <= max) return;
+  const size_t head = max / 8;
+  const size_t tail = samples.size() - max / 4;
   int64_t cell_ms = kSampleMs;
   const auto joins_previous = [&](size_t i) {
     return i > head && i < tail &&
            samples[i].begin_ms / cell_ms == samples[i - 1].begin_ms / cell_ms;
   };
-  for (size_t left = samples.size(); left > most;) {
+  for (size_t left = samples.size(); left > max;) {
     cell_ms *= 2;
     left = 0;
     for (size_t i = 0; i < samples.size(); ++i) left += joins_previous(i) ? 0 : 1;
@@ -109,15 +109,15 @@ void Traffic::shorten(size_t most) {
     if (joins_previous(i)) {
       join(shorter.back(), samples[i]);
     } else {
-      shorter.push_back({samples[i].begin_ms, samples[i].end_ms, std::move(samples[i].tally)});
+      shorter.push_back({samples[i].begin_ms, samples[i].end_ms, std::move(samples[i].counts)});
     }
   }
   samples = std::move(shorter);
 }
 
-Tally Traffic::total() const {
-  Tally sum;
-  for (const TrafficSample& sample : samples) sum.add(sample.tally);
+CommandCounts Traffic::total() const {
+  CommandCounts sum;
+  for (const TrafficSample& sample : samples) sum.add(sample.counts);
   return sum;
 }
 

@@ -18,7 +18,7 @@ namespace quorate::drill {
 inline constexpr int64_t kSampleMs = 250;
 
 /// The commands that ended in some time.
-struct Tally {
+struct CommandCounts {
   uint64_t commands = 0;
   uint64_t errors = 0;      ///< commands that certainly failed
   uint64_t unknown = 0;     ///< commands with an unknown outcome
@@ -26,11 +26,11 @@ struct Tally {
   /// The number of commands by latency. The keys come from latency_step().
   std::map<uint8_t, uint64_t> latencies;
 
-  void add(const Tally& other);
+  void add(const CommandCounts& other);
   /// Returns the latency that `share` of the commands did not exceed, or 0 if none was timed.
   uint64_t percentile_us(double share) const;
 
-  bool operator==(const Tally&) const = default;
+  bool operator==(const CommandCounts&) const = default;
 };
 
 /// Returns the step of a latency. Eight steps double it.
@@ -39,13 +39,13 @@ uint8_t latency_step(double microseconds);
 struct TrafficSample {
   int64_t begin_ms = 0;
   int64_t end_ms = 0;
-  Tally tally;
+  CommandCounts counts;
 
   bool operator==(const TrafficSample&) const = default;
 };
 
-/// A client that has felt the drill (relay::HitClient).
-struct HitClient {
+/// A client that has felt the drill (relay::AffectedClient).
+struct AffectedClient {
   std::string proxy;
   std::string address;
   std::string name;     ///< from CLIENT SETNAME, or empty
@@ -54,25 +54,25 @@ struct HitClient {
   uint64_t unknown = 0;
   uint64_t longest_us = 0;
 
-  bool operator==(const HitClient&) const = default;
+  bool operator==(const AffectedClient&) const = default;
 };
 
 struct Traffic {
-  static constexpr size_t kMostKinds = 16;  ///< further kinds of errors count as "other"
-  static constexpr size_t kMostClients = 3;
+  static constexpr size_t kMaxKinds = 16;  ///< further kinds of errors count as "other"
+  static constexpr size_t kMaxClients = 3;
 
   std::vector<TrafficSample> samples;
-  /// The kinds that begin with "client_" are the clients' own fault, and are in no tally's errors.
+  /// The kinds that begin with "client_" are the clients' own fault, and are in no counts's errors.
   std::map<std::string, uint64_t> errors_by_kind;
-  std::vector<HitClient> worst;  ///< the client hit worst comes first
+  std::vector<AffectedClient> worst;  ///< the client hit worst comes first
 
   void add(Traffic other);
   void add_sample(TrafficSample sample);
   void add_errors(const std::string& kind, uint64_t count);
-  void add_client(HitClient client);
+  void add_client(AffectedClient client);
   /// Joins samples until at most `most` are left. REQUIRES: most > 0.
-  void shorten(size_t most);
-  Tally total() const;
+  void shorten(size_t max);
+  CommandCounts total() const;
 
   bool operator==(const Traffic&) const = default;
 };

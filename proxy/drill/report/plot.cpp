@@ -24,13 +24,13 @@ double round_up(double value, std::initializer_list<double> factors) {
 /// Maps a value to its distance from the top of the plot, in percent.
 class ValueAxis {
  public:
-  ValueAxis(Scale scale, double least, double most) : scale_(scale) {
+  ValueAxis(Scale scale, double least, double max) : scale_(scale) {
     if (scale == Scale::kRate) {
-      top_ = 2 * round_up(most / 2, {1, 2, 3, 4, 5, 6, 8});
+      top_ = 2 * round_up(max / 2, {1, 2, 3, 4, 5, 6, 8});
       return;
     }
     bottom_ = std::floor(std::log10(std::max(least, 1.0)));
-    top_ = std::max(bottom_ + 1, std::ceil(std::log10(std::max(most, 1.0))));
+    top_ = std::max(bottom_ + 1, std::ceil(std::log10(std::max(max, 1.0))));
   }
 
   double y(double value) const {
@@ -66,8 +66,8 @@ double x_of(const TimeAxis& axis, double time) {
 std::string path_of(const TimeAxis& axis, const ValueAxis& values, const Curve& curve) {
   constexpr double kJoinedSeconds = 0.05;
   std::string path;
-  const Step* last = nullptr;
-  for (const Step& step : curve.steps) {
+  const Segment* last = nullptr;
+  for (const Segment& step : curve.steps) {
     const double y = values.y(step.value);
     path += last != nullptr && step.span.from - last->span.to < kJoinedSeconds
                 ? fmt::format("V{:.1f}", y)
@@ -109,14 +109,14 @@ std::string time_labels(const TimeAxis& axis) {
 std::string plot(const TimeAxis& axis, const std::string& title, Scale scale,
                  const std::vector<Curve>& curves) {
   double least = HUGE_VAL;
-  double most = 0;
+  double max = 0;
   for (const Curve& curve : curves) {
-    for (const Step& step : curve.steps) {
+    for (const Segment& step : curve.steps) {
       least = std::min(least, step.value);
-      most = std::max(most, step.value);
+      max = std::max(max, step.value);
     }
   }
-  const ValueAxis values(scale, std::min(least, most), most);
+  const ValueAxis values(scale, std::min(least, max), max);
 
   std::string drawing;
   std::string labels = mark_labels(axis) + time_labels(axis);
@@ -139,7 +139,7 @@ std::string plot(const TimeAxis& axis, const std::string& title, Scale scale,
   for (const Curve& curve : curves) {
     // A red line along zero would look like a failure.
     const bool is_flat =
-        std::ranges::all_of(curve.steps, [](const Step& step) { return step.value == 0; });
+        std::ranges::all_of(curve.steps, [](const Segment& step) { return step.value == 0; });
     if (!is_flat) drawing += path_of(axis, values, curve);
     if (curves.size() > 1) {
       legend += fmt::format(R"(<span class="key {}">{}</span>)", curve.style, curve.label);
@@ -150,7 +150,7 @@ std::string plot(const TimeAxis& axis, const std::string& title, Scale scale,
       R"(<span>{2}</span></figcaption><div class="plot" aria-hidden="true">)"
       R"(<svg viewBox="0 0 100 100" preserveAspectRatio="none">{3}</svg>{4}</div></figure>)"
       "\n",
-      title, values.text(most), legend, drawing, labels);
+      title, values.text(max), legend, drawing, labels);
 }
 
 }  // namespace quorate::drill::html

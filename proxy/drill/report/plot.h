@@ -26,7 +26,7 @@ struct TimeAxis {
 };
 
 /// A value that holds for an interval. A curve has a gap where no step is.
-struct Step {
+struct Segment {
   TimeAxis::Span span;
   double value = 0;  ///< not negative
 };
@@ -34,7 +34,7 @@ struct Step {
 struct Curve {
   const char* label = "";
   const char* style = "";  ///< a class of report.css
-  std::vector<Step> steps;
+  std::vector<Segment> steps;
 };
 
 enum class Scale : uint8_t {

@@ -10,7 +10,7 @@
 #include "consensus/base/text.h"
 #include "proxy/common/loose_json.h"
 #include "proxy/config/utf8.h"
-#include "proxy/drill/report/evidence.h"
+#include "proxy/drill/report/measurements.h"
 #include "proxy/drill/report/report.h"
 #include "proxy/drill/report/wording.h"
 

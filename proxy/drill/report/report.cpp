@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "consensus/base/limits.h"
-#include "proxy/drill/report/figures.h"
-#include "proxy/drill/report/story.h"
+#include "proxy/drill/report/report_lines.h"
+#include "proxy/drill/report/report_stats.h"
 #include "proxy/drill/report/verdict.h"
 #include "proxy/drill/report/wording.h"
 
@@ -19,8 +19,8 @@ namespace {
 
 constexpr uint64_t kFormat = 1;
 constexpr size_t kHeadingBytes = 512;
-constexpr size_t kMostReasons = 50;
-// By Judgement.
+constexpr size_t kMaxReasons = 50;
+// By CheckOutcome.
 constexpr const char* kOutcomes[] = {"held", "unproven", "failed"};
 constexpr const char* kVerdicts[] = {"passed", "inconclusive", "failed"};
 
@@ -60,33 +60,34 @@ std::string comparison(const common::loose::Json& then, const common::loose::Jso
 /// Makes the JSON of one report.
 class ReportMaker {
  public:
-  ReportMaker(const Record& record, const Testimony& testimony, const common::loose::Json& earlier)
-      : record_(record), testimony_(testimony), earlier_(earlier) {}
+  ReportMaker(const DrillRecord& record, const Observations& observations,
+              const common::loose::Json& earlier)
+      : record_(record), observations_(observations), earlier_(earlier) {}
 
-  /// With `detail.items` 0, a pool keeps only its verdict and its main figures.
-  std::string make(const Detail& detail, size_t most_events) && {
+  /// With `detail.items` 0, a pool keeps only its verdict and its main stats.
+  std::string make(const Detail& detail, size_t max_events) && {
     common::loose::Json pools = common::loose::Json::array();
     for (const PoolRecord& pool : record_.pools) pools.push_back(pool_json(pool, detail));
-    if (record_.windows.empty()) object(Judgement::kUnproven, "no fault began");
-    if (record_.pools.empty()) object(Judgement::kUnproven, "no pool was checked");
-    if (is_quorate() && testimony_.witnesses.empty()) {
-      object(Judgement::kUnproven, "no proxy testified");
+    if (record_.windows.empty()) object(CheckOutcome::kUnproven, "no fault began");
+    if (record_.pools.empty()) object(CheckOutcome::kUnproven, "no pool was checked");
+    if (is_quorate() && observations_.reporters.empty()) {
+      object(CheckOutcome::kUnproven, "no proxy sent its observations");
     }
     const char* verdict = kVerdicts[static_cast<size_t>(worst_)];
     if (!record_.aborted.empty()) {
-      if (worst_ != Judgement::kFailed) verdict = "aborted";
+      if (worst_ != CheckOutcome::kFailed) verdict = "aborted";
       reasons_.insert(reasons_.begin(),
                       wording::harmless("the drill ended early: " + record_.aborted));
     }
-    if (reasons_.size() > kMostReasons) {
-      reasons_[kMostReasons] = "and " + wording::number(reasons_.size() - kMostReasons) + " more";
-      reasons_.resize(kMostReasons + 1);
+    if (reasons_.size() > kMaxReasons) {
+      reasons_[kMaxReasons] = "and " + wording::number(reasons_.size() - kMaxReasons) + " more";
+      reasons_.resize(kMaxReasons + 1);
     }
-    Testimony shown{.events = testimony_.events};
-    shown.shorten(0, most_events);
-    const auto after_ms = whole_after_ms(record_);
-    common::loose::Json witnesses = common::loose::Json::array();
-    for (const auto& [name, since_ms] : testimony_.witnesses) witnesses.push_back(name);
+    Observations shown{.events = observations_.events};
+    shown.shorten(0, max_events);
+    const auto after_ms = healthy_after_ms(record_);
+    common::loose::Json reporters = common::loose::Json::array();
+    for (const auto& [name, since_ms] : observations_.reporters) reporters.push_back(name);
     return common::loose::dump(
         {{"format", kFormat},
          {"number", record_.number},
@@ -97,12 +98,12 @@ class ReportMaker {
          {"reasons", reasons_},
          {"began_ms", record_.began_ms},
          {"ended_ms", record_.ended_ms},
-         {"whole_after_ms", after_ms ? common::loose::Json(*after_ms) : common::loose::Json()},
+         {"healthy_after_ms", after_ms ? common::loose::Json(*after_ms) : common::loose::Json()},
          {"aborted", wording::harmless(record_.aborted)},
          {"scenario", record_.scenario},
          {"windows", windows_json(record_, detail)},
-         {"witnesses", std::move(witnesses)},
-         {"silent", testimony_.silent},
+         {"reported_by", std::move(reporters)},
+         {"silent", observations_.silent},
          {"lines", lines_json(lines())},
          {"pools", std::move(pools)},
          {"events", events_json(shown)},
@@ -118,37 +119,37 @@ class ReportMaker {
   }
 
   /// Failures come first among the reasons.
-  void object(Judgement judgement, const std::string& reason) {
-    if (judgement == Judgement::kHeld) return;
-    worst_ = std::max(worst_, judgement);
+  void object(CheckOutcome outcome, const std::string& reason) {
+    if (outcome == CheckOutcome::kPassed) return;
+    worst_ = std::max(worst_, outcome);
     const auto place =
-        judgement == Judgement::kFailed ? reasons_.begin() + failures_++ : reasons_.end();
+        outcome == CheckOutcome::kFailed ? reasons_.begin() + failures_++ : reasons_.end();
     reasons_.insert(place, wording::harmless(reason));
   }
 
   common::loose::Json pool_json(const PoolRecord& pool, const Detail& detail) {
-    const PoolEvidence evidence = evidence_of(record_, pool, testimony_);
-    Judgement worst = Judgement::kHeld;
+    const PoolMeasurements measured = measurements_of(record_, pool, observations_);
+    CheckOutcome worst = CheckOutcome::kPassed;
     common::loose::Json expectations = common::loose::Json::array();
-    for (const Expectation& one : judge(record_, evidence)) {
-      worst = std::max(worst, one.judgement);
-      object(one.judgement,
+    for (const Expectation& one : evaluate(record_, measured)) {
+      worst = std::max(worst, one.outcome);
+      object(one.outcome,
              fmt::format("{}: expected {}; {}: {}", pool.name, one.wanted,
-                         one.judgement == Judgement::kFailed ? "found" : "no proof", one.found));
+                         one.outcome == CheckOutcome::kFailed ? "found" : "no proof", one.found));
       expectations.push_back({{"name", one.name},
                               {"wanted", one.wanted},
                               {"found", one.found},
-                              {"outcome", kOutcomes[static_cast<size_t>(one.judgement)]}});
+                              {"outcome", kOutcomes[static_cast<size_t>(one.outcome)]}});
     }
-    if (const std::string harm = harm_to_writes(evidence);
-        worst == Judgement::kHeld && !harm.empty() && allowed_harm_.size() < kMostReasons) {
+    if (const std::string harm = harm_to_writes(measured);
+        worst == CheckOutcome::kPassed && !harm.empty() && allowed_harm_.size() < kMaxReasons) {
       allowed_harm_.push_back(
           {"but", fmt::format("{}: {}. The hypothesis does not forbid that", pool.name, harm)});
     }
     const bool knows_losses = pool.canaries && pool.canaries->acknowledged > 0 &&
-                              pool.canaries->unchecked == 0 && !evidence.has_uncounted_loss();
-    const uint64_t lost = evidence.lost_writes();
-    const auto pause_us = evidence.longest_pause_us();
+                              pool.canaries->unchecked == 0 && !measured.has_uncounted_loss();
+    const uint64_t lost = measured.lost_writes();
+    const auto pause_us = measured.longest_pause_us();
     common::loose::Json json = {
         {"name", pool.name},
         {"consistency", pool.consistency},
@@ -161,11 +162,12 @@ class ReportMaker {
         {"lost_writes",
          lost > 0 || knows_losses ? common::loose::Json(lost) : common::loose::Json()}};
     if (detail.items == 0) return json;
-    json["clients"] = clients_json(evidence, detail);
+    json["clients"] = clients_json(measured, detail);
     json["canaries"] = canaries_json(pool, detail);
     json["without_canaries"] = wording::harmless(pool.without_canaries, kHeadingBytes);
-    json["writes_lost"] = losses_json(evidence, detail);
-    std::vector<ReportLine> told = tell_pool(record_, evidence, !testimony_.witnesses.empty());
+    json["writes_lost"] = losses_json(measured, detail);
+    std::vector<ReportLine> told =
+        describe_pool(record_, measured, !observations_.reporters.empty());
     for (const common::loose::Json& then : common::loose::list(earlier_, "pools")) {
       if (!has_earlier() || common::loose::text(then, "name") != pool.name) continue;
       const std::string text = comparison(then, json);
@@ -180,16 +182,17 @@ class ReportMaker {
 
   std::vector<ReportLine> lines() const {
     std::vector<ReportLine> told = allowed_harm_;
-    std::ranges::move(tell_faults(record_, testimony_), std::back_inserter(told));
-    std::ranges::move(tell_other_pools(record_, testimony_), std::back_inserter(told));
-    if (is_quorate()) told.push_back(tell_witnesses(record_, testimony_));
+    std::ranges::move(describe_faults(record_, observations_), std::back_inserter(told));
+    std::ranges::move(describe_other_pools(record_, observations_), std::back_inserter(told));
+    if (is_quorate()) told.push_back(describe_reporters(record_, observations_));
     if (!has_earlier()) return told;
     std::string text = fmt::format(
         "drill {} of {} ({}): {}", common::loose::count(earlier_, "number"),
         wording::date(common::loose::time(earlier_, "began_ms")),
         common::loose::text(earlier_, "title"), common::loose::text(earlier_, "verdict"));
-    if (common::loose::field(earlier_, "whole_after_ms").is_number()) {
-      text += ", whole after " + wording::time_ms(common::loose::time(earlier_, "whole_after_ms"));
+    if (common::loose::field(earlier_, "healthy_after_ms").is_number()) {
+      text +=
+          ", healthy after " + wording::time_ms(common::loose::time(earlier_, "healthy_after_ms"));
     }
     told.push_back({"compare", std::move(text)});
     return told;
@@ -202,10 +205,10 @@ class ReportMaker {
             {"verdict", common::loose::text(earlier_, "verdict", kHeadingBytes)}};
   }
 
-  const Record& record_;
-  const Testimony& testimony_;
+  const DrillRecord& record_;
+  const Observations& observations_;
   const common::loose::Json& earlier_;
-  Judgement worst_ = Judgement::kHeld;
+  CheckOutcome worst_ = CheckOutcome::kPassed;
   std::vector<std::string> reasons_;
   std::vector<ReportLine> allowed_harm_;
   std::ptrdiff_t failures_ = 0;
@@ -213,24 +216,25 @@ class ReportMaker {
 
 }  // namespace
 
-std::string make_report(const Record& record, std::string_view earlier) {
+std::string make_report(const DrillRecord& record, std::string_view earlier) {
   constexpr size_t kPointsInAll = 2400;
   constexpr size_t kPointsOfAPool = 320;
-  const Testimony testimony = decode_testimony(record.testimony).value_or(Testimony{});
+  const Observations observations =
+      decode_observations(record.observations).value_or(Observations{});
   const common::loose::Json then = common::loose::parse(earlier);
   const size_t points =
       std::min(kPointsOfAPool, kPointsInAll / std::max<size_t>(record.pools.size(), 1));
   const std::pair<Detail, size_t> attempts[] = {
       {{points, 100}, 400}, {{points / 4, 10}, 100}, {{0, 1}, 20}, {{0, 0}, 0}};
   std::string report;
-  for (const auto& [detail, most_events] : attempts) {
-    report = ReportMaker(record, testimony, then).make(detail, most_events);
+  for (const auto& [detail, max_events] : attempts) {
+    report = ReportMaker(record, observations, then).make(detail, max_events);
     if (report.size() <= limits::kMaxReportBytes) break;
   }
   return report;
 }
 
-std::string abandoned_report(const Heading& drill) {
+std::string abandoned_report(const ReportSummary& drill) {
   return common::loose::dump(
       {{"format", kFormat},
        {"number", drill.number},
@@ -245,18 +249,18 @@ std::string abandoned_report(const Heading& drill) {
        {"pools", common::loose::Json::array()}});
 }
 
-std::optional<Heading> read_heading(std::string_view report) {
+std::optional<ReportSummary> read_summary(std::string_view report) {
   const common::loose::Json json = common::loose::parse(report);
   const auto words = [&](const char* name) {
     return wording::harmless(common::loose::text(json, name), kHeadingBytes + 3);
   };
-  Heading heading{.number = common::loose::count(json, "number"),
-                  .title = words("title"),
-                  .kind = words("kind"),
-                  .by = words("by"),
-                  .verdict = words("verdict"),
-                  .began_ms = common::loose::time(json, "began_ms"),
-                  .scenario = common::loose::text(json, "scenario")};
+  ReportSummary heading{.number = common::loose::count(json, "number"),
+                        .title = words("title"),
+                        .kind = words("kind"),
+                        .by = words("by"),
+                        .verdict = words("verdict"),
+                        .began_ms = common::loose::time(json, "began_ms"),
+                        .scenario = common::loose::text(json, "scenario")};
   if (common::loose::count(json, "format") == 0 || heading.verdict.empty()) return std::nullopt;
   return heading;
 }

@@ -11,16 +11,16 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/drill/report/record.h"
+#include "proxy/drill/report/drill_record.h"
 
 namespace quorate::drill {
 
 /// Returns the report as JSON, of at most limits::kMaxReportBytes. `earlier` is the last report of
 /// the same kind, or is empty.
-std::string make_report(const Record& record, std::string_view earlier = {});
+std::string make_report(const DrillRecord& record, std::string_view earlier = {});
 
 /// What `drill list` and `drill repeat` need from a report.
-struct Heading {
+struct ReportSummary {
   uint64_t number = 0;
   std::string title;
   std::string kind;
@@ -29,16 +29,16 @@ struct Heading {
   /// "abandoned" (the drill's command never sent a report).
   std::string verdict;
   int64_t began_ms = 0;
-  std::string scenario;  ///< Record::scenario
+  std::string scenario;  ///< DrillRecord::scenario
 
   bool passed() const { return verdict == "passed"; }
 };
 
 /// Returns the report of a drill whose command sent none.
-std::string abandoned_report(const Heading& drill);
+std::string abandoned_report(const ReportSummary& drill);
 
 /// Returns nullopt if `report` is not a report.
-std::optional<Heading> read_heading(std::string_view report);
+std::optional<ReportSummary> read_summary(std::string_view report);
 
 /// Returns lines of at most 120 columns. The caller adds the names of the files that it wrote.
 std::string render_text(std::string_view report, bool colour);

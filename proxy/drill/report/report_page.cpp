@@ -23,7 +23,7 @@ constexpr std::string_view kStyle =
     ;
 
 /// More events would hide the curves.
-constexpr size_t kMostMarks = 100;
+constexpr size_t kMaxMarks = 100;
 
 // ---- The fields of a report. A field that is missing or has another type is empty.
 
@@ -212,7 +212,7 @@ class Page {
       axis.faults.push_back({time(window, "began_ms"), time(window, "ended_ms")});
     }
     const Json::array_t& all = list(report_, "events");
-    for (size_t i = 0; i < all.size() && axis.marks.size() < kMostMarks; ++i) {
+    for (size_t i = 0; i < all.size() && axis.marks.size() < kMaxMarks; ++i) {
       const std::string about = text(all[i], "pool");
       if (about.empty() || about == text(one, "name")) {
         axis.marks.push_back({time(all[i], "time_ms"), i + 1});

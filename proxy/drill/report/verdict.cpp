@@ -13,30 +13,30 @@ namespace quorate::drill {
 namespace {
 
 struct Found {
-  Judgement judgement;
+  CheckOutcome outcome;
   std::string text;
 };
 
 Found within_limit(bool is_within, std::string text) {
-  return {is_within ? Judgement::kHeld : Judgement::kFailed, std::move(text)};
+  return {is_within ? CheckOutcome::kPassed : CheckOutcome::kFailed, std::move(text)};
 }
 
 uint64_t in_us(base::Duration duration) {
   return static_cast<uint64_t>(duration / std::chrono::microseconds(1));
 }
 
-Found judge_losses(const PoolEvidence& evidence, uint64_t limit) {
-  const Findings none;
-  const Findings& canaries = evidence.pool.canaries ? *evidence.pool.canaries : none;
-  const uint64_t lost = evidence.lost_writes();
+Found evaluate_losses(const PoolMeasurements& measured, uint64_t limit) {
+  const CanaryResults none;
+  const CanaryResults& canaries = measured.pool.canaries ? *measured.pool.canaries : none;
+  const uint64_t lost = measured.lost_writes();
   std::string text = fmt::format("{} of {} lost", wording::number(canaries.lost),
                                  wording::counted(canaries.acknowledged, "acknowledged write"));
   if (lost > canaries.lost) {
     text = wording::counted(lost, "write") + " lost, as the proxies have counted";
   }
-  if (lost > limit) return {Judgement::kFailed, text};
+  if (lost > limit) return {CheckOutcome::kFailed, text};
   if (canaries.acknowledged == 0) {
-    return {Judgement::kUnproven, "no checked write was acknowledged"};
+    return {CheckOutcome::kUnproven, "no checked write was acknowledged"};
   }
   if (canaries.missed > 0) {
     text += fmt::format(", and the cache forgot the keys of {}", wording::number(canaries.missed));
@@ -45,43 +45,45 @@ Found judge_losses(const PoolEvidence& evidence, uint64_t limit) {
     text += fmt::format(", and {} could not be checked", wording::number(canaries.unchecked));
   }
   // The async keys of an `all` pool may lose writes. The canaries' keys are not among them.
-  const bool is_allowed = evidence.pool.consistency == "all" && evidence.pool.has_async_keys;
-  if (evidence.has_uncounted_loss() && !is_allowed) {
-    return {Judgement::kUnproven, text + ", but the writes that a failover lost were not counted"};
+  const bool is_allowed = measured.pool.consistency == "all" && measured.pool.has_async_keys;
+  if (measured.has_uncounted_loss() && !is_allowed) {
+    return {CheckOutcome::kUnproven,
+            text + ", but the writes that a failover lost were not counted"};
   }
   // Nobody can tell whether a cache has evicted a key, or the fault has lost it.
   const bool is_proven =
-      canaries.unchecked + canaries.missed <= limit - lost && canaries.there() > 0;
-  return {is_proven ? Judgement::kHeld : Judgement::kUnproven, text};
+      canaries.unchecked + canaries.missed <= limit - lost && canaries.verified() > 0;
+  return {is_proven ? CheckOutcome::kPassed : CheckOutcome::kUnproven, text};
 }
 
-Found judge_pause(const Record& record, const PoolEvidence& evidence, base::Duration limit) {
-  const auto longest_us = evidence.longest_pause_us();
-  if (!longest_us) return {Judgement::kUnproven, "no command was sent"};
+Found evaluate_pause(const DrillRecord& record, const PoolMeasurements& measured,
+                     base::Duration limit) {
+  const auto longest_us = measured.longest_pause_us();
+  if (!longest_us) return {CheckOutcome::kUnproven, "no command was sent"};
   const auto waited = [](bool of_clients, uint64_t us) {
     return fmt::format("{} waited {}", of_clients ? "a real client" : "the canaries",
                        wording::time_us(us));
   };
   const std::string longest = waited(
-      evidence.traffic != nullptr && *longest_us == evidence.clients.longest_us, *longest_us);
-  if (*longest_us <= in_us(limit)) return {Judgement::kHeld, longest};
+      measured.traffic != nullptr && *longest_us == measured.clients.longest_us, *longest_us);
+  if (*longest_us <= in_us(limit)) return {CheckOutcome::kPassed, longest};
 
   // A pause that was over before the first fault says nothing about the fault.
-  const uint64_t clients_us = std::max(evidence.during.longest_us, evidence.after.longest_us);
+  const uint64_t clients_us = std::max(measured.during.longest_us, measured.after.longest_us);
   uint64_t canaries_us = 0;
-  if (const auto& canaries = evidence.pool.canaries) {
+  if (const auto& canaries = measured.pool.canaries) {
     const int64_t ended_ms =
         canaries->longest_pause_began_ms + canaries->longest_pause / std::chrono::milliseconds(1);
     if (ended_ms >= faults_began_ms(record)) canaries_us = in_us(canaries->longest_pause);
   }
   const uint64_t later_us = std::max(clients_us, canaries_us);
   if (later_us > in_us(limit))
-    return {Judgement::kFailed, waited(later_us == clients_us, later_us)};
-  return {Judgement::kUnproven, longest + " already before the first fault"};
+    return {CheckOutcome::kFailed, waited(later_us == clients_us, later_us)};
+  return {CheckOutcome::kUnproven, longest + " already before the first fault"};
 }
 
 /// The real clients and the canaries are judged apart, so that neither dilutes the other's errors.
-Found judge_errors(const Record& record, const PoolEvidence& evidence, double limit) {
+Found evaluate_errors(const DrillRecord& record, const PoolMeasurements& measured, double limit) {
   std::vector<std::string> parts;
   double worst = 0;
   const auto add = [&](const char* whose, uint64_t failed, uint64_t commands) {
@@ -92,95 +94,96 @@ Found judge_errors(const Record& record, const PoolEvidence& evidence, double li
     parts.push_back(fmt::format("{} {} ({} of {})", whose, wording::percent(share),
                                 wording::number(failed), wording::number(commands)));
   };
-  add("real clients", evidence.clients.errors + evidence.clients.unknown,
-      evidence.clients.commands);
-  if (const auto& canaries = evidence.pool.canaries) {
+  add("real clients", measured.clients.errors + measured.clients.unknown,
+      measured.clients.commands);
+  if (const auto& canaries = measured.pool.canaries) {
     add("canaries", canaries->errors + canaries->unknown, canaries->commands);
   }
-  if (parts.empty()) return {Judgement::kUnproven, "no command was sent"};
+  if (parts.empty()) return {CheckOutcome::kUnproven, "no command was sent"};
   std::string text = fmt::format("{}", fmt::join(parts, ", "));
   // The errors come at the begin of a fault, and the limit is a share of the whole drill.
   if (worst > limit && limit > 0 && !record.aborted.empty()) {
-    return {Judgement::kUnproven, text + ", but the drill ended early, which raises the share"};
+    return {CheckOutcome::kUnproven, text + ", but the drill ended early, which raises the share"};
   }
   return within_limit(worst <= limit, std::move(text));
 }
 
-Found judge_recovery(const Record& record, base::Duration limit) {
+Found evaluate_recovery(const DrillRecord& record, base::Duration limit) {
   const int64_t limit_ms = limit / std::chrono::milliseconds(1);
-  if (const auto after_ms = whole_after_ms(record)) {
-    return within_limit(*after_ms <= limit_ms, "whole after " + wording::time_ms(*after_ms));
+  if (const auto after_ms = healthy_after_ms(record)) {
+    return within_limit(*after_ms <= limit_ms, "healthy after " + wording::time_ms(*after_ms));
   }
   const int64_t waited_ms = record.watched_until_ms - faults_ended_ms(record);
-  return {waited_ms >= limit_ms ? Judgement::kFailed : Judgement::kUnproven,
-          "not yet whole " + wording::time_ms(waited_ms) + " after the fault"};
+  return {waited_ms >= limit_ms ? CheckOutcome::kFailed : CheckOutcome::kUnproven,
+          "not yet healthy " + wording::time_ms(waited_ms) + " after the fault"};
 }
 
-Found judge_history(const Findings& canaries) {
-  if (!canaries.linearizable) return {Judgement::kUnproven, "the check came to no result"};
+Found evaluate_history(const CanaryResults& canaries) {
+  if (!canaries.linearizable) return {CheckOutcome::kUnproven, "the check came to no result"};
   if (*canaries.linearizable) {
-    return {Judgement::kHeld, wording::counted(canaries.commands, "command") + " checked"};
+    return {CheckOutcome::kPassed, wording::counted(canaries.commands, "command") + " checked"};
   }
-  return {Judgement::kFailed, "not linearizable: " + wording::harmless(canaries.violation, 512)};
+  return {CheckOutcome::kFailed, "not linearizable: " + wording::harmless(canaries.violation, 512)};
 }
 
 }  // namespace
 
-std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidence) {
+std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasurements& measured) {
   std::vector<Expectation> all;
   const auto add = [&](const char* name, std::string wanted, Found found) {
-    all.push_back({name, std::move(wanted), std::move(found.text), found.judgement});
+    all.push_back({name, std::move(wanted), std::move(found.text), found.outcome});
   };
-  const PoolRecord& pool = evidence.pool;
+  const PoolRecord& pool = measured.pool;
   const Hypothesis& limits = pool.hypothesis;
   if (!pool.canaries) {
     add("canaries", "checked traffic",
-        {Judgement::kUnproven,
+        {CheckOutcome::kUnproven,
          "no canaries ran: " + wording::harmless(pool.without_canaries, 256)});
   } else if (pool.canaries->acknowledged == 0 && !limits.lost_writes) {
-    add("canaries", "checked traffic", {Judgement::kUnproven, "no checked write was acknowledged"});
+    add("canaries", "checked traffic",
+        {CheckOutcome::kUnproven, "no checked write was acknowledged"});
   }
-  if (const auto& most = limits.lost_writes) {
+  if (const auto& max = limits.lost_writes) {
     add("lost_writes",
-        *most == 0 ? "no write lost" : "at most " + wording::counted(*most, "write") + " lost",
-        judge_losses(evidence, *most));
+        *max == 0 ? "no write lost" : "at most " + wording::counted(*max, "write") + " lost",
+        evaluate_losses(measured, *max));
   }
-  if (const auto& most = limits.longest_pause) {
-    add("longest_pause", "no pause over " + wording::time_us(in_us(*most)),
-        judge_pause(record, evidence, *most));
+  if (const auto& max = limits.longest_pause) {
+    add("longest_pause", "no pause over " + wording::time_us(in_us(*max)),
+        evaluate_pause(record, measured, *max));
   }
-  if (const auto& most = limits.errors) {
-    add("errors", "at most " + wording::percent(*most) + " errors",
-        judge_errors(record, evidence, *most));
+  if (const auto& max = limits.errors) {
+    add("errors", "at most " + wording::percent(*max) + " errors",
+        evaluate_errors(record, measured, *max));
   }
-  if (const auto& most = limits.whole_within) {
-    add("whole_within", "whole again within " + wording::time_us(in_us(*most)),
-        judge_recovery(record, *most));
+  if (const auto& max = limits.healthy_within) {
+    add("healthy_within", "healthy again within " + wording::time_us(in_us(*max)),
+        evaluate_recovery(record, *max));
   }
   if (!pool.canaries) return all;
-  const Findings& canaries = *pool.canaries;
+  const CanaryResults& canaries = *pool.canaries;
   const bool keeps_all = limits.lost_writes == uint64_t{0};
   // No order explains a lost write, so a hypothesis that allows the loss also allows that.
   if (canaries.checks_linearizability &&
       (keeps_all || (canaries.linearizable.has_value() && canaries.lost == 0))) {
-    add("linearizable", "a linearizable history", judge_history(canaries));
+    add("linearizable", "a linearizable history", evaluate_history(canaries));
   }
   if (keeps_all && canaries.unexpected > 0) {
     add("unexpected", "no unexpected write",
-        {Judgement::kFailed, wording::counted(canaries.unexpected, "write") +
-                                 " took effect twice, or in spite of an error"});
+        {CheckOutcome::kFailed, wording::counted(canaries.unexpected, "write") +
+                                    " took effect twice, or in spite of an error"});
   }
   return all;
 }
 
-std::string harm_to_writes(const PoolEvidence& evidence) {
+std::string harm_to_writes(const PoolMeasurements& measured) {
   std::vector<std::string> parts;
   const auto add = [&](uint64_t count, const char* noun, const char* fate) {
     if (count > 0) parts.push_back(wording::counted(count, noun) + fate);
   };
-  add(evidence.lost_writes(), "write", " lost");
-  if (evidence.has_uncounted_loss()) parts.emplace_back("a failover may have lost writes");
-  if (const auto& canaries = evidence.pool.canaries) {
+  add(measured.lost_writes(), "write", " lost");
+  if (measured.has_uncounted_loss()) parts.emplace_back("a failover may have lost writes");
+  if (const auto& canaries = measured.pool.canaries) {
     add(canaries->missed, "write", " forgotten by the cache");
     add(canaries->unchecked, "write", " not checked");
     add(canaries->stale_reads, "stale read", "");

@@ -7,23 +7,23 @@
 #include <string>
 #include <vector>
 
-#include "proxy/drill/report/evidence.h"
+#include "proxy/drill/report/measurements.h"
 
 namespace quorate::drill {
 
 /// Ascending from good to bad.
-enum class Judgement : uint8_t { kHeld, kUnproven, kFailed };
+enum class CheckOutcome : uint8_t { kPassed, kUnproven, kFailed };
 
 struct Expectation {
   std::string name;    ///< such as "longest_pause"
   std::string wanted;  ///< such as "no pause over 500 ms"
-  std::string found;   ///< the figures, or why there are none
-  Judgement judgement = Judgement::kHeld;
+  std::string found;   ///< the stats, or why there are none
+  CheckOutcome outcome = CheckOutcome::kPassed;
 };
 
-std::vector<Expectation> judge(const Record& record, const PoolEvidence& evidence);
+std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasurements& measured);
 
 /// Returns what a pass must not hide, such as "12 writes lost; 1 stale read", or an empty string.
-std::string harm_to_writes(const PoolEvidence& evidence);
+std::string harm_to_writes(const PoolMeasurements& measured);
 
 }  // namespace quorate::drill

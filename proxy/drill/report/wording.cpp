@@ -68,9 +68,9 @@ std::string date(int64_t ms_since_1970) {
                      second / 60 % 60, second % 60);
 }
 
-std::string listed(const std::vector<std::string>& items, size_t most) {
+std::string listed(const std::vector<std::string>& items, size_t max) {
   std::string text;
-  const size_t shown = std::min(items.size(), most);
+  const size_t shown = std::min(items.size(), max);
   for (size_t i = 0; i < shown; ++i) {
     text += (i == 0 ? "" : i + 1 == items.size() ? " and " : ", ") + items[i];
   }
@@ -78,7 +78,7 @@ std::string listed(const std::vector<std::string>& items, size_t most) {
   return text;
 }
 
-std::string harmless(std::string_view text, size_t most_bytes) {
+std::string harmless(std::string_view text, size_t max_bytes) {
   std::string shown;
   while (!text.empty()) {
     const size_t length = config::code_point_length(text);
@@ -88,7 +88,7 @@ std::string harmless(std::string_view text, size_t most_bytes) {
     } else if (is_harmful(config::code_point(text))) {
       part = "\xEF\xBF\xBD";
     }
-    if (shown.size() + part.size() > most_bytes) return shown + "…";
+    if (shown.size() + part.size() > max_bytes) return shown + "…";
     shown += part;
     text.remove_prefix(std::max<size_t>(length, 1));
   }

@@ -6,7 +6,7 @@
 
 #include "consensus/base/assert.h"
 #include "proxy/common/clock.h"
-#include "proxy/member/timekeeper.h"
+#include "proxy/member/clock_sync.h"
 
 namespace quorate::member {
 
@@ -44,9 +44,9 @@ void PeerLink::close() {
   if (stream_ != nullptr) stream_->close();
 }
 
-bool PeerLink::is_drill_line() const {
+bool PeerLink::is_drill_link() const {
   return purpose_ == Purpose::kDrill ||
-         (connection_ && (connection_->remote().flags & peer::kDrillLineFlag) != 0);
+         (connection_ && (connection_->remote().flags & peer::kDrillLinkFlag) != 0);
 }
 
 void PeerLink::fall_silent() {
@@ -90,19 +90,19 @@ void PeerLink::write() {
 void PeerLink::ask_time(base::Instant now) {
   if (now < ask_time_at_ || purpose_ == Purpose::kQuestion || !connection_) return;
   if (!connection_->established() || raft::number(connection_->remote().member) == 0) return;
-  if (is_drill_line()) return;
-  ask_time_at_ = now + Timekeeper::kInterval;
-  const std::string question = Timekeeper::question();
+  if (is_drill_link()) return;
+  ask_time_at_ = now + ClockSync::kInterval;
+  const std::string question = ClockSync::question();
   if (connection_->has_room(question.size())) send(peer::FrameKind::kAskTime, question);
 }
 
-bool PeerLink::on_time_frame(const peer::Frame& frame, Timekeeper* timekeeper) {
-  if (timekeeper == nullptr || !connection_) return true;
+bool PeerLink::on_time_frame(const peer::Frame& frame, ClockSync* clock_sync) {
+  if (clock_sync == nullptr || !connection_) return true;
   if (frame.kind == peer::FrameKind::kTime) {
     const raft::MemberId from = connection_->remote().member;
-    return raft::number(from) != 0 && timekeeper->on_answer(from, frame.payload);
+    return raft::number(from) != 0 && clock_sync->on_answer(from, frame.payload);
   }
-  const std::string time = timekeeper->answer(frame.payload);
+  const std::string time = clock_sync->answer(frame.payload);
   if (connection_->has_room(time.size())) send(peer::FrameKind::kTime, time);
   return true;
 }

@@ -15,7 +15,7 @@
 
 namespace quorate::member {
 
-class Timekeeper;
+class ClockSync;
 
 class PeerLink {
  public:
@@ -43,8 +43,8 @@ class PeerLink {
   bool is_observer() const { return is_observer_; }
   void set_observer(bool observer) { is_observer_ = observer; }
 
-  /// Returns true for a link that is only for drill notes. REQUIRES: the handshake is complete.
-  bool is_drill_line() const;
+  /// Returns true for a link that is only for drill messages. REQUIRES: the handshake is complete.
+  bool is_drill_link() const;
   /// Writes what it can, and from then on neither writes nor reads. The link then times out.
   void fall_silent();
   bool is_silent() const { return is_silent_; }
@@ -65,7 +65,7 @@ class PeerLink {
   /// Requests the peer's time, if the peer is a member and a request is due.
   void ask_time(base::Instant now);
   /// Returns false if the frame is malformed, or if a peer that is not a member sends its time.
-  bool on_time_frame(const peer::Frame& frame, Timekeeper* timekeeper);
+  bool on_time_frame(const peer::Frame& frame, ClockSync* clock_sync);
 
   /// Stores the request of a kQuestion link until the handshake is complete.
   void set_question(std::string question, OnAnswer on_answer);

@@ -34,7 +34,7 @@ PeerLink* PeerLinks::to_voter() const {
 PeerLink* PeerLinks::incoming_from(raft::MemberId member) const {
   for (const auto& [id, link] : links_) {
     if (link->purpose() == PeerLink::Purpose::kIncoming && link->established() &&
-        !link->is_observer() && !link->is_drill_line() &&
+        !link->is_observer() && !link->is_drill_link() &&
         link->connection()->remote().member == member) {
       return link.get();
     }

@@ -40,15 +40,15 @@ Delivery PeerOutbox::forward_to_member(raft::MemberId to, std::string_view bytes
   return sent ? Delivery::kOnItsWay : Delivery::kNoRoom;
 }
 
-bool PeerOutbox::reply_forward(uint64_t way_back, std::string_view bytes, Pieces more) {
-  PeerLink* link = links_.find(way_back);
+bool PeerOutbox::reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more) {
+  PeerLink* link = links_.find(reply_to);
   if (link == nullptr || !link->established()) return false;
   return link->connection()->send_in_turn(peer::FrameKind::kForwardReply, bytes, std::move(more),
                                           common::monotonic_now());
 }
 
-bool PeerOutbox::takes_replies(uint64_t way_back) const {
-  const PeerLink* link = links_.find(way_back);
+bool PeerOutbox::takes_replies(uint64_t reply_to) const {
+  const PeerLink* link = links_.find(reply_to);
   return link == nullptr || link->connection() == nullptr ||
          link->connection()->waiting_bytes() < limits::kRepliesWaiting;
 }

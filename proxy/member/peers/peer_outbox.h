@@ -29,9 +29,9 @@ class PeerOutbox {
   /// A forward never causes the connection to close.
   Delivery forward_to_member(raft::MemberId to, std::string_view bytes, Pieces more);
   /// Returns false if the connection is gone or the reply is too long. Otherwise queues the reply.
-  bool reply_forward(uint64_t way_back, std::string_view bytes, Pieces more);
+  bool reply_forward(uint64_t reply_to, std::string_view bytes, Pieces more);
   /// Returns false if so many replies wait on the connection that new requests must be refused.
-  bool takes_replies(uint64_t way_back) const;
+  bool takes_replies(uint64_t reply_to) const;
   /// The messages arrive in order, or the connection closes.
   void send_to_observer(group::ConnectionId to, std::string_view bytes);
   void send_to_voter(std::string_view bytes);

@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 
 constexpr uint64_t kTickMs = 50;
 constexpr int kBacklog = 256;
-constexpr io::HandshakeLimits kPeerHandshakes{.most = 4096, .timeout = 2s};
+constexpr io::HandshakeLimits kPeerHandshakes{.max = 4096, .timeout = 2s};
 constexpr size_t kLongestQuestion = 4096;
 
 }  // namespace
@@ -197,9 +197,9 @@ void PeerPort::on_established(PeerLink& link) {
     common::log_warn("no voter_key is set: the key of the first voter is trusted until a restart",
                      {{"address", link.address()}, {"voter_key", local_.voter_key}});
   }
-  if (link.is_drill_line()) {
-    lines_.on_established(link);
-    if (upcalls_.on_drill_line) upcalls_.on_drill_line(remote.name);
+  if (link.is_drill_link()) {
+    drill_links_.on_established(link);
+    if (upcalls_.on_drill_link) upcalls_.on_drill_link(remote.name);
     return;
   }
   switch (link.purpose()) {
@@ -227,10 +227,10 @@ void PeerPort::on_established(PeerLink& link) {
 
 bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
   const uint64_t id = link.id();
-  if (link.is_drill_line()) {
+  if (link.is_drill_link()) {
     // An older release takes the line for a member's connection, and sends other frames.
-    return frame.kind != peer::FrameKind::kDrillNote ||
-           lines_.on_note(link, frame.payload, upcalls_.on_drill_note);
+    return frame.kind != peer::FrameKind::kDrillMessage ||
+           drill_links_.on_message(link, frame.payload, upcalls_.on_drill_message);
   }
   switch (frame.kind) {
     case peer::FrameKind::kMember: {
@@ -270,7 +270,7 @@ bool PeerPort::dispatch(PeerLink& link, peer::Frame& frame) {
       return true;
     }
     case peer::FrameKind::kAskTime:
-    case peer::FrameKind::kTime: return link.on_time_frame(frame, upcalls_.timekeeper);
+    case peer::FrameKind::kTime: return link.on_time_frame(frame, upcalls_.clock_sync);
     default: return false;
   }
 }
@@ -299,11 +299,11 @@ void PeerPort::close_observer(group::ConnectionId connection) {
   lose(*link, "closed by this voter");
 }
 
-void PeerPort::review_peers(const std::function<std::string(const peer::Hello&)>& objection) {
+void PeerPort::review_peers(const std::function<std::string(const peer::Hello&)>& refusal) {
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
     if (link == nullptr) continue;
-    const std::string why = objection(link->connection()->remote());
+    const std::string why = refusal(link->connection()->remote());
     if (!why.empty()) expel(*link, "handshake", why);
   }
 }
@@ -335,12 +335,12 @@ void PeerPort::expel(PeerLink& link, std::string_view reason, const std::string&
 }
 
 void PeerPort::note_end(const PeerLink& link, const std::string& why) {
-  const peer::Offence offence =
-      link.connection() != nullptr ? link.connection()->offence() : peer::Offence::kNone;
-  if (offence == peer::Offence::kName) {
+  const peer::Violation violation =
+      link.connection() != nullptr ? link.connection()->violation() : peer::Violation::kNone;
+  if (violation == peer::Violation::kName) {
     refusals_.add("name", link.address(), why);
-  } else if (offence != peer::Offence::kNone) {
-    refusals_.add(offence == peer::Offence::kSecret ? "secret" : "frame", link.address(), why);
+  } else if (violation != peer::Violation::kNone) {
+    refusals_.add(violation == peer::Violation::kSecret ? "secret" : "frame", link.address(), why);
   } else if (link.purpose() == Purpose::kIncoming && !link.was_established() &&
              why != "closed by the peer") {
     refusals_.add("handshake", link.address(), why);
@@ -352,7 +352,7 @@ void PeerPort::lose(PeerLink& link, const std::string& why) {
   link.write();                                 // lets the peer learn the reason for a refusal
   link.close();
   budget_.remove(link.id());
-  lines_.on_lost(link);
+  drill_links_.on_lost(link);
   note_end(link, why);
   const bool was_established = link.was_established();
   switch (link.purpose()) {

@@ -4,7 +4,7 @@
 //               connection, and sends on an incoming connection only as a fallback
 //   observers   dial a voter; the first message marks the connection as an observer's
 //   newcomers   dial any member and send a request (joining.h)
-//   drills      have lines of their own, and imitate faults on all other connections (drills/)
+//   drills      have lines of their own, and inject faults on all other connections (drills/)
 //
 // With [cluster] tls, every connection begins with a mutual TLS handshake (peer_port_opening.cpp).
 // peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only
@@ -21,15 +21,15 @@
 #include <string_view>
 
 #include "backends/io/dialer.h"
-#include "backends/io/handshakes.h"
 #include "backends/io/stream.h"
+#include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
 #include "backends/tls/peer.h"
 #include "consensus/group/output.h"
 #include "proxy/common/refusals.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/dialed_members.h"
-#include "proxy/member/peers/drill_lines.h"
+#include "proxy/member/peers/drill_links.h"
 #include "proxy/member/peers/peer_links.h"
 #include "proxy/member/peers/peer_outbox.h"
 #include "proxy/peer/connection.h"
@@ -60,8 +60,8 @@ class PeerPort final : private io::Stream::Listener {
     std::function<void(uint64_t link, const std::string& question,
                        std::function<void(std::string)> answer)>
         on_request;
-    /// Receives a forward from a member or an observer. reply_forward() needs `way_back`.
-    std::function<bool(uint64_t way_back, std::string_view bytes, Pieces more)> on_forward;
+    /// Receives a forward from a member or an observer. reply_forward() needs `reply_to`.
+    std::function<bool(uint64_t reply_to, std::string_view bytes, Pieces more)> on_forward;
     std::function<bool(raft::MemberId from, std::string_view bytes, Pieces more)> on_forward_reply;
     // Events on the connection that connect_to_voter() opened.
     std::function<void(raft::MemberId, const cluster::Program&)> on_voter_connected;
@@ -70,10 +70,10 @@ class PeerPort final : private io::Stream::Listener {
     /// Called once after all forwards and forward replies of one read.
     std::function<void()> after_forwards;
     std::function<void()> after;  ///< called after the other events
-    std::function<void(const DrillNote&)> on_drill_note;
-    std::function<void(const std::string& proxy)> on_drill_line;
+    std::function<void(const DrillMessage&)> on_drill_message;
+    std::function<void(const std::string& proxy)> on_drill_link;
     std::function<std::string(raft::MemberId member)> name_of;  ///< for the log
-    Timekeeper* timekeeper = nullptr;
+    ClockSync* clock_sync = nullptr;
     std::function<size_t()> max_memory = [] { return SIZE_MAX; };
     std::function<void(size_t bytes)> on_received = [](size_t) {};
   };
@@ -114,8 +114,8 @@ class PeerPort final : private io::Stream::Listener {
   /// Returns the dialed members whose connection is open, but has missed two pings.
   std::vector<raft::MemberId> silent_members(base::Instant now) const;
   void close_observer(group::ConnectionId connection);
-  /// Closes each established connection for whose peer `objection` returns a reason.
-  void review_peers(const std::function<std::string(const peer::Hello&)>& objection);
+  /// Closes each established connection for whose peer `refusal` returns a reason.
+  void review_peers(const std::function<std::string(const peer::Hello&)>& refusal);
   /// Closes each connection whose certificate does not fit the members' names, which have changed.
   void review_names();
   /// Returns the hello of a member that has dialed this port, or nullptr.
@@ -128,9 +128,9 @@ class PeerPort final : private io::Stream::Listener {
   void ask(const std::string& address, const std::string& question, PeerLink::OnAnswer done);
 
   /// See the methods of Membership with these names.
-  void keep_drill_lines(std::set<std::string> addresses);
-  void imitate(PeerFaults faults);
-  DrillLines& drill_lines() { return lines_; }
+  void keep_drill_links(std::set<std::string> addresses);
+  void inject(PeerFaults faults);
+  DrillLinks& drill_links() { return drill_links_; }
 
   /// Writes the queued messages and closes failed connections.
   void flush();
@@ -171,11 +171,11 @@ class PeerPort final : private io::Stream::Listener {
   Upcalls upcalls_;
   tls::Choice tls_;
   io::Dialer dialer_;
-  io::Handshakes handshakes_;
+  io::TlsAcceptor handshakes_;
   PeerLinks links_;
   DialedMembers members_;
   PeerOutbox outbox_;
-  DrillLines lines_{links_, local_};
+  DrillLinks drill_links_{links_, local_};
   PeerFaults faults_;  ///< empty while no fault is active
   uv_tcp_t* listener_ = nullptr;
   uv_timer_t* timer_ = nullptr;

@@ -1,4 +1,4 @@
-// The peer port during a drill: it imitates faults between proxies, and keeps the drill lines.
+// The peer port during a drill: it injects faults between proxies, and keeps the drill links.
 //
 // A connection that has been silent has lost frames, so it is closed when its fault ends. A new
 // connection completes its handshake before it fails, because only the handshake names the peer.
@@ -11,17 +11,17 @@ namespace quorate::member {
 
 namespace {
 
-constexpr const char* kImitatedFailure = "a drill imitates a failure";
+constexpr const char* kInjectedFailure = "a drill injects a failure";
 
 }  // namespace
 
 PeerFault PeerPort::fault_on(const PeerLink& link) const {
-  if (!faults_ || link.is_drill_line()) return PeerFault::kNone;
+  if (!faults_ || link.is_drill_link()) return PeerFault::kNone;
   const peer::Hello& remote = link.connection()->remote();
   return faults_(remote.name, raft::number(remote.member) != 0);
 }
 
-void PeerPort::imitate(PeerFaults faults) {
+void PeerPort::inject(PeerFaults faults) {
   if (timer_ == nullptr) return;
   faults_ = std::move(faults);
   for (const uint64_t id : links_.established()) {
@@ -31,7 +31,7 @@ void PeerPort::imitate(PeerFaults faults) {
     if (fault == PeerFault::kSilent) {
       link->fall_silent();
     } else if (fault == PeerFault::kBroken || link->is_silent()) {
-      lose(*link, kImitatedFailure);
+      lose(*link, kInjectedFailure);
     }
   }
   members_.forget_backoffs();
@@ -42,17 +42,17 @@ void PeerPort::imitate(PeerFaults faults) {
 bool PeerPort::survives_faults(PeerLink& link) {
   if (fault_on(link) == PeerFault::kNone) return true;
   link.fall_silent();
-  lose(link, kImitatedFailure);
+  lose(link, kInjectedFailure);
   return false;
 }
 
-void PeerPort::keep_drill_lines(std::set<std::string> addresses) {
+void PeerPort::keep_drill_links(std::set<std::string> addresses) {
   if (timer_ == nullptr) return;
-  lines_.want(std::move(addresses));
-  for (const uint64_t id : lines_.take_unwanted()) {
+  drill_links_.want(std::move(addresses));
+  for (const uint64_t id : drill_links_.take_unwanted()) {
     if (PeerLink* link = links_.find(id)) lose(*link, "the drill is over");
   }
-  for (const PeerLink* link : lines_.add_due(common::monotonic_now())) dial(*link);
+  for (const PeerLink* link : drill_links_.add_due(common::monotonic_now())) dial(*link);
 }
 
 }  // namespace quorate::member

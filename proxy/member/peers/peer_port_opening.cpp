@@ -70,7 +70,8 @@ void PeerPort::on_dialed(uint64_t id, io::Stream* stream, const std::string& why
   }
   ASSERT(!tls_ || other.certificate);
   const bool is_line = link->purpose() == Purpose::kDrill;
-  link->begin(peer::Side::kDialer, is_line ? lines_.identity() : local_, stream, other.certificate);
+  link->begin(peer::Side::kDialer, is_line ? drill_links_.identity() : local_, stream,
+              other.certificate);
 }
 
 void PeerPort::renew_tls(const tls::Choice& choice) {

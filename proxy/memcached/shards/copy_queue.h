@@ -1,5 +1,5 @@
 // CopyQueue: the keys that wait for a copy, oldest first, each once however often it was added.
-// At a bound the oldest keys are dropped: the follower has forgotten them, and they stay misses.
+// At a bound the oldest keys are dropped: the replica has forgotten them, and they stay misses.
 #pragma once
 
 #include <cstddef>
@@ -13,14 +13,14 @@ namespace quorate::memcached {
 
 class CopyQueue {
  public:
-  static constexpr size_t kMostKeys = 100'000;
+  static constexpr size_t kMaxKeys = 100'000;
 
   struct Entry {
     std::string key;
     std::optional<size_t> size;  ///< of the value, when it was last seen
   };
 
-  void set_bound(size_t bytes) { most_bytes_ = bytes; }
+  void set_bound(size_t bytes) { max_bytes_ = bytes; }
   size_t size() const { return order_.size(); }
   bool empty() const { return order_.empty(); }
 
@@ -29,7 +29,7 @@ class CopyQueue {
     if (!is_new) return;
     order_.push_back(&entry->first);
     bytes_ += key.size() + kBytesOfEntry;
-    while (order_.size() > kMostKeys || bytes_ > most_bytes_) take();
+    while (order_.size() > kMaxKeys || bytes_ > max_bytes_) take();
   }
 
   /// REQUIRES: !empty().
@@ -48,7 +48,7 @@ class CopyQueue {
   std::unordered_map<std::string, std::optional<size_t>> sizes_;
   std::deque<const std::string*> order_;
   size_t bytes_ = 0;
-  size_t most_bytes_ = 0;
+  size_t max_bytes_ = 0;
 };
 
 }  // namespace quorate::memcached

@@ -12,18 +12,18 @@
 
 namespace quorate::memcached {
 
-/// The licence, at a follower that counts: Shard::since of the primary from which proxies may copy.
-/// The leader deletes it before another server leads.
-inline constexpr std::string_view kLicenceMark = "~q:follows";
+/// The licence, at a replica that is in sync: Shard::since of the primary from which proxies may
+/// copy. The leader deletes it before another server leads.
+inline constexpr std::string_view kTermMark = "~q:follows";
 
 /// At the primary: a view that every proxy should know. A proxy with an older view may not know all
-/// followers.
+/// replicas.
 inline constexpr std::string_view kViewMark = "~q:view";
 
-/// A report, at the primary: a proxy could not tell this follower about a write. Serial 0 stands
-/// for all followers. Each report has a new value, and makes the leader flush the follower.
-inline std::string report_mark(cluster::BackendSerial follower) {
-  return "~q:untold:" + std::to_string(cluster::number(follower));
+/// A report, at the primary: a proxy could not tell this replica about a write. Serial 0 stands
+/// for all replicas. Each report has a new value, and makes the leader flush the replica.
+inline std::string report_mark(cluster::BackendSerial replica) {
+  return "~q:untold:" + std::to_string(cluster::number(replica));
 }
 
 /// The lifetime of a view mark and of a report.

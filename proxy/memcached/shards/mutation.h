@@ -1,4 +1,4 @@
-// Planted faults of memcached's followers (consensus/base/mutation.h). The numbers continue after
+// Planted faults of memcached's replicas (consensus/base/mutation.h). The numbers continue after
 // the faults of the relay.
 #pragma once
 
@@ -13,22 +13,22 @@ enum class Mutation : uint8_t {
   kCopyLivesOn,     // M14
   kConfirmByTouch,  // M15
   kConfirmBlindly,
-  kIgnoreLicence,
+  kIgnoreTermMark,
   kLeaveUnchecked,
   kUseFirstLifetime,
   kSkipDate,
   kKeepRecacheToken,
   // Forgetting.
-  kDeletesNotTold,  // M16
+  kDeletesNotSent,  // M16
   kForgetOnce,
-  kFlushNotTold,
+  kFlushNotSent,
   kNoReport,
   kIgnoreSilence,
   kNoViewCheck,
-  // Succession.
+  // Failover.
   kJoinWithoutFlush,  // M17
-  kLeadWithoutFlush,
-  kLeadWithoutFence,
+  kPromoteWithoutFlush,
+  kPromoteWithoutFence,
   kIgnoreRestart,
   kEnd,
 };

@@ -13,13 +13,13 @@
 namespace quorate::memcached {
 
 enum class Purpose : uint8_t {
-  // Of ShardCopies.
+  // Of ShardInvalidator.
   kForget,
-  kPayDebt,
+  kOwedFlush,
   kReport,
   kView,
-  // Of a Copier.
-  kLicence,
+  // Of a CacheWarmer.
+  kTerm,
   kLook,
   kStore,
   kUndo,
@@ -28,18 +28,18 @@ enum class Purpose : uint8_t {
 
 struct Tag {
   Purpose purpose{};
-  uint32_t owner = 0;  ///< the number of a Copier, or of a server's time in the shard
-  uint32_t item = 0;   ///< the place in the Copier's batch
+  uint32_t owner = 0;  ///< the number of a CacheWarmer, or of a server's time in the shard
+  uint32_t item = 0;   ///< the place in the CacheWarmer's batch
 };
 
 /// A server of a shard, as a worker knows it.
-struct ShardMember {
+struct CacheServer {
   cluster::BackendId id{};
   cluster::BackendSerial serial{};
-  Speech speech = Speech::kMeta;
-  bool counts = false;  ///< a follower that may be warmed
+  CommandSet command_set = CommandSet::kMeta;
+  bool counts = false;  ///< a replica that may be warmed
 
-  bool operator==(const ShardMember&) const = default;
+  bool operator==(const CacheServer&) const = default;
 };
 
 struct Outbox {
@@ -51,8 +51,8 @@ struct Outbox {
   };
 
   /// Completes the request whose bytes were just appended.
-  void close(const ShardMember& server, Tag tag) {
-    requests.push_back({server.id, flavor_of(server.speech), tag, bytes.size()});
+  void close(const CacheServer& server, Tag tag) {
+    requests.push_back({server.id, flavor_of(server.command_set), tag, bytes.size()});
   }
 
   std::string bytes;

@@ -67,13 +67,14 @@ void ServiceManager::hand_over(pid_t successor) {
 }
 
 void ServiceManager::on_tick(base::Instant now, const control::Workers& workers,
-                             const control::Accountant& accountant) {
+                             const control::IncidentTracker& incident_tracker) {
   if (socket_.empty() || state_ != State::kServing) return;
   feed_watchdog(now, workers);
   if (now < next_status_) return;
   next_status_ = now + kServiceStatusInterval;
-  std::string status =
-      accountant.account().headline(accountant.now_ms()).substr(0, kLongestServiceStatus);
+  std::string status = incident_tracker.incidents()
+                           .headline(incident_tracker.now_ms())
+                           .substr(0, kLongestServiceStatus);
   // A headline may quote a server. A line break in it would begin another message.
   std::ranges::replace_if(
       status, [](char letter) { return letter < ' ' || letter > '~'; }, ' ');

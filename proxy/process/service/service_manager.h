@@ -13,7 +13,7 @@
 #include <string_view>
 
 #include "consensus/base/time.h"
-#include "proxy/control/incidents/io/accountant.h"
+#include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/worker_queries.h"
 
 namespace quorate::process {
@@ -46,7 +46,7 @@ class ServiceManager {
   /// Keeps the line in `systemctl status` true. Feeds the watchdog, but only while every worker
   /// answers: systemd restarts a process in which one thread hangs.
   void on_tick(base::Instant now, const control::Workers& workers,
-               const control::Accountant& accountant);
+               const control::IncidentTracker& incident_tracker);
 
  private:
   enum class State { kStarting, kServing, kStopping, kHandedOver };

@@ -21,9 +21,9 @@
 namespace quorate::process {
 
 void AdminPages::set_membership(member::Membership& membership,
-                                const member::Timekeeper* timekeeper) {
+                                const member::ClockSync* clock_sync) {
   membership_ = &membership;
-  timekeeper_ = timekeeper;
+  clock_sync_ = clock_sync;
   is_alone_ = !from_.settings.cluster.grouped();
 }
 
@@ -44,20 +44,20 @@ admin::Readiness AdminPages::readiness() {
 
 admin::Readiness AdminPages::check_readiness(bool is_starting) {
   admin::Readiness result{.ready = from_.phase == control::Phase::kServing, .lines = {}};
-  result.lines = control::readiness_lines(from_.accountant.fresh_account());
+  result.lines = control::readiness_lines(from_.incident_tracker.fresh_incidents());
   if (!result.ready) result.lines.emplace_back("[-]draining");
-  if (from_.imitations.table().silences_proxy()) {
+  if (from_.injections.table().silences_proxy()) {
     result.ready = false;
-    result.lines.emplace_back("[-]a drill imitates the failure of this proxy");
+    result.lines.emplace_back("[-]a drill injects the failure of this proxy");
   }
-  if (const std::string& reason = from_.accountant.unready_reason(); !reason.empty()) {
+  if (const std::string& reason = from_.incident_tracker.unready_reason(); !reason.empty()) {
     result.ready = false;
     result.lines.push_back("[-]service: " + reason);
   }
   if (!is_alone_) {
     const bool known = static_cast<bool>(from_.topology.map().cluster);
     result.ready = result.ready && known;
-    result.lines.push_back(cluster_line(standing(), known));
+    result.lines.push_back(cluster_line(member_status(), known));
   }
   const auto all_motions = motions();
   for (const auto& pool : from_.topology.plan().pools) {
@@ -73,14 +73,14 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   const cluster::Pool* const agreed = from_.topology.map().find_pool(pool.name);
   if (pool.follows_servers ? from_.discoverer.found(pool.name) == nullptr : agreed == nullptr) {
     lines.push_back((is_starting ? "[-]pool " : "[!]pool ") + pool.name + ": " +
-                    from_.accountant.problem_of(pool, standing()));
+                    from_.incident_tracker.problem_of(pool, member_status()));
     return !is_starting;
   }
   size_t count = 0;
   size_t tried = 0;
   size_t answering = 0;
   for (const auto& backend : from_.topology.plan().backends) {
-    if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
+    if (backend == nullptr || backend->pool != pool.id || backend->is_placeholder()) continue;
     ++count;
     tried += from_.health.was_probed(backend->id) ? 1 : 0;
     answering += from_.health.answers(backend->id) ? 1 : 0;
@@ -90,7 +90,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
                   " of " + std::to_string(count) + " backends answer");
   if (agreed == nullptr) return ready;  // a pool with discovery
   for (std::string& line :
-       control::shard_readiness(from_.topology.map(), from_.accountant.backends().failing(),
+       control::shard_readiness(from_.topology.map(), from_.incident_tracker.backends().failing(),
                                 *agreed, common::unix_seconds())) {
     lines.push_back(std::move(line));
   }
@@ -112,87 +112,88 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
   return ready && !waits;
 }
 
-/// Returns the state of the slots of each replicated pool.
+/// Returns the state of the slots of each quorum pool.
 AdminPages::Motions AdminPages::motions() {
   Motions all;
   for (const auto& [serial, pool] : from_.topology.map().pools) {
-    if (!pool.rules.versioned()) continue;
-    all[serial] = reconfiguration_.motion_of(from_.topology.map(), pool);
+    if (!pool.rules.is_quorum()) continue;
+    all[serial] = reconfiguration_.rebalance_status_of(from_.topology.map(), pool);
   }
   return all;
 }
 
-std::string AdminPages::account_metrics() {
+std::string AdminPages::incident_metrics() {
   std::vector<std::string> pools;
   for (const auto& pool : from_.topology.plan().pools) {
     if (pool != nullptr) pools.push_back(pool->name);
   }
-  return control::render_account_metrics(from_.accountant.fresh_account(), pools);
+  return control::render_incident_metrics(from_.incident_tracker.fresh_incidents(), pools);
 }
 
 void AdminPages::metrics(std::function<void(std::string)> answer) {
-  queries_.gather_reports(
-      [this, answer = std::move(answer)](const std::vector<relay::WorkerReport>& reports) {
-        control::ProcessUsage usage = control::read_process_usage();
-        usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
-        usage.reserved_bytes = from_.facts.memory.reserved;
-        usage.max_memory = from_.facts.memory.limit;
-        if (timekeeper_ != nullptr) usage.clock_skew_seconds = timekeeper_->skew_seconds();
-        const member::Standing now = standing();
-        const control::GroupReport group{.role = now.role,
-                                         .leads = now.leads,
-                                         .in_touch = now.in_touch,
-                                         .stopped = !now.stopped.empty(),
-                                         .term = now.term,
-                                         .applied = now.applied,
-                                         .behind = now.behind.value_or(0),
-                                         .epoch = from_.topology.map().epoch,
-                                         .rules = from_.topology.map().rules,
-                                         .known_rules = now.known_rules,
-                                         .rules_held = !now.rules_wait_for.empty(),
-                                         .outdated = !now.outdated.empty()};
-        answer(control::render_metrics(from_.topology.plan(), reports, group, motions(), usage,
-                                       kVersion) +
-               from_.drills.metrics() +
-               control::render_shard_metrics(
-                   from_.topology.map(), from_.accountant.backends().failing(), from_.progress) +
-               account_metrics() +
-               control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
-                                           common::calendar_now()) +
-               control::render_refusals(from_.gate.refusals().counts(), membership_->refusals()));
-      });
+  queries_.gather_reports([this, answer = std::move(answer)](
+                              const std::vector<relay::WorkerReport>& reports) {
+    control::ProcessUsage usage = control::read_process_usage();
+    usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
+    usage.reserved_bytes = from_.facts.memory.reserved;
+    usage.max_memory = from_.facts.memory.limit;
+    if (clock_sync_ != nullptr) usage.clock_skew_seconds = clock_sync_->skew_seconds();
+    const member::MemberStatus now = member_status();
+    const control::GroupReport group{.role = now.role,
+                                     .leads = now.leads,
+                                     .has_leader = now.has_leader,
+                                     .stopped = !now.stopped.empty(),
+                                     .term = now.term,
+                                     .applied = now.applied,
+                                     .behind = now.behind.value_or(0),
+                                     .epoch = from_.topology.map().epoch,
+                                     .cluster_version = from_.topology.map().cluster_version,
+                                     .known_cluster_version = now.known_cluster_version,
+                                     .version_held = !now.version_waits_for.empty(),
+                                     .outdated = !now.outdated.empty()};
+    answer(
+        control::render_metrics(from_.topology.plan(), reports, group, motions(), usage, kVersion) +
+        from_.drills.metrics() +
+        control::render_shard_metrics(from_.topology.map(),
+                                      from_.incident_tracker.backends().failing(), from_.progress) +
+        incident_metrics() +
+        control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
+                                    common::calendar_now()) +
+        control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));
+  });
 }
 
 void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {
   queries_.gather_reports([this, names_clients, answer = std::move(answer)](
                               const std::vector<relay::WorkerReport>& reports) {
-    StatusPage page{.facts = from_.facts,
-                    .settings = from_.settings,
-                    .phase = from_.phase == control::Phase::kServing ? "serving" : "draining",
-                    .plan = from_.topology.plan(),
-                    .map = from_.topology.map(),
-                    .standing = standing(),
-                    .health = from_.health,
-                    .copies = from_.copy_alarms,
-                    .account = {from_.accountant.fresh_account(), from_.accountant.backends(),
-                                from_.accountant.workers(), from_.accountant.failures(),
-                                from_.accountant.now_ms()},
-                    .shards = {from_.topology.map(), from_.accountant.backends().failing(),
-                               from_.progress, common::unix_seconds()},
-                    .drills = from_.drills,
-                    .reports = reports,
-                    .recent = from_.figures.recent(),
-                    .motions = motions(),
-                    .objections = {},
-                    .listen = listen_addresses_,
-                    .differences = {},
-                    .config_file = from_.accountant.config_file(),
-                    .names_clients = names_clients};
+    StatusPage page{
+        .facts = from_.facts,
+        .settings = from_.settings,
+        .phase = from_.phase == control::Phase::kServing ? "serving" : "draining",
+        .plan = from_.topology.plan(),
+        .map = from_.topology.map(),
+        .member_status = member_status(),
+        .health = from_.health,
+        .copies = from_.copy_alarms,
+        .incidents = {from_.incident_tracker.fresh_incidents(), from_.incident_tracker.backends(),
+                      from_.incident_tracker.workers(), from_.incident_tracker.failures(),
+                      from_.incident_tracker.now_ms()},
+        .shards = {from_.topology.map(), from_.incident_tracker.backends().failing(),
+                   from_.progress, common::unix_seconds()},
+        .drills = from_.drills,
+        .reports = reports,
+        .recent = from_.stats.recent(),
+        .motions = motions(),
+        .refusals = {},
+        .listen = listen_addresses_,
+        .differences = {},
+        .config_file = from_.incident_tracker.config_file(),
+        .names_clients = names_clients};
     for (const auto& [serial, backend] : from_.topology.map().backends) {
-      page.objections[serial] = from_.admission.objection_to(serial);
+      page.refusals[serial] = from_.admission.refusal_for(serial);
     }
     // The map of an outdated proxy says nothing about the cluster.
-    if (is_alone_ || (from_.topology.map().cluster && page.standing.outdated.empty())) {
+    if (is_alone_ || (from_.topology.map().cluster && page.member_status.outdated.empty())) {
       page.differences = control::differences(from_.settings, from_.topology.map());
     }
     answer(page.json());
@@ -202,10 +203,11 @@ void AdminPages::status(bool names_clients, std::function<void(std::string)> ans
 void AdminPages::members(std::function<void(std::string)> answer) {
   membership_->list_members([this, answer = std::move(answer)](member::MemberTable table) {
     if (is_alone_) table.rows.front().zone = from_.settings.cluster.zone;
-    mark_members_down(from_.accountant.fresh_account(), from_.accountant.now_ms(), table);
+    mark_members_down(from_.incident_tracker.fresh_incidents(), from_.incident_tracker.now_ms(),
+                      table);
     // Entries that change nothing bring no new map.
     const cluster::ClusterMap& map = from_.topology.map();
-    epochs_.on_map(map.generation, standing().applied, map.epoch);
+    epochs_.on_map(map.generation, member_status().applied, map.epoch);
     for (member::MemberRow& row : table.rows) {
       if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
     }
@@ -214,7 +216,8 @@ void AdminPages::members(std::function<void(std::string)> answer) {
 }
 
 std::string AdminPages::timeline(uint64_t since_ms) {
-  return timeline_json(from_.accountant.timeline(), since_ms, from_.accountant.now_ms());
+  return timeline_json(from_.incident_tracker.timeline(), since_ms,
+                       from_.incident_tracker.now_ms());
 }
 
 std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) {
@@ -226,12 +229,12 @@ std::string AdminPages::configuration() { return config::to_toml(from_.settings)
 std::string AdminPages::limits() { return control::read_limits(); }
 
 std::string AdminPages::history() {
-  return from_.figures.recent().history_json(common::monotonic_now(),
-                                             control::cluster_time_ms(from_.facts));
+  return from_.stats.recent().history_json(common::monotonic_now(),
+                                           control::cluster_time_ms(from_.facts));
 }
 
 std::string AdminPages::top(bool with_keys) {
-  return control::top_json(from_.topology.plan(), from_.figures.recent(), from_.figures.top(),
+  return control::top_json(from_.topology.plan(), from_.stats.recent(), from_.stats.top(),
                            with_keys);
 }
 
@@ -247,7 +250,7 @@ std::optional<std::string> AdminPages::where(std::string_view pool, std::string_
   const relay::PoolPlan* found = served_pool(pool);
   if (found == nullptr) return std::nullopt;
   return control::where_json(from_.topology.plan(), from_.topology.map(),
-                             from_.accountant.backends().failing(), *found, key);
+                             from_.incident_tracker.backends().failing(), *found, key);
 }
 
 std::optional<std::string> AdminPages::shares(std::string_view pool) {

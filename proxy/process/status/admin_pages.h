@@ -14,15 +14,15 @@
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/admin/admin_api.h"
 #include "proxy/control/discovery/io/discoverer.h"
-#include "proxy/control/faults/io/imitations.h"
-#include "proxy/control/incidents/io/accountant.h"
-#include "proxy/control/metrics/io/figure_keeper.h"
-#include "proxy/control/plan/epoch_book.h"
+#include "proxy/control/faults/io/fault_distributor.h"
+#include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/metrics/io/stats_collector.h"
+#include "proxy/control/plan/epoch_table.h"
 #include "proxy/control/plan/shares.h"
-#include "proxy/control/quorum/io/replica_upkeep.h"
-#include "proxy/control/shards/progress_book.h"
-#include "proxy/drill/api/io/drill_watch.h"
-#include "proxy/member/timekeeper.h"
+#include "proxy/control/quorum/io/quorum_controller.h"
+#include "proxy/control/shards/progress_table.h"
+#include "proxy/drill/api/io/drill_agent.h"
+#include "proxy/member/clock_sync.h"
 #include "proxy/process/status/listen_texts.h"
 
 namespace quorate::process {
@@ -35,23 +35,23 @@ class AdminPages final : public admin::Pages {
     const config::Settings& settings;
     const relay::ProcessFacts& facts;
     const control::Topology& topology;
-    const control::Imitations& imitations;
+    const control::FaultDistributor& injections;
     const control::Health& health;
     const control::Discoverer& discoverer;
-    const control::Admission& admission;
+    const control::ReplicaAdmission& admission;
     const control::CopyAlarms& copy_alarms;
-    control::Accountant& accountant;
-    const control::ProgressBook& progress;
-    const admin::Gate& gate;
-    const drill::DrillWatch& drills;
-    const control::FigureKeeper& figures;
+    control::IncidentTracker& incident_tracker;
+    const control::ProgressTable& progress;
+    const admin::AccessControl& access;
+    const drill::DrillAgent& drills;
+    const control::StatsCollector& stats;
   };
 
   AdminPages(const Sources& sources, control::WorkerQueries& queries)
       : from_(sources), queries_(queries) {}
 
-  /// `timekeeper` is nullptr without a cluster. REQUIRES: the loop has not run yet.
-  void set_membership(member::Membership& membership, const member::Timekeeper* timekeeper);
+  /// `clock_sync` is nullptr without a cluster. REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership, const member::ClockSync* clock_sync);
   void set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses);
   /// Called after each new map.
   void on_topology();
@@ -77,25 +77,25 @@ class AdminPages final : public admin::Pages {
   std::string limits() override;
 
  private:
-  using Motions = std::map<cluster::PoolSerial, cluster::PoolMotion>;
+  using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
   bool check_pool(const relay::PoolPlan& pool, const Motions& all_motions, bool is_starting,
                   std::vector<std::string>& lines) const;
   const relay::PoolPlan* served_pool(std::string_view name) const;
   Motions motions();
-  std::string account_metrics();
-  member::Standing standing() const { return from_.topology.standing(*membership_); }
+  std::string incident_metrics();
+  member::MemberStatus member_status() const { return from_.topology.member_status(*membership_); }
 
   const Sources from_;
   control::WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
-  const member::Timekeeper* timekeeper_ = nullptr;
+  const member::ClockSync* clock_sync_ = nullptr;
   bool has_been_ready_ = false;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;
   cluster::Reconfiguration reconfiguration_;
   control::Shares shares_;
-  control::EpochBook epochs_;
+  control::EpochTable epochs_;
 };
 
 }  // namespace quorate::process

@@ -11,11 +11,11 @@
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/expiry.h"
-#include "proxy/control/incidents/backend_book.h"
+#include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/metrics/metrics.h"
-#include "proxy/drill/api/io/drill_watch.h"
+#include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/group_log.h"
-#include "proxy/process/status/pool_terms.h"
+#include "proxy/process/status/pool_timeouts.h"
 
 namespace quorate::process {
 
@@ -33,12 +33,12 @@ Json memory_json(const StatusPage& page) {
     if (client.pool >= page.plan.pools.size() || page.plan.pools[client.pool] == nullptr) continue;
     Json json = {{"pool", page.plan.pools[client.pool]->name},
                  {"id", client.id},
-                 {"bytes", client.holdings.total()}};
+                 {"bytes", client.client_memory.total()}};
     if (page.names_clients) {
       json.update({{"address", client.address}, {"name", client.name}, {"user", client.user}});
     }
-    for (const session::HoldingKind& kind : session::kHoldingKinds) {
-      json["by_kind"][kind.name] = client.holdings.*kind.bytes;
+    for (const session::ClientMemoryKind& kind : session::kClientMemoryKinds) {
+      json["by_kind"][kind.name] = client.client_memory.*kind.bytes;
     }
     clients.push_back(std::move(json));
   }
@@ -50,30 +50,32 @@ Json memory_json(const StatusPage& page) {
 }
 
 Json group_json(const StatusPage& page) {
-  const member::Standing& standing = page.standing;
+  const member::MemberStatus& member_status = page.member_status;
   Json group;
-  group["role"] = standing.role;
-  if (standing.role != "alone") {
-    group["name"] = standing.cluster;
-    group["member"] = standing.member;
-    group["id"] = standing.id;
-    group["leader"] = standing.leader;
-    if (!standing.voter.empty()) group["voter"] = standing.voter;
-    if (!standing.problem.empty()) group["problem"] = standing.problem;
-    group["in_touch"] = standing.in_touch;
-    if (!standing.stopped.empty()) group["stopped"] = standing.stopped;
-    if (!standing.outdated.empty()) group["outdated"] = standing.outdated;
+  group["role"] = member_status.role;
+  if (member_status.role != "alone") {
+    group["name"] = member_status.cluster;
+    group["member"] = member_status.member;
+    group["id"] = member_status.id;
+    group["leader"] = member_status.leader;
+    if (!member_status.voter.empty()) group["voter"] = member_status.voter;
+    if (!member_status.problem.empty()) group["problem"] = member_status.problem;
+    group["has_leader"] = member_status.has_leader;
+    if (!member_status.stopped.empty()) group["stopped"] = member_status.stopped;
+    if (!member_status.outdated.empty()) group["outdated"] = member_status.outdated;
   }
-  group["leads"] = standing.leads;
-  group["term"] = standing.term != 0 ? Json(standing.term) : Json();
+  group["is_leader"] = member_status.leads;
+  group["term"] = member_status.term != 0 ? Json(member_status.term) : Json();
   group["generation"] = page.map.generation;
-  group["applied"] = standing.applied;
-  group["behind"] = standing.behind ? Json(*standing.behind) : Json();
+  group["applied"] = member_status.applied;
+  group["behind"] = member_status.behind ? Json(*member_status.behind) : Json();
   group["epoch"] = page.map.epoch;
   // A proxy without a map, or with an old map, does not know the cluster's rules.
-  group["rules"] = page.map.cluster && standing.outdated.empty() ? Json(page.map.rules) : Json();
-  group["known_rules"] = standing.known_rules;
-  if (!standing.rules_wait_for.empty()) group["rules_wait_for"] = standing.rules_wait_for;
+  group["cluster_version"] =
+      page.map.cluster && member_status.outdated.empty() ? Json(page.map.cluster_version) : Json();
+  group["known_cluster_version"] = member_status.known_cluster_version;
+  if (!member_status.version_waits_for.empty())
+    group["version_waits_for"] = member_status.version_waits_for;
   if (!page.differences.empty()) group["differences"] = page.differences;
   return group;
 }
@@ -88,7 +90,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
                   : !page.health.was_probed(plan.id) ? "unknown"
                   : page.health.answers(plan.id)     ? "up"
                                                      : "failing";
-  page.account.describe(plan.id, json);
+  page.incidents.describe(plan.id, json);
   if (agreed != page.map.backends.end()) {
     const cluster::Backend& backend = agreed->second;
     json["weight"] = backend.rules.weight;
@@ -110,9 +112,9 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
       if (const std::string failure = page.copies.failure_at(plan.serial); !failure.empty()) {
         json["copy_failure"] = failure;
       }
-      const auto objection = page.objections.find(plan.serial);
-      if (objection != page.objections.end() && !objection->second.empty()) {
-        json["objection"] = objection->second;
+      const auto refusal = page.refusals.find(plan.serial);
+      if (refusal != page.refusals.end() && !refusal->second.empty()) {
+        json["refusal"] = refusal->second;
       }
     }
     page.shards.describe(backend, json);
@@ -134,13 +136,13 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   }
   json["connections"] = connections;
   json["requests"] = requests;
-  json["figures"] = control::json_of(page.recent.of_backend(plan));
+  json["stats"] = control::json_of(page.recent.of_backend(plan));
   return json;
 }
 
-/// Returns the agreed state of a replicated pool, and this proxy's counters for the pool.
+/// Returns the agreed state of a quorum pool, and this proxy's counters for the pool.
 Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster::PoolId id) {
-  const cluster::PoolMotion& motion = page.motions.at(pool.serial);
+  const cluster::RebalanceStatus& motion = page.motions.at(pool.serial);
   Json json;
   json["consistency"] = to_string(pool.rules.consistency);
   json["replicas"] = pool.rules.replicas;
@@ -166,8 +168,8 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
       sweep.slots_joint += one.sweep.slots_joint;
       sweep.slots_moved += one.sweep.slots_moved;
       sweep.is_under_way = sweep.is_under_way || one.sweep.is_under_way;
-      for (const auto& figure : control::kReplicationFigures) {
-        sum.*figure.counter += one.replication.*figure.counter;
+      for (const auto& metric : control::kQuorumCounters) {
+        sum.*metric.counter += one.replication.*metric.counter;
       }
     }
   }
@@ -179,8 +181,8 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
                    {"copied", sweep.slots_moved},
                    {"under_way", sweep.is_under_way}};
   json["counts"] = Json::object();
-  for (const auto& figure : control::kReplicationFigures) {
-    json["counts"][figure.name] = sum.*figure.counter;
+  for (const auto& metric : control::kQuorumCounters) {
+    json["counts"][metric.name] = sum.*metric.counter;
   }
   return json;
 }
@@ -223,7 +225,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["name"] = pool.name;
   json["protocol"] = pool.protocol == cluster::Protocol::kRedis ? "redis" : "memcached";
   json["epoch"] = pool.epoch;
-  json["whole"] = page.account.is_whole(pool) && are_slots_in_place(page, pool);
+  json["healthy"] = page.incidents.is_healthy(pool) && are_slots_in_place(page, pool);
   if (const auto listen = page.listen.find(pool.id); listen != page.listen.end()) {
     json["listen"] = listen->second.all;
     if (!listen->second.with_tls.empty()) json["listen_tls"] = listen->second.with_tls;
@@ -235,21 +237,21 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     }
   }
   json["clients"] = clients;
-  describe_terms(page, pool, json);
-  json["figures"] = control::json_of(page.recent.of_pool(pool.name));
+  describe_timeouts(page, pool, json);
+  json["stats"] = control::json_of(page.recent.of_pool(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
-    json["rules"] = rules_json(agreed->rules, page.settings);
+    json["settings"] = rules_json(agreed->rules, page.settings);
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
     }
     // The number of copies is not a rule of a pool with shards.
-    if (!agreed->shards.empty()) json["rules"].erase("replicas");
+    if (!agreed->shards.empty()) json["settings"].erase("replicas");
     page.shards.describe(*agreed, json);
   }
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : page.plan.backends) {
-    if (backend != nullptr && backend->pool == pool.id && !backend->is_nobody()) {
+    if (backend != nullptr && backend->pool == pool.id && !backend->is_placeholder()) {
       backends.push_back(backend.get());
     }
   }
@@ -281,7 +283,7 @@ Json certificates_json(const config::Settings& settings) {
 
 std::string StatusPage::json() const {
   Json body;
-  body["account"] = account.json();
+  body["incidents"] = incidents.json();
   body["version"] = facts.version;
   body["pid"] = facts.process_id;
   body["config_file"] = config_file;
@@ -301,7 +303,7 @@ std::string StatusPage::json() const {
 
 namespace {
 
-/// Returns the backends and the owning proxy of each run of slots in a replicated pool.
+/// Returns the backends and the owning proxy of each run of slots in a quorum pool.
 Json slots_json(const cluster::ClusterMap& map, const cluster::Pool& pool) {
   const auto names_of = [&](const cluster::SlotMembers& members) {
     Json names = Json::array();
@@ -356,7 +358,7 @@ std::string ring_json(const cluster::ClusterMap& map) {
       if (!pool.shards.empty())
         json["members"].back()["shard"] = cluster::shown_shard_name(one.member.name);
     }
-    if (pool.rules.versioned()) {
+    if (pool.rules.is_quorum()) {
       json["replicas"] = pool.rules.replicas;
       json["slots"] = slots_json(map, pool);
     }
@@ -365,41 +367,45 @@ std::string ring_json(const cluster::ClusterMap& map) {
   return text_of(body);
 }
 
-std::string cluster_line(const member::Standing& standing, bool known) {
-  const std::string who = "cluster " + standing.cluster + ": ";
-  std::string at = fmt::format("applied {}", standing.applied);
-  if (standing.term != 0) at = fmt::format("term {}, ", standing.term) + at;
-  if (standing.behind) at += fmt::format(", lag {}", *standing.behind);
-  const std::string problem = standing.problem.empty() ? "" : " (" + standing.problem + ")";
-  if (!known && !standing.stopped.empty()) {
-    return "[-]" + who + "this member has stopped (" + standing.stopped + "); no pool is served";
+std::string cluster_line(const member::MemberStatus& member_status, bool known) {
+  const std::string who = "cluster " + member_status.cluster + ": ";
+  std::string at = fmt::format("applied {}", member_status.applied);
+  if (member_status.term != 0) at = fmt::format("term {}, ", member_status.term) + at;
+  if (member_status.behind) at += fmt::format(", lag {}", *member_status.behind);
+  const std::string problem =
+      member_status.problem.empty() ? "" : " (" + member_status.problem + ")";
+  if (!known && !member_status.stopped.empty()) {
+    return "[-]" + who + "this member has stopped (" + member_status.stopped +
+           "); no pool is served";
   }
-  if (!standing.outdated.empty()) {
-    return known ? "[!]" + who + standing.outdated + "; serving with the last agreed map, " + at
-                 : "[-]" + who + standing.outdated + "; no pool is served";
+  if (!member_status.outdated.empty()) {
+    return known
+               ? "[!]" + who + member_status.outdated + "; serving with the last agreed map, " + at
+               : "[-]" + who + member_status.outdated + "; no pool is served";
   }
   if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
-  if (!standing.stopped.empty()) {
-    return "[!]" + who + "this member has stopped (" + standing.stopped +
-           (standing.in_touch ? "); following as an observer, "
-                              : "); serving with the last agreed map, ") +
+  if (!member_status.stopped.empty()) {
+    return "[!]" + who + "this member has stopped (" + member_status.stopped +
+           (member_status.has_leader ? "); following as an observer, "
+                                     : "); serving with the last agreed map, ") +
            at;
   }
-  if (standing.role == "removed") {
+  if (member_status.role == "removed") {
     return "[-]" + who + "this member was removed and receives no more changes: stop this proxy";
   }
-  if (!standing.in_touch) {
+  if (!member_status.has_leader) {
     return "[!]" + who +
-           "quorum lost, or this proxy is cut off; serving with the last agreed map, " + at +
+           "majority lost, or this proxy is cut off; serving with the last agreed map, " + at +
            problem;
   }
-  const std::string leader = standing.leads                ? "leads"
-                             : standing.role == "observer" ? "follows " + standing.voter
-                                                           : "leader is " + standing.leader;
-  return "[+]" + who + standing.role + " " + standing.member + ", " + leader + ", " + at;
+  const std::string leader = member_status.leads ? "leads"
+                             : member_status.role == "observer"
+                                 ? "follows " + member_status.voter
+                                 : "leader is " + member_status.leader;
+  return "[+]" + who + member_status.role + " " + member_status.member + ", " + leader + ", " + at;
 }
 
-std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion,
+std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& motion,
                        bool is_unready) {
   const cluster::SlotCounts& slots = motion.slots;
   std::string line =

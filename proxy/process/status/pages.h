@@ -9,10 +9,10 @@
 #include "consensus/cluster/reconfiguration.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/health/health.h"
-#include "proxy/control/metrics/recent.h"
+#include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/quorum/copy_alarms.h"
 #include "proxy/member/membership.h"
-#include "proxy/process/status/account_pages.h"
+#include "proxy/process/status/incident_pages.h"
 #include "proxy/process/status/listen_texts.h"
 #include "proxy/process/status/shard_pages.h"
 #include "proxy/relay/shared/process_facts.h"
@@ -20,7 +20,7 @@
 #include "proxy/relay/shared/worker_report.h"
 
 namespace quorate::drill {
-class DrillWatch;
+class DrillAgent;
 }
 
 namespace quorate::process {
@@ -31,16 +31,16 @@ struct StatusPage {
   std::string phase;
   const relay::ServingPlan& plan;
   const cluster::ClusterMap& map;
-  member::Standing standing;
+  member::MemberStatus member_status;
   const control::Health& health;
   const control::CopyAlarms& copies;
-  AccountPages account;
+  IncidentPages incidents;
   ShardPages shards;
-  const drill::DrillWatch& drills;
+  const drill::DrillAgent& drills;
   const std::vector<relay::WorkerReport>& reports;
-  const control::Recent& recent;
-  std::map<cluster::PoolSerial, cluster::PoolMotion> motions;  ///< replicated pools only
-  std::map<cluster::BackendSerial, std::string> objections;    ///< reasons against admission
+  const control::RecentStats& recent;
+  std::map<cluster::PoolSerial, cluster::RebalanceStatus> motions;  ///< quorum pools only
+  std::map<cluster::BackendSerial, std::string> refusals;           ///< reasons against admission
   std::map<cluster::PoolId, ListenTexts> listen;
   std::vector<std::string> differences;  ///< differences between the file and the map
   std::string config_file;
@@ -53,8 +53,9 @@ struct StatusPage {
 std::string ring_json(const cluster::ClusterMap& map);
 
 /// Returns the cluster's line of /readyz?verbose. `known` is true if this proxy has an agreed map.
-std::string cluster_line(const member::Standing& standing, bool known);
-/// Returns a replicated pool's line of /readyz?verbose.
-std::string slots_line(const std::string& pool, const cluster::PoolMotion& motion, bool is_unready);
+std::string cluster_line(const member::MemberStatus& member_status, bool known);
+/// Returns a quorum pool's line of /readyz?verbose.
+std::string slots_line(const std::string& pool, const cluster::RebalanceStatus& motion,
+                       bool is_unready);
 
 }  // namespace quorate::process

@@ -24,25 +24,27 @@ admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool
     return pages.map.backends.at(serial).rules.address;
   };
   const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
-  admin::ShardReply reply{.name = cluster::shown_shard_name(shard.name),
-                          .view = shard.view,
-                          .primary = address_of(shard.primary.backend),
-                          .copies = copies,
-                          .only_one_copy = control::has_only_one_copy(pool, copies),
-                          .fencing = shard.is_fencing && has_followers(pool.rules.consistency)};
-  for (const cluster::Follower& follower : shard.followers) {
-    admin::ReplicaReply one{.address = address_of(follower.server.backend),
-                            .stage = to_string(follower.stage)};
-    if (const auto lag = pages.progress.lag_of(shard, follower.server.backend)) {
+  admin::ShardReply reply{
+      .name = cluster::shown_shard_name(shard.name),
+      .view = shard.view,
+      .primary = address_of(shard.primary.backend),
+      .copies = copies,
+      .only_one_copy = control::has_only_one_copy(pool, copies),
+      .fencing = shard.is_fencing && has_shard_replicas(pool.rules.consistency)};
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    admin::ReplicaReply one{.address = address_of(replica.server.backend),
+                            .stage = to_string(replica.stage)};
+    if (const auto lag = pages.progress.lag_of(shard, replica.server.backend)) {
       one.lag_bytes = lag->bytes;
       one.lag_ms = lag_ms_of(lag->time);
     }
-    reply.followers.push_back(std::move(one));
+    reply.replicas.push_back(std::move(one));
   }
-  for (const cluster::Enlisted& one : shard.enlisted) {
+  for (const cluster::ManagedServer& one : shard.managed) {
     if (one.fence != 0 && !one.removed_shard.empty()) reply.removed_unfenced = one.address;
   }
-  if (shard.heir != cluster::BackendSerial{}) reply.heir = address_of(shard.heir);
+  if (shard.failover_target != cluster::BackendSerial{})
+    reply.failover_target = address_of(shard.failover_target);
   return reply;
 }
 
@@ -105,12 +107,13 @@ void ShardPages::describe(const cluster::Backend& backend, Json& json) const {
     json["lag_bytes"] = lag->bytes;
     json["lag_ms"] = lag_ms_of(lag->time);
   }
-  const cluster::Obstacle& obstacle = backend.obstacle;
-  if (!obstacle.text.empty()) json["objection"] = control::obstacle_text(obstacle, unix_seconds);
-  if (!obstacle.warning.empty()) json["warning"] = obstacle.warning;
-  if (obstacle.failed_joins != 0) json["failed_joins"] = obstacle.failed_joins;
-  if (obstacle.next_attempt > unix_seconds) {
-    json["next_attempt_seconds"] = obstacle.next_attempt - unix_seconds;
+  const cluster::JoinRefusal& join_refusal = backend.join_refusal;
+  if (!join_refusal.text.empty())
+    json["refusal"] = control::join_refusal_text(join_refusal, unix_seconds);
+  if (!join_refusal.warning.empty()) json["warning"] = join_refusal.warning;
+  if (join_refusal.failed_joins != 0) json["failed_joins"] = join_refusal.failed_joins;
+  if (join_refusal.next_attempt > unix_seconds) {
+    json["next_attempt_seconds"] = join_refusal.next_attempt - unix_seconds;
   }
 }
 

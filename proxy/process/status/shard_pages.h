@@ -13,12 +13,12 @@ namespace quorate::process {
 struct ShardPages {
   const cluster::ClusterMap& map;
   control::Failing failing;
-  const control::ProgressBook& progress;
+  const control::ProgressTable& progress;
   uint64_t unix_seconds;
 
   /// Adds "shards", "failovers" and "warnings" to the object of a pool that has shards.
   void describe(const cluster::Pool& pool, nlohmann::ordered_json& json) const;
-  /// Adds "shard", "role", the lag and the objection to the object of a server of a shard.
+  /// Adds "shard", "role", the lag and the refusal to the object of a server of a shard.
   void describe(const cluster::Backend& backend, nlohmann::ordered_json& json) const;
 };
 

@@ -166,7 +166,7 @@ void Channel::deliver() {
     base::ByteReader reader(incoming_);
     const auto size = reader.get<uint32_t>();
     const auto count = reader.get<uint8_t>();
-    if (size > kMostMessageBytes || count > 1 || count > descriptors_.size()) {
+    if (size > kMaxMessageBytes || count > 1 || count > descriptors_.size()) {
       return end("a frame is malformed");
     }
     if (reader.left() < size) break;

@@ -22,7 +22,7 @@ namespace quorate::process::upgrade {
 namespace {
 
 constexpr int kChannelDescriptor = 3;
-constexpr size_t kMostOutputBytes = 32 * limits::kKiB;
+constexpr size_t kMaxOutputBytes = 32 * limits::kKiB;
 
 /// Returns the environment without the variables that systemd has meant for this process alone.
 std::vector<char*> environment_to_pass() {
@@ -103,7 +103,7 @@ void NewProgram::kill() const {
 }
 
 std::string NewProgram::output() const {
-  std::string text(kMostOutputBytes, '\0');
+  std::string text(kMaxOutputBytes, '\0');
   const ssize_t size = ::pread(output_.number(), text.data(), text.size(), 0);
   text.resize(static_cast<size_t>(std::max<ssize_t>(size, 0)));
   return text;

@@ -11,8 +11,8 @@
 namespace quorate::process::upgrade {
 
 /// The time that a new program has until it serves.
-inline constexpr base::Duration kDefaultPatience = std::chrono::seconds(60);
-inline constexpr base::Duration kMostPatience = std::chrono::hours(1);
+inline constexpr base::Duration kDefaultTimeout = std::chrono::seconds(60);
+inline constexpr base::Duration kMaxTimeout = std::chrono::hours(1);
 
 struct Outcome {
   std::string problem;  ///< empty if the new process serves

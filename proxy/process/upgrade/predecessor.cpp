@@ -31,20 +31,20 @@ void Predecessor::warn(std::string warning) {
   warnings_.push_back(std::move(warning));
 }
 
-void Predecessor::say_following() { channel_.send(Following{}); }
+void Predecessor::say_subscribed() { channel_.send(Subscribed{}); }
 
-void Predecessor::say_seated() {
-  if (stage_ == Stage::kOffered) stage_ = Stage::kSeated;
+void Predecessor::say_joined() {
+  if (stage_ == Stage::kOffered) stage_ = Stage::kJoined;
 }
 
-void Predecessor::report(const std::string& obstacle) {
-  if (stage_ == Stage::kSeated && obstacle.empty()) {
+void Predecessor::report(const std::string& blocker) {
+  if (stage_ == Stage::kJoined && blocker.empty()) {
     stage_ = Stage::kReady;
     return channel_.send(Ready{std::move(warnings_)});
   }
-  if (stage_ != Stage::kOffered && stage_ != Stage::kSeated) return;
-  const std::string reason = obstacle.empty() ? "its place in the cluster" : obstacle;
-  if (std::exchange(obstacle_, reason) != reason) channel_.send(Waiting{reason});
+  if (stage_ != Stage::kOffered && stage_ != Stage::kJoined) return;
+  const std::string reason = blocker.empty() ? "its place in the cluster" : blocker;
+  if (std::exchange(blocker_, reason) != reason) channel_.send(Waiting{reason});
 }
 
 void Predecessor::on_message(Message message, common::Descriptor descriptor) {

@@ -13,7 +13,7 @@
 
 #include "proxy/common/listening_sockets.h"
 #include "proxy/process/upgrade/channel.h"
-#include "proxy/worker/travellers.h"
+#include "proxy/worker/transfer_batch.h"
 
 namespace quorate::process::upgrade {
 
@@ -25,7 +25,7 @@ class Predecessor final : private Channel::Listener {
     std::function<bool(const Commit&)> on_commit;
     /// The old process has been told, and stops accepting.
     std::function<void()> on_serving;
-    std::function<void(worker::Traveller)> on_client;
+    std::function<void(worker::TransferredClient)> on_client;
     /// The old process has gone before its Commit.
     std::function<void()> on_abandoned;
   };
@@ -44,15 +44,15 @@ class Predecessor final : private Channel::Listener {
 
   /// Adds a warning to the answer of `quorate upgrade`.
   void warn(std::string warning);
-  void say_following();
+  void say_subscribed();
   /// This process has its place in the cluster, or needs none.
-  void say_seated();
-  /// Says Ready once the process is seated and `obstacle` is empty.
-  void report(const std::string& obstacle);
+  void say_joined();
+  /// Says Ready once the process is seated and `blocker` is empty.
+  void report(const std::string& blocker);
   void close() { channel_.close(); }
 
  private:
-  enum class Stage { kNone, kGreeted, kOffered, kSeated, kReady, kServing };
+  enum class Stage { kNone, kGreeted, kOffered, kJoined, kReady, kServing };
 
   void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
@@ -70,7 +70,7 @@ class Predecessor final : private Channel::Listener {
   Offer offer_;
   bool has_offer_ = false;
   std::vector<std::string> warnings_;
-  std::string obstacle_;
+  std::string blocker_;
 };
 
 }  // namespace quorate::process::upgrade

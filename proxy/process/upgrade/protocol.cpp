@@ -12,11 +12,11 @@ namespace {
 using base::Is;
 
 /// Tables by id grow to this size.
-constexpr uint32_t kMostBackendId = 1U << 20;
+constexpr uint32_t kMaxBackendId = 1U << 20;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
-  static void fields(auto& /*io*/, Is<Following> auto& /*m*/) {}
+  static void fields(auto& /*io*/, Is<Subscribed> auto& /*m*/) {}
   static void fields(auto& /*io*/, Is<Serving> auto& /*m*/) {}
   static void fields(auto& /*io*/, Is<Received> auto& /*m*/) {}
 
@@ -36,7 +36,7 @@ struct UpgradeFormat {
   }
   static void fields(auto& io, Is<Offer::Backend> auto& m) {
     io(m.name, m.id);
-    io.require(m.id <= kMostBackendId);
+    io.require(m.id <= kMaxBackendId);
   }
   static void fields(auto& io, Is<Waiting> auto& m) { io(m.reason); }
   static void fields(auto& io, Is<Ready> auto& m) { io.list(m.warnings, sizeof(uint32_t)); }
@@ -56,7 +56,7 @@ struct UpgradeFormat {
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);
     io.require(link::database_of(m.selection) < link::kOpenDatabase);
-    io.require(m.unread.size() <= session::MovedClient::kMostBytes);
+    io.require(m.unread.size() <= session::MovedClient::kMaxBytes);
   }
 };
 

@@ -4,7 +4,7 @@
 //   starts the program ─────────────────────────► reads its configuration
 //                      ◄───────── Hello ─────────
 //                      ─ Socket…, ErrorOutput, Offer ─►  starts, but accepts no connection
-//                      ◄─────── Following ───────
+//                      ◄─────── Subscribed ───────
 //                      ◄───── Waiting…, Ready ───
 //                      ──── Script…, Commit ────► accepts connections
 //   stops accepting    ◄──────── Serving ────────
@@ -30,7 +30,7 @@
 namespace quorate::process::upgrade {
 
 inline constexpr uint16_t kFormat = 1;
-inline constexpr size_t kMostMessageBytes = 32 * limits::kMiB;
+inline constexpr size_t kMaxMessageBytes = 32 * limits::kMiB;
 
 struct Hello {
   uint16_t oldest_format = kFormat;  ///< the formats that the new program reads
@@ -64,7 +64,7 @@ struct Offer {
   std::vector<Backend> backends;
 };
 /// The new process follows its cluster, or has none.
-struct Following {};
+struct Subscribed {};
 /// Why the new process is not ready yet.
 struct Waiting {
   std::string reason;
@@ -91,7 +91,7 @@ struct Serving {};
 /// One MovedClient has arrived.
 struct Received {};
 
-using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Following, Waiting, Ready, Script,
+using Message = std::variant<Hello, Socket, ErrorOutput, Offer, Subscribed, Waiting, Ready, Script,
                              Commit, Serving, session::MovedClient, Received>;
 
 std::string encode(const Message& message);

@@ -26,14 +26,14 @@ constexpr base::Duration kTimeToCommit = std::chrono::seconds(10);
 Successor::Successor(Channel& channel, Upcalls upcalls)
     : channel_(channel), upcalls_(std::move(upcalls)) {}
 
-void Successor::start(const std::vector<std::string>& command, base::Duration patience,
+void Successor::start(const std::vector<std::string>& command, base::Duration timeout,
                       base::Instant now) {
   if (program_) program_->end();
   program_.reset();
   stage_ = Stage::kHello;
   path_ = command.front();
-  patience_ = patience;
-  deadline_ = now + patience;
+  timeout_ = timeout;
+  deadline_ = now + timeout;
   waits_for_.clear();
   outcome_ = {};
   std::array<int, 2> ends{};
@@ -66,7 +66,7 @@ void Successor::on_tick(base::Instant now) {
                  : ""));
     program_.reset();
   } else if (is_starting() && deadline_ <= now) {
-    give_up(path_ + " did not serve within " + config::duration_text(patience_) +
+    give_up(path_ + " did not serve within " + config::duration_text(timeout_) +
             ", and was killed" + (waits_for_.empty() ? "" : "; it was waiting for: " + waits_for_));
   }
 }
@@ -82,9 +82,9 @@ void Successor::on_message(Message message, common::Descriptor /*descriptor*/) {
     on_hello(*hello);
   } else if (auto* waiting = std::get_if<Waiting>(&message)) {
     waits_for_ = std::move(waiting->reason);
-  } else if (std::holds_alternative<Following>(message) && stage_ == Stage::kFollowing) {
+  } else if (std::holds_alternative<Subscribed>(message) && stage_ == Stage::kSubscribed) {
     stage_ = Stage::kReady;
-    upcalls_.on_following();
+    upcalls_.on_subscribed();
   } else if (auto* ready = std::get_if<Ready>(&message);
              ready != nullptr && stage_ == Stage::kReady) {
     stage_ = Stage::kServing;
@@ -110,7 +110,7 @@ void Successor::on_hello(const Hello& hello) {
                    std::to_string(hello.newest_format) + ", but this process writes format " +
                    std::to_string(kFormat) + ", so it needs a restart");
   }
-  stage_ = Stage::kFollowing;
+  stage_ = Stage::kSubscribed;
   outcome_.new_pid = hello.pid;
   outcome_.new_release = hello.release;
   if (const std::string problem = upcalls_.send_offer(); !problem.empty()) give_up(problem);

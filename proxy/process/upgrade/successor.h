@@ -19,7 +19,7 @@ class Successor final : private Channel::Listener {
  public:
   struct Upcalls {
     std::function<std::string()> send_offer;  ///< returns a problem, or an empty text
-    std::function<void()> on_following;
+    std::function<void()> on_subscribed;
     std::function<void()> send_commit;
     /// Ends each attempt. After a success, the callee takes the channel over.
     std::function<void(Outcome)> on_end;
@@ -27,8 +27,8 @@ class Successor final : private Channel::Listener {
 
   Successor(Channel& channel, Upcalls upcalls);
 
-  /// Starts the program, which has `patience` to serve. REQUIRES: !is_starting().
-  void start(const std::vector<std::string>& command, base::Duration patience, base::Instant now);
+  /// Starts the program, which has `timeout` to serve. REQUIRES: !is_starting().
+  void start(const std::vector<std::string>& command, base::Duration timeout, base::Instant now);
   bool is_starting() const { return stage_ != Stage::kNone; }
   /// Ends an attempt, if there is one, with this problem.
   void give_up(const std::string& problem);
@@ -36,7 +36,7 @@ class Successor final : private Channel::Listener {
 
  private:
   /// The message that comes next.
-  enum class Stage { kNone, kHello, kFollowing, kReady, kServing };
+  enum class Stage { kNone, kHello, kSubscribed, kReady, kServing };
 
   void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
@@ -47,7 +47,7 @@ class Successor final : private Channel::Listener {
   Stage stage_ = Stage::kNone;
   std::string path_;
   std::optional<NewProgram> program_;  // after a failure: until its end was seen
-  base::Duration patience_{};
+  base::Duration timeout_{};
   base::Instant deadline_{};
   std::string waits_for_;
   Outcome outcome_;

@@ -36,22 +36,22 @@ constexpr base::Duration kWaitForAdminRequests = std::chrono::seconds(2);
 constexpr uint64_t kLastRepliesMs = 1000;
 
 /// Returns the lines of /readyz?verbose that keep the process from being ready, by their subjects.
-std::map<std::string, std::string> obstacles_in(const admin::Readiness& readiness) {
-  std::map<std::string, std::string> obstacles;
-  if (readiness.ready) return obstacles;
+std::map<std::string, std::string> blockers_in(const admin::Readiness& readiness) {
+  std::map<std::string, std::string> blockers;
+  if (readiness.ready) return blockers;
   for (const std::string& line : readiness.lines) {
     if (!line.starts_with("[-]")) continue;
     const std::string text = line.substr(3);
-    obstacles.emplace(text.substr(0, text.find(':')), text);
+    blockers.emplace(text.substr(0, text.find(':')), text);
   }
-  if (obstacles.empty()) obstacles.emplace("readiness", "readiness");
-  return obstacles;
+  if (blockers.empty()) blockers.emplace("readiness", "readiness");
+  return blockers;
 }
 
 bool has_answering_backend(const relay::ServingPlan& plan, const control::Health& health,
                            cluster::PoolId pool) {
   return std::ranges::any_of(plan.backends, [&](const auto& backend) {
-    return backend != nullptr && backend->pool == pool && !backend->is_nobody() &&
+    return backend != nullptr && backend->pool == pool && !backend->is_placeholder() &&
            health.answers(backend->id);
   });
 }
@@ -90,8 +90,8 @@ upgrade::Predecessor::Upcalls Process::predecessor_upcalls() {
           .on_commit = [this](const upgrade::Commit& commit) { return on_commit(commit); },
           .on_serving = [this] { on_taken_over(); },
           .on_client =
-              [this](worker::Traveller traveller) {
-                if (exodus_) return exodus_->pass_on(std::move(traveller));
+              [this](worker::TransferredClient traveller) {
+                if (client_transfer_) return client_transfer_->pass_on(std::move(traveller));
                 const size_t worker = traveller.client.id % workers_.size();
                 workers_[worker]->take_client(std::move(traveller));
               },
@@ -171,22 +171,23 @@ void Process::take_over() {
     cannot_start("the old process has a vote or a log; it can give them up only by a restart", {});
     return stop("could not start");
   }
-  changeover_->when_following([this] { predecessor_.say_following(); });
-  changeover_->when_seated([this](const std::string& problem) {
-    if (problem.empty()) return predecessor_.say_seated();
+  handover_->when_following([this] { predecessor_.say_subscribed(); });
+  handover_->when_voting([this](const std::string& problem) {
+    if (problem.empty()) return predecessor_.say_joined();
     cannot_start("cannot take part in the cluster", {{"why", problem}});
     stop("could not start");
   });
 }
 
 /// Returns what works in the old process, but not yet in this one, or "".
-std::string Process::obstacle_to_taking_over() {
-  auto obstacles = obstacles_in(pages_.readiness());
-  for (const std::string& subject : predecessor_.offer().unready) obstacles.erase(subject);
-  if (!obstacles.empty()) return obstacles.begin()->second;
+std::string Process::blocker_to_taking_over() {
+  auto blockers = blockers_in(pages_.readiness());
+  for (const std::string& subject : predecessor_.offer().unready) blockers.erase(subject);
+  if (!blockers.empty()) return blockers.begin()->second;
   for (const std::string& name : predecessor_.offer().answering) {
     const relay::PoolPlan* pool = topology_.plan().pool_named(name);
-    if (pool != nullptr && !has_answering_backend(topology_.plan(), evidence_.health(), pool->id)) {
+    if (pool != nullptr &&
+        !has_answering_backend(topology_.plan(), health_checker_.health(), pool->id)) {
       return "pool " + pool->name + ": no backend answers";
     }
   }
@@ -221,44 +222,44 @@ void Process::on_taken_over() {
 // ---- The old process.
 
 void Process::begin_upgrade(const std::string& body, std::function<void(int, std::string)> answer) {
-  base::Duration patience = upgrade::kDefaultPatience;
+  base::Duration timeout = upgrade::kDefaultTimeout;
   if (!body.empty())
-    patience = std::chrono::milliseconds(base::parse_integer<uint32_t>(body).value_or(0));
-  if (patience == base::Duration::zero() || patience > upgrade::kMostPatience) {
+    timeout = std::chrono::milliseconds(base::parse_integer<uint32_t>(body).value_or(0));
+  if (timeout == base::Duration::zero() || timeout > upgrade::kMaxTimeout) {
     return answer(400, upgrade::to_json({.problem = "the timeout must be from 1 ms to 1 hour"}));
   }
-  if (const std::string why = objection_to_upgrade(); !why.empty()) {
+  if (const std::string why = refusal_for_upgrade(); !why.empty()) {
     common::log_warn("upgrade refused", {{"why", why}});
-    const bool serves = phase_ == control::Phase::kServing && !exodus_;
+    const bool serves = phase_ == control::Phase::kServing && !client_transfer_;
     return answer(409, upgrade::to_json({.problem = why, .old_serves = serves}));
   }
   common::log_info("upgrading", {{"program", options_.command.front()}});
   upgrade_answer_ = std::move(answer);
-  successor_.start(options_.command, patience, common::monotonic_now());
+  successor_.start(options_.command, timeout, common::monotonic_now());
 }
 
 /// The new process has copied the state of this one, and would miss a later change.
-std::string Process::objection_to_changes() const {
-  if (exodus_) return "an upgrade has replaced this process";
+std::string Process::refusal_for_changes() const {
+  if (client_transfer_) return "an upgrade has replaced this process";
   const bool is_upgrading = successor_.is_starting() || predecessor_.is_taking_over();
   return is_upgrading ? "an upgrade is running; try again when it has ended" : "";
 }
 
-std::string Process::objection_to_upgrade() const {
+std::string Process::refusal_for_upgrade() const {
   if (phase_ != control::Phase::kServing) return "the proxy is shutting down";
   if (::getpid() == 1) {
     return "this process has pid 1, so its container would end with it; replace the container";
   }
   if (control::running_drill(topology_.map())) return "a drill is running; stop it first";
   // A sweep would go on deleting by the ring of this process.
-  if (stray_job_.is_sweeping()) return "a sweep for strays is running; wait for its end";
-  const std::string why = objection_to_changes();
-  return why.empty() ? changeover_->objection_to_upgrade() : why;
+  if (orphan_job_.is_sweeping()) return "a sweep for orphans is running; wait for its end";
+  const std::string why = refusal_for_changes();
+  return why.empty() ? handover_->refusal_for_upgrade() : why;
 }
 
 upgrade::Successor::Upcalls Process::successor_upcalls() {
   return {.send_offer = [this] { return send_offer(); },
-          .on_following = [this] { changeover_->give_up(); },
+          .on_subscribed = [this] { handover_->give_up(); },
           .send_commit = [this] { send_commit(); },
           .on_end =
               [this](upgrade::Outcome outcome) {
@@ -276,11 +277,12 @@ std::string Process::send_offer() {
   upgrade_channel_.send(upgrade::ErrorOutput{}, common::Descriptor::copy_of(STDERR_FILENO));
   upgrade::Offer offer{.admin_port = admin_socket_ != nullptr ? admin_socket_->port() : uint16_t{0},
                        .token = admin_token_,
-                       .has_log = changeover_->has_log()};
-  for (const auto& [subject, line] : obstacles_in(pages_.check_readiness(/*is_starting=*/true)))
+                       .has_log = handover_->has_log()};
+  for (const auto& [subject, line] : blockers_in(pages_.check_readiness(/*is_starting=*/true)))
     offer.unready.push_back(subject);
   for (const auto& pool : topology_.plan().pools) {
-    if (pool != nullptr && has_answering_backend(topology_.plan(), evidence_.health(), pool->id)) {
+    if (pool != nullptr &&
+        has_answering_backend(topology_.plan(), health_checker_.health(), pool->id)) {
       offer.answering.push_back(pool->name);
     }
   }
@@ -302,8 +304,8 @@ std::string Process::send_offer() {
 }
 
 void Process::send_commit() {
-  script_copies_ = {};
-  script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
+  script_transfer_ = {};
+  script_transfer_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
   upgrade::Commit commit{.next_client_id = facts_.next_client_id + kClientIdsOfOldProcess,
                          .has_been_ready = pages_.has_been_ready()};
   for (const auto& pool : topology_.plan().pools) {
@@ -316,7 +318,7 @@ void Process::send_commit() {
 }
 
 void Process::on_upgrade_failed() {
-  changeover_->take_back();
+  handover_->take_back();
   common::log_error("upgrade failed",
                     {{"why", upgrade_outcome_.problem}, {"output", upgrade_outcome_.output}});
   upgrade_outcome_.old_serves = phase_ == control::Phase::kServing;
@@ -335,8 +337,8 @@ void Process::on_replaced() {
                    {{"pid", upgrade_outcome_.new_pid}, {"version", upgrade_outcome_.new_release}});
   if (std::exchange(has_postponed_reload_, false)) ::kill(successor, SIGHUP);
   replaced_at_ = common::monotonic_now();
-  exodus_.emplace(upgrade_channel_, workers_, mailbox_, [this] {
-    script_copies_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
+  client_transfer_.emplace(upgrade_channel_, workers_, mailbox_, [this] {
+    script_transfer_.send_new(facts_.scripts, topology_.plan(), upgrade_channel_);
   });
   sockets_.leave_files();
   listeners_.close_all();
@@ -348,9 +350,9 @@ void Process::on_replaced() {
 }
 
 void Process::answer_upgrade() {
-  if (!exodus_ || !upgrade_answer_) return;
-  upgrade_outcome_.clients_moved = exodus_->moved();
-  upgrade_outcome_.clients_staying = exodus_->staying();
+  if (!client_transfer_ || !upgrade_answer_) return;
+  upgrade_outcome_.clients_moved = client_transfer_->moved();
+  upgrade_outcome_.clients_staying = client_transfer_->staying();
   upgrade_outcome_.drain_timeout = settings_.drain_timeout;
   if (!upgrade_channel_.is_open()) {
     upgrade_outcome_.problem = "the new process has taken over, but has ended at once; see the log";
@@ -361,15 +363,15 @@ void Process::answer_upgrade() {
 
 void Process::step_upgrade() {
   const base::Instant now = common::monotonic_now();
-  if (predecessor_.is_taking_over()) predecessor_.report(obstacle_to_taking_over());
+  if (predecessor_.is_taking_over()) predecessor_.report(blocker_to_taking_over());
   successor_.on_tick(now);
-  if (!exodus_ || phase_ != control::Phase::kServing) return;
+  if (!client_transfer_ || phase_ != control::Phase::kServing) return;
   const base::Duration waited = now - replaced_at_;
-  if (exodus_->is_complete() ||
-      waited >= (exodus_->has_travellers() ? kWaitForTravellers : kWaitForBusyClients)) {
+  if (client_transfer_->is_complete() ||
+      waited >= (client_transfer_->has_travellers() ? kWaitForTravellers : kWaitForBusyClients)) {
     answer_upgrade();
   }
-  const bool is_done = exodus_->is_complete() && !predecessor_.is_there() &&
+  const bool is_done = client_transfer_->is_complete() && !predecessor_.is_there() &&
                        (!admin_ || admin_->is_unused() || waited >= kWaitForAdminRequests);
   // An older process needs this one to pass its clients on, until its own drain_timeout.
   const bool is_late =
@@ -389,8 +391,8 @@ void Process::leave() {
   phase_ = control::Phase::kDraining;
   answer_upgrade();
   common::log_info("leaving", {{"pid", static_cast<uint64_t>(::getpid())},
-                               {"clients_handed_over", exodus_->moved()},
-                               {"clients_to_close", exodus_->staying()}});
+                               {"clients_handed_over", client_transfer_->moved()},
+                               {"clients_to_close", client_transfer_->staying()}});
   drain_workers();
 }
 

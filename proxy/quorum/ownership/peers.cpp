@@ -34,19 +34,19 @@ cluster::SessionId Peers::successor_of(uint16_t slot) {
   return first_candidate_except(context_.self());
 }
 
-void Peers::mark_crowded(cluster::SessionId session) {
-  crowded_.push_back({session, context_.now() + limits::kNoRoomDelay});
+void Peers::mark_congested(cluster::SessionId session) {
+  congested_.push_back({session, context_.now() + limits::kNoRoomDelay});
 }
 
-void Peers::clear_crowded(cluster::SessionId session) {
-  std::erase_if(crowded_, [&](const Mark& one) { return one.session == session; });
+void Peers::clear_congested(cluster::SessionId session) {
+  std::erase_if(congested_, [&](const Mark& one) { return one.session == session; });
 }
 
 bool Peers::waits_for_room(cluster::SessionId to) {
-  const auto crowded = std::ranges::find(crowded_, to, &Mark::session);
-  if (crowded == crowded_.end()) return false;
-  if (crowded->until > context_.now()) return true;
-  crowded->until = context_.now() + limits::kNoRoomDelay;  // this command is the probe
+  const auto congested = std::ranges::find(congested_, to, &Mark::session);
+  if (congested == congested_.end()) return false;
+  if (congested->until > context_.now()) return true;
+  congested->until = context_.now() + limits::kNoRoomDelay;  // this command is the probe
   return false;
 }
 

@@ -24,8 +24,8 @@ class Peers {
   cluster::SessionId successor_of(uint16_t slot);
 
   /// Records that a forward found the connection to this proxy full.
-  void mark_crowded(cluster::SessionId session);
-  void clear_crowded(cluster::SessionId session);
+  void mark_congested(cluster::SessionId session);
+  void clear_congested(cluster::SessionId session);
   /// Returns true if a large command must wait. One command per kNoRoomDelay may probe for room.
   bool waits_for_room(cluster::SessionId to);
 
@@ -40,7 +40,7 @@ class Peers {
   const Context& context_;
 
   std::vector<Mark> unreachable_;
-  std::vector<Mark> crowded_;
+  std::vector<Mark> congested_;
   std::vector<cluster::SessionId> candidates_;  // a reused buffer
 };
 

@@ -8,63 +8,64 @@
 
 namespace quorate::quorum {
 
-void record_read(Operation& operation, uint8_t place, const acceptor::Answer& answer) {
+void record_read(Operation& operation, uint8_t replica, const acceptor::Answer& answer) {
   ReadRound& round = operation.round();
-  Vote& vote = operation.votes[place];
+  Vote& vote = operation.votes[replica];
   vote.kind = Vote::Kind::kRead;
   vote.is_blank = answer.blank;
   vote.type = answer.blank ? acceptor::Type::kNone : answer.meta.type;
   vote.expires_at_ms = answer.blank ? 0 : answer.meta.expires_at_ms;
   vote.version = answer.blank ? base::Version{} : answer.meta.version;
-  vote.gc_floor = answer.gc_floor;
+  vote.gc_watermark = answer.gc_watermark;
   const auto mark = redis::mark_of(answer.meta.reply);
   vote.has_mark = mark.has_value();
-  if (mark) operation.marks[place] = *mark;
-  if ((round.value_from & 1u << place) != 0) {
-    round.value_place = place;
+  if (mark) operation.marks[replica] = *mark;
+  if ((round.value_from & 1u << replica) != 0) {
+    round.value_replica = replica;
     operation.read_reply.assign(answer.reply);
     round.has_value = true;
   }
 }
 
-PlaceMask agreeing_with(const Operation& operation, uint8_t place, bool exactly) {
-  const Vote& mine = operation.votes[place];
+ReplicaMask agreeing_with(const Operation& operation, uint8_t replica, bool exactly) {
+  const Vote& mine = operation.votes[replica];
   unsigned mask = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& other = operation.votes[i];
     if (other.kind != Vote::Kind::kRead) continue;
     bool same = hold_the_same(other, mine);
     if (!exactly && !mine.is_blank && mine.type == acceptor::Type::kNone && other.is_blank) {
-      same = mine.version <= other.gc_floor && operation.holder_at(place) == nullptr;
+      same = mine.version <= other.gc_watermark && operation.holder_at(replica) == nullptr;
     }
     if (mutated(Mutation::kBlankIsOld) && !mine.is_blank && other.is_blank) same = true;
     if (same) mask |= 1u << i;
   }
-  return static_cast<PlaceMask>(mask);
+  return static_cast<ReplicaMask>(mask);
 }
 
-base::Version version_of_absent(const Operation& operation, uint8_t place, PlaceMask agreeing) {
-  base::Version version = operation.votes[place].version;
+base::Version version_of_absent(const Operation& operation, uint8_t replica, ReplicaMask agreeing) {
+  base::Version version = operation.votes[replica].version;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
-    if ((agreeing & 1u << i) != 0 && vote.is_blank) version = std::max(version, vote.gc_floor);
+    if ((agreeing & 1u << i) != 0 && vote.is_blank) version = std::max(version, vote.gc_watermark);
   }
   return version;
 }
 
 bool may_pass_lock(const Operation& operation, const redis::TransactionId& holder) {
   const redis::Step& step = operation.command.step();
-  const Mutation fault = step.kind == redis::Step::Kind::kLook ? Mutation::kLookIgnoresLock
+  const Mutation fault = step.kind == redis::Step::Kind::kRead ? Mutation::kReadStepIgnoresLock
                                                                : Mutation::kReadIgnoresLock;
   return step.passes_lock(holder) || (operation.command.is_read() && mutated(fault));
 }
 
-bool find_agreement(const Operation& operation, bool exactly, uint8_t& place, PlaceMask& agreeing) {
+bool find_agreement(const Operation& operation, bool exactly, uint8_t& replica,
+                    ReplicaMask& agreeing) {
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if (operation.votes[i].kind != Vote::Kind::kRead) continue;
-    const PlaceMask mask = agreeing_with(operation, i, exactly);
+    const ReplicaMask mask = agreeing_with(operation, i, exactly);
     if (!operation.set.is_write_quorum(mask)) continue;
-    place = i;
+    replica = i;
     agreeing = mask;
     return true;
   }

@@ -4,22 +4,22 @@
 #include <utility>
 
 #include "consensus/base/version.h"
+#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/reads/agreement.h"
-#include "proxy/quorum/requests.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/timers.h"
 
 namespace quorate::quorum {
 
 DirectReader::DirectReader(const Context& context, Counters& counters, Operations& operations,
-                           Timers& timers, Requests& requests, Servers& servers, Slots& slots,
-                           Router& router)
+                           Timers& timers, AcceptorRequests& requests, Servers& servers,
+                           SlotOwnership& slots, OwnerRouter& router)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -45,70 +45,72 @@ void DirectReader::start(Operation& operation) {
   const bool only_one = mutated(Mutation::kReadOne);
   for (int round = 0; round < 2; ++round) {
     for (uint8_t i = 0; i < set.count; ++i) {
-      const auto place = static_cast<uint8_t>((first + i) % set.count);
-      if ((asked & 1u << place) != 0 || servers_.is_avoided(set.places[place]) != (round == 1)) {
+      const auto replica = static_cast<uint8_t>((first + i) % set.count);
+      if ((asked & 1u << replica) != 0 ||
+          servers_.is_avoided(set.replicas[replica]) != (round == 1)) {
         continue;
       }
       if (asked != 0 && set.needed_next == 0 &&
-          (only_one || set.is_read_quorum(static_cast<PlaceMask>(asked)))) {
+          (only_one || set.is_read_quorum(static_cast<ReplicaMask>(asked)))) {
         break;
       }
-      ask(operation, place, asked == 0);
-      asked |= 1u << place;
+      ask(operation, replica, asked == 0);
+      asked |= 1u << replica;
     }
   }
   if (set.count > set.needed) timers_.arm(Timer::kHedge, operation, limits::kHedgeDelay);
 }
 
-void DirectReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
-  Vote& vote = operation.votes[place];
+void DirectReader::on_answer(Operation& operation, uint8_t replica,
+                             const acceptor::Answer* answer) {
+  Vote& vote = operation.votes[replica];
   vote.is_outstanding = false;
   if (answer == nullptr || !operations_.take_value(operation, answer->reply.size())) {
     vote.kind = Vote::Kind::kUnsent;
   } else if (answer->kind == acceptor::AnswerKind::kOk) {
-    record_read(operation, place, *answer);
-    slots_.note_seen(operation.key->slot, answer->floor);
+    record_read(operation, replica, *answer);
+    slots_.note_seen(operation.key->slot, answer->fence_term);
   } else {
     vote.kind = Vote::Kind::kRefused;
     if (answer->kind == acceptor::AnswerKind::kOtherConfiguration) {
-      if (mutated(Mutation::kReaderIgnoresConfiguration)) record_read(operation, place, *answer);
-      slots_.note_seen(operation.key->slot, answer->floor);
+      if (mutated(Mutation::kReaderIgnoresConfiguration)) record_read(operation, replica, *answer);
+      slots_.note_seen(operation.key->slot, answer->fence_term);
     }
   }
   judge(operation);
 }
 
 void DirectReader::on_hedge(Operation& operation) {
-  for (uint8_t place = 0; place < operation.set.count; ++place) {
-    if (operation.votes[place].kind != Vote::Kind::kNotAsked) continue;
+  for (uint8_t replica = 0; replica < operation.set.count; ++replica) {
+    if (operation.votes[replica].kind != Vote::Kind::kNotAsked) continue;
     ++counters_.hedged_reads;
-    ask(operation, place, false);
+    ask(operation, replica, false);
   }
   if (std::exchange(operation.round().is_judged_later, false)) judge(operation);
 }
 
-void DirectReader::ask(Operation& operation, uint8_t place, bool wants_value) {
+void DirectReader::ask(Operation& operation, uint8_t replica, bool wants_value) {
   ReadRound& round = operation.round();
   acceptor::Read read;
   read.configuration = operation.set.configuration;
   if (wants_value) {
-    round.value_place = place;
-    round.value_from |= bit_of(place);
+    round.value_replica = replica;
+    round.value_from |= bit_of(replica);
     read.form = operation.command.read_form();
     if (read.form == acceptor::ReadForm::kCommand) operation.command.set_command_of(read);
   }
-  requests_.ask_vote(operation, place, read);
+  requests_.ask_vote(operation, replica, read);
 }
 
 void DirectReader::judge(Operation& operation) {
-  uint8_t place = 0;
-  PlaceMask agreeing = 0;
-  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  uint8_t replica = 0;
+  ReplicaMask agreeing = 0;
+  const ReplicaMask read = operation.voted(Vote::Kind::kRead);
   if (mutated(Mutation::kReadOne) && read != 0) {
-    return conclude(operation, operation.round().value_place, operation.set.all());
+    return conclude(operation, operation.round().value_replica, operation.set.all());
   }
   if (mutated(Mutation::kMaximumOfMajority) && operation.set.is_read_quorum(read)) {
-    uint8_t best = operation.round().value_place;
+    uint8_t best = operation.round().value_replica;
     for (uint8_t i = 0; i < operation.set.count; ++i) {
       if ((read & 1u << i) != 0 &&
           operation.votes[i].effective_version() >= operation.votes[best].effective_version()) {
@@ -117,8 +119,8 @@ void DirectReader::judge(Operation& operation) {
     }
     return conclude(operation, best, bit_of(best));
   }
-  if (find_agreement(operation, false, place, agreeing)) {
-    return conclude(operation, place, agreeing);
+  if (find_agreement(operation, false, replica, agreeing)) {
+    return conclude(operation, replica, agreeing);
   }
   if (operation.outstanding() != 0) {
     // The answers so far disagree. Wait kValueDelay for the slow replicas, then ask the owner.
@@ -135,12 +137,12 @@ void DirectReader::judge(Operation& operation) {
   if (!asked_more) leave_to_owner(operation);
 }
 
-void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
-  const Vote& vote = operation.votes[place];
+void DirectReader::conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing) {
+  const Vote& vote = operation.votes[replica];
   // Only the owner expires a key, by writing a tombstone. A reader's clock must not decide.
   const bool is_present = vote.type != acceptor::Type::kNone;
   if (is_present && context_.has_expired(vote.expires_at_ms)) return leave_to_owner(operation);
-  const redis::TransactionId* holder = operation.holder_at(place);
+  const redis::TransactionId* holder = operation.holder_at(replica);
   if (holder != nullptr && !may_pass_lock(operation, *holder)) return leave_to_owner(operation);
   // Only the owner can give a version to an absent key (redis::Watched).
   if (!is_present && operation.command.id() == wire::RedisCommand::kWatch) {
@@ -150,18 +152,18 @@ void DirectReader::conclude(Operation& operation, uint8_t place, PlaceMask agree
   const bool needs_value =
       is_present || operation.command.read_form() == acceptor::ReadForm::kCommand;
   if (needs_value &&
-      ((agreeing & 1u << operation.round().value_place) == 0 || !operation.round().has_value)) {
+      ((agreeing & 1u << operation.round().value_replica) == 0 || !operation.round().has_value)) {
     const auto ask_for_value = [&](uint8_t source) { ask(operation, source, true); };
     if (waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) return;
     if (++operation.direct.attempts >= limits::kDirectAttempts) return leave_to_owner(operation);
-    servers_.set_next_turn(place);  // this replica is asked for the value next
+    servers_.set_next_turn(replica);  // this replica is asked for the value next
     return start(operation);
   }
   const base::Version read_version =
-      is_present ? vote.version : version_of_absent(operation, place, agreeing);
+      is_present ? vote.version : version_of_absent(operation, replica, agreeing);
   operation.reply.clear();
   operation.command.finish_read(
-      {value_version_of(operation, place, read_version), vote.type, vote.expires_at_ms, {}},
+      {value_version_of(operation, replica, read_version), vote.type, vote.expires_at_ms, {}},
       needs_value ? std::string_view(operation.read_reply) : std::string_view(), context_.wall_ms(),
       operation.reply);
   operation.enter<Ready>().found = {read_version, vote.expires_at_ms, is_present};

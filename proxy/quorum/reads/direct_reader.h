@@ -15,16 +15,17 @@
 namespace quorate::quorum {
 
 class Operations;
-class Requests;
-class Router;
+class AcceptorRequests;
+class OwnerRouter;
 class Servers;
-class Slots;
+class SlotOwnership;
 class Timers;
 
 class DirectReader {
  public:
   DirectReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-               Requests& requests, Servers& servers, Slots& slots, Router& router);
+               AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
+               OwnerRouter& router);
 
   static bool can_read(const Operation& operation) {
     const Origin origin = operation.caller.origin;
@@ -32,24 +33,24 @@ class DirectReader {
            (origin == Origin::kClient || (origin == Origin::kStep && operation.key->is_private));
   }
   void start(Operation& operation);
-  void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  void on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
   /// Asks the remaining replicas, because the first ones are slow.
   void on_hedge(Operation& operation);
 
  private:
-  void ask(Operation& operation, uint8_t place, bool wants_value);
+  void ask(Operation& operation, uint8_t replica, bool wants_value);
   void judge(Operation& operation);
-  void conclude(Operation& operation, uint8_t place, PlaceMask agreeing);
+  void conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing);
   void leave_to_owner(Operation& operation);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
-  Requests& requests_;
+  AcceptorRequests& requests_;
   Servers& servers_;
-  Slots& slots_;
-  Router& router_;
+  SlotOwnership& slots_;
+  OwnerRouter& router_;
 };
 
 }  // namespace quorate::quorum

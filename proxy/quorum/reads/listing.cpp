@@ -131,7 +131,7 @@ void Listing::begin(const Answers& answers) {
     }
     bool is_asked = false;
     for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-      if (speaker_of(slot, kNone, is_asked) == kNone) {
+      if (last_scanned_of(slot, kNone, is_asked) == kNone) {
         return end("CLUSTERDOWN no quorum for slot " + std::to_string(slot));
       }
     }
@@ -159,8 +159,8 @@ void Listing::begin(const Answers& answers) {
   ask_part();
 }
 
-cluster::BackendIndex Listing::speaker_of(uint16_t slot, cluster::BackendIndex asker,
-                                          bool& is_asked) const {
+cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
+                                               bool& is_asked) const {
   const cluster::Members& members = table_->slot(slot).members;
   size_t there = 0;
   size_t behind = 0;  // the replicas that are scanned after `asker`
@@ -245,8 +245,8 @@ void Listing::on_part(const acceptor::Answer& answer) {
     if (!is_whole() && !is_locked && !wants(key, meta)) continue;
     const uint16_t slot = table_->slot_of(key);
     bool is_asked = false;
-    const cluster::BackendIndex speaker = speaker_of(slot, server_, is_asked);
-    if (speaker == kNone) {
+    const cluster::BackendIndex last_scanned = last_scanned_of(slot, server_, is_asked);
+    if (last_scanned == kNone) {
       return end("CLUSTERDOWN no quorum for slot " + std::to_string(slot));
     }
     if (!is_asked) continue;
@@ -263,7 +263,7 @@ void Listing::on_part(const acceptor::Answer& answer) {
       check_locked(key);
       continue;
     }
-    if (speaker == server_) {
+    if (last_scanned == server_) {
       listed_.emplace_back(key);
       continue;
     }
@@ -271,7 +271,7 @@ void Listing::on_part(const acceptor::Answer& answer) {
     ++checks_;
     acceptor::Read read;
     read.configuration = table_->slot(slot).configuration;
-    const cluster::ReplicaBackend& backend = table_->backends()[speaker];
+    const cluster::ReplicaBackend& backend = table_->backends()[last_scanned];
     asked_.push_back({checks_,
                       backend.serial,
                       {{table_->pool(), slot, backend.incarnation, checking_.back()}, read}});

@@ -1,4 +1,4 @@
-// Listing: lists the keys of a replicated pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
+// Listing: lists the keys of a quorum pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
 //
 // Any N-q+1 replicas of a slot together hold every chosen key. So that many replicas are scanned,
 // one after the other in the order of the table. The last of them is the slot's "speaker". A key
@@ -104,8 +104,8 @@ class Listing {
   bool wants_name(std::string_view key);
   void check_locked(std::string_view key);
   /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
-  cluster::BackendIndex speaker_of(uint16_t slot, cluster::BackendIndex asker,
-                                   bool& is_asked) const;
+  cluster::BackendIndex last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
+                                        bool& is_asked) const;
   cluster::BackendIndex server_from(size_t index) const;
   uint64_t cursor() const;
 

@@ -18,29 +18,29 @@ auto rank_of(const Vote& vote) {
 
 /// Returns true if `other` cannot be right once a majority holds `held`, which is not blank.
 bool contradicts(const Vote& other, const Vote& held) {
-  if (other.is_blank) return has_value(held) && other.gc_floor >= held.version;
+  if (other.is_blank) return has_value(held) && other.gc_watermark >= held.version;
   return other.version == held.version && !hold_the_same(other, held);
 }
 
 /// Returns the replicas that have been read and whose vote passes `test(vote, held)`.
-PlaceMask readers_that(bool (*test)(const Vote&, const Vote&), const Vote& held,
-                       const Operation& operation) {
+ReplicaMask readers_that(bool (*test)(const Vote&, const Vote&), const Vote& held,
+                         const Operation& operation) {
   unsigned mask = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
     if (vote.kind == Vote::Kind::kRead && test(vote, held)) mask |= 1u << i;
   }
-  return static_cast<PlaceMask>(mask);
+  return static_cast<ReplicaMask>(mask);
 }
 
 }  // namespace
 
 Newest newest_of(const Operation& operation) {
   Newest newest;
-  for (uint8_t i = 0; i < operation.set.count && !mutated(Mutation::kDeleteOnOneWord); ++i) {
+  for (uint8_t i = 0; i < operation.set.count && !mutated(Mutation::kTrustOneReplica); ++i) {
     const Vote& vote = operation.votes[i];
     if (vote.kind != Vote::Kind::kRead || vote.is_blank) continue;
-    const PlaceMask against = readers_that(contradicts, vote, operation);
+    const ReplicaMask against = readers_that(contradicts, vote, operation);
     if (operation.set.is_write_quorum(readers_that(hold_the_same, vote, operation))) {
       newest.refuted = against;
       newest.is_disputed = false;
@@ -54,7 +54,7 @@ Newest newest_of(const Operation& operation) {
     if (vote.kind != Vote::Kind::kRead || (newest.refuted & 1u << i) != 0) continue;
     if (best != nullptr && rank_of(vote) <= rank_of(*best)) continue;
     best = &vote;
-    newest.place = i;
+    newest.replica = i;
   }
   ASSERT(best != nullptr);
   return newest;

@@ -12,8 +12,8 @@
 namespace quorate::quorum {
 
 struct Newest {
-  uint8_t place = 0;         ///< a replica that has the newest state
-  PlaceMask refuted = 0;     ///< replicas whose answer a majority has shown to be false
+  uint8_t replica = 0;       ///< a replica that has the newest state
+  ReplicaMask refuted = 0;   ///< replicas whose answer a majority has shown to be false
   bool is_disputed = false;  ///< a single replica contradicts another replica's value
 };
 

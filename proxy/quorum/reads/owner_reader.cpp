@@ -3,18 +3,18 @@
 #include <algorithm>
 #include <string_view>
 
+#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/executor.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
 #include "proxy/quorum/reads/newest.h"
 #include "proxy/quorum/repair/key_checker.h"
 #include "proxy/quorum/repair/reconciler.h"
-#include "proxy/quorum/requests.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/timers.h"
 #include "proxy/quorum/transactions/lock_waits.h"
@@ -22,9 +22,9 @@
 namespace quorate::quorum {
 
 OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations& operations,
-                         Timers& timers, Requests& requests, Servers& servers, Slots& slots,
-                         Proposer& proposer, Reconciler& reconciler, KeyChecker& checker,
-                         Executor& executor, LockWaits& lock_waits)
+                         Timers& timers, AcceptorRequests& requests, Servers& servers,
+                         SlotOwnership& slots, Proposer& proposer, Reconciler& reconciler,
+                         KeyChecker& checker, Executor& executor, LockWaits& lock_waits)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -38,8 +38,8 @@ OwnerReader::OwnerReader(const Context& context, Counters& counters, Operations&
       executor_(executor),
       lock_waits_(lock_waits) {}
 
-void OwnerReader::touch(Operation& operation, int preferred) {
-  ReadRound& round = operation.enter<Touching>().round;
+void OwnerReader::start(Operation& operation, int preferred) {
+  ReadRound& round = operation.enter<OwnerReading>().round;
   operation.set.assign(context_.table(), operation.key->slot);
   operation.votes.fill({});
   round.asked_at = context_.now();
@@ -47,34 +47,34 @@ void OwnerReader::touch(Operation& operation, int preferred) {
   if (preferred < 0) {
     const uint32_t first = servers_.next_turn();
     for (uint8_t i = 0; i < set.count && preferred < 0; ++i) {
-      const auto place = static_cast<uint8_t>((first + i) % set.count);
-      if (!servers_.is_avoided(set.places[place])) preferred = place;
+      const auto replica = static_cast<uint8_t>((first + i) % set.count);
+      if (!servers_.is_avoided(set.replicas[replica])) preferred = replica;
     }
   }
-  round.value_place = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
-  round.value_from = bit_of(round.value_place);
+  round.value_replica = static_cast<uint8_t>(preferred < 0 ? 0 : preferred);
+  round.value_from = bit_of(round.value_replica);
   for (uint8_t i = 0; i < set.count; ++i) ask(operation, i);
   if (set.count == 0) timers_.retry_later(operation);
 }
 
-void OwnerReader::withdraw(Operation& operation, PlaceMask full) {
-  operation.enter<Touching>().is_for_withdrawal = true;
+void OwnerReader::withdraw(Operation& operation, ReplicaMask full) {
+  operation.enter<OwnerReading>().is_for_withdrawal = true;
   operation.votes.fill({});
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if ((full & 1u << i) != 0) ask(operation, i);
   }
 }
 
-void OwnerReader::ask(Operation& operation, uint8_t place) {
+void OwnerReader::ask(Operation& operation, uint8_t replica) {
   acceptor::Read read;
   read.configuration = operation.set.configuration;
   read.term = operation.attempt.term;
-  if (mutated(Mutation::kFirstTouchWithoutTerm)) read.term = {};
+  if (mutated(Mutation::kOwnerReadWithoutTerm)) read.term = {};
   if (checks_values(operation)) {
     read.form = acceptor::ReadForm::kCommand;
     read.arguments = operation.command.arguments();
     read.argument_count = operation.command.argument_count();
-  } else if ((operation.round().value_from & 1u << place) != 0) {
+  } else if ((operation.round().value_from & 1u << replica) != 0) {
     if (operation.command.is_read()) {
       read.form = operation.command.read_form();
       if (read.form == acceptor::ReadForm::kCommand) operation.command.set_command_of(read);
@@ -84,22 +84,22 @@ void OwnerReader::ask(Operation& operation, uint8_t place) {
       read.argument_count = operation.plan.argument_count;
     }
   }
-  requests_.ask_vote(operation, place, read);
+  requests_.ask_vote(operation, replica, read);
 }
 
-void OwnerReader::on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer) {
-  Vote& vote = operation.votes[place];
+void OwnerReader::on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer) {
+  Vote& vote = operation.votes[replica];
   vote.is_outstanding = false;
   if (answer != nullptr && !operations_.take_value(operation, answer->reply.size()))
     answer = nullptr;
   vote.kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
   if (answer != nullptr) {
     switch (answer->kind) {
-      case acceptor::AnswerKind::kOk: record_read(operation, place, *answer); break;
-      case acceptor::AnswerKind::kTorn: return on_torn_read(operation, place);
+      case acceptor::AnswerKind::kOk: record_read(operation, replica, *answer); break;
+      case acceptor::AnswerKind::kTorn: return on_torn_read(operation, replica);
       case acceptor::AnswerKind::kStale:
       case acceptor::AnswerKind::kOtherConfiguration:
-        if (slots_.on_stale(operation, place, answer->floor)) return;
+        if (slots_.on_stale(operation, replica, answer->fence_term)) return;
         break;
       default: break;
     }
@@ -108,38 +108,38 @@ void OwnerReader::on_answer(Operation& operation, uint8_t place, const acceptor:
 }
 
 void OwnerReader::on_hedge(Operation& operation) {
-  Touching& touching = operation.as<Touching>();
-  touching.is_patient = touching.round.is_judged_later = false;
+  OwnerReading& reading = operation.as<OwnerReading>();
+  reading.waits_for_slow = reading.round.is_judged_later = false;
   judge(operation);
 }
 
 void OwnerReader::judge(Operation& operation) {
-  if (operation.as<Touching>().is_for_withdrawal) return judge_for_withdrawal(operation);
+  if (operation.as<OwnerReading>().is_for_withdrawal) return judge_for_withdrawal(operation);
   if (operation.is_sweep()) return checker_.judge(operation);
   if (slots_.is_term_over(operation)) return executor_.reroute(operation);  // nothing was proposed
-  const PlaceMask read = operation.voted(Vote::Kind::kRead);
-  const bool anybody = read != 0 && mutated(Mutation::kFirstTouchAny);
+  const ReplicaMask read = operation.voted(Vote::Kind::kRead);
+  const bool anybody = read != 0 && mutated(Mutation::kOwnerReadAny);
   if (!operation.set.is_read_quorum(read) && !anybody) {
     if (operation.outstanding() == 0) timers_.retry_later(operation);
     return;
   }
-  uint8_t place = 0;
-  PlaceMask agreeing = 0;
-  if (anybody || mutated(Mutation::kForgetSettlement)) {
-    while ((read & 1u << place) == 0) ++place;
-    return conclude(operation, place, operation.set.all());
+  uint8_t replica = 0;
+  ReplicaMask agreeing = 0;
+  if (anybody || mutated(Mutation::kSkipReconciliation)) {
+    while ((read & 1u << replica) == 0) ++replica;
+    return conclude(operation, replica, operation.set.all());
   }
   const bool exactly = !operation.command.is_read();
   if (!operation.attempt.damage.is_suspected &&
-      find_agreement(operation, exactly, place, agreeing)) {
-    return conclude(operation, place, agreeing);
+      find_agreement(operation, exactly, replica, agreeing)) {
+    return conclude(operation, replica, agreeing);
   }
-  if (reconciler_.awaits_witness(operation)) {
+  if (reconciler_.awaits_tiebreaker(operation)) {
     if (operation.outstanding() != 0) return;
     operation.is_retry_armed = false;  // the hedge may have set the flag
     return timers_.retry_later(operation);
   }
-  if (operation.outstanding() == 0 || !operation.as<Touching>().is_patient) {
+  if (operation.outstanding() == 0 || !operation.as<OwnerReading>().waits_for_slow) {
     return reconciler_.reconcile(operation);
   }
   if (!operation.is_retry_armed) {
@@ -154,7 +154,7 @@ void OwnerReader::judge_for_withdrawal(Operation& operation) {
       operation.set.is_read_quorum(operation.voted(Vote::Kind::kRead))) {
     const Newest newest = newest_of(operation);
     // A blank key gets no tombstone, because refused writes would then fill the servers further.
-    if (!newest.is_disputed && !operation.votes[newest.place].is_blank) {
+    if (!newest.is_disputed && !operation.votes[newest.replica].is_blank) {
       return reconciler_.reconcile(operation);
     }
   }
@@ -168,18 +168,18 @@ bool OwnerReader::checks_values(const Operation& operation) {
          !operation.attempt.damage.is_suspected;
 }
 
-void OwnerReader::on_torn_read(Operation& operation, uint8_t place) {
+void OwnerReader::on_torn_read(Operation& operation, uint8_t replica) {
   ReadRound& round = operation.round();
   operation.attempt.damage.is_suspected = true;
-  round.value_from = static_cast<PlaceMask>(round.value_from & ~(1u << place));
-  ask(operation, place);  // this time only for the meta
+  round.value_from = static_cast<ReplicaMask>(round.value_from & ~(1u << replica));
+  ask(operation, replica);  // this time only for the meta
 }
 
-void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreeing) {
-  const Vote& vote = operation.votes[place];
+void OwnerReader::conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing) {
+  const Vote& vote = operation.votes[replica];
   const bool is_present = vote.type != acceptor::Type::kNone;
   Key& key = *operation.key;
-  const redis::TransactionId* holder = operation.holder_at(place);
+  const redis::TransactionId* holder = operation.holder_at(replica);
   slots_.locked_keys().note(key.slot, key.name, holder != nullptr);
   const bool is_kept = holder != nullptr && !mutated(Mutation::kExpireLockedKey);
   const bool has_expired = is_present && context_.has_expired(vote.expires_at_ms) && !is_kept;
@@ -188,7 +188,7 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       operation.command.is_read() ||
       (operation.attempt.is_plan_made && operation.plan.kind == redis::Plan::Kind::kRead);
   const bool has_value =
-      (agreeing & 1u << operation.round().value_place) != 0 && operation.round().has_value;
+      (agreeing & 1u << operation.round().value_replica) != 0 && operation.round().has_value;
   // Only a server knows the errors of a command, so its reply is needed for an absent key too.
   const bool runs_on_server =
       operation.command.is_read() && operation.command.read_form() == acceptor::ReadForm::kCommand;
@@ -197,18 +197,18 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
   if (lacks_value && waits_for_value(operation, agreeing, context_.now(), timers_, ask_for_value)) {
     return;
   }
-  ++counters_.first_touches;
+  ++counters_.owner_reads;
   if (!operation.command.is_read() || is_present) {
     key.base = {vote.version, vote.type, vote.expires_at_ms};
     for (uint8_t i = 0; i < operation.set.count; ++i) {
       if ((agreeing & 1u << i) == 0) continue;
-      key.base.gc_floor = std::max(key.base.gc_floor, operation.votes[i].gc_floor);
+      key.base.gc_watermark = std::max(key.base.gc_watermark, operation.votes[i].gc_watermark);
     }
-    if (vote.has_mark) key.base.mark = operation.marks[place];
+    if (vote.has_mark) key.base.mark = operation.marks[replica];
     key.is_known = true;
     key.known_term = operation.attempt.term;
   }
-  operation.attempt.has_touched = true;
+  operation.attempt.has_owner_read = true;
   if (has_expired && !mutated(Mutation::kServeExpired)) {
     if (!mutated(Mutation::kExpireWithoutCommit)) {
       return proposer_.propose_deleted(operation, Purpose::kExpire);
@@ -220,13 +220,14 @@ void OwnerReader::conclude(Operation& operation, uint8_t place, PlaceMask agreei
       return operations_.finish(operation);
     }
   }
-  if (lacks_value) return touch(operation, place);
+  if (lacks_value) return start(operation, replica);
   const std::string_view value = operation.read_reply;
   if (operation.command.is_read()) {
     const base::Version version =
-        is_present ? vote.version : version_of_absent(operation, place, agreeing);
+        is_present ? vote.version : version_of_absent(operation, replica, agreeing);
     return executor_.reply_to_read(
-        operation, {value_version_of(operation, place, version), vote.type, vote.expires_at_ms, {}},
+        operation,
+        {value_version_of(operation, replica, version), vote.type, vote.expires_at_ms, {}},
         has_value ? value : std::string_view());
   }
   const bool has_read = operation.attempt.is_plan_made && operation.round().has_value;

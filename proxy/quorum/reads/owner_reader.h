@@ -21,25 +21,25 @@ class LockWaits;
 class Operations;
 class Proposer;
 class Reconciler;
-class Requests;
+class AcceptorRequests;
 class Servers;
-class Slots;
+class SlotOwnership;
 class Timers;
 
 class OwnerReader {
  public:
   OwnerReader(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-              Requests& requests, Servers& servers, Slots& slots, Proposer& proposer,
-              Reconciler& reconciler, KeyChecker& checker, Executor& executor,
+              AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
+              Proposer& proposer, Reconciler& reconciler, KeyChecker& checker, Executor& executor,
               LockWaits& lock_waits);
 
   /// Reads all replicas. `preferred` is the replica to ask for the value, or -1 for any replica.
-  void touch(Operation& operation, int preferred = -1);
+  void start(Operation& operation, int preferred = -1);
   /// Reads only the replicas `full`, and proposes their state again, even if they agree.
   /// REQUIRES: they are a quorum, and no proposal of this term can still reach them.
-  void withdraw(Operation& operation, PlaceMask full);
-  void ask(Operation& operation, uint8_t place);
-  void on_answer(Operation& operation, uint8_t place, const acceptor::Answer* answer);
+  void withdraw(Operation& operation, ReplicaMask full);
+  void ask(Operation& operation, uint8_t replica);
+  void on_answer(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
   /// Stops waiting for slow replicas.
   void on_hedge(Operation& operation);
   /// Decides the next step after a vote has changed.
@@ -49,16 +49,16 @@ class OwnerReader {
   /// Returns true if every replica is asked whether its value exists: in a sweep of a moving slot.
   static bool checks_values(const Operation& operation);
   void judge_for_withdrawal(Operation& operation);
-  void on_torn_read(Operation& operation, uint8_t place);
-  void conclude(Operation& operation, uint8_t place, PlaceMask agreeing);
+  void on_torn_read(Operation& operation, uint8_t replica);
+  void conclude(Operation& operation, uint8_t replica, ReplicaMask agreeing);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
-  Requests& requests_;
+  AcceptorRequests& requests_;
   Servers& servers_;
-  Slots& slots_;
+  SlotOwnership& slots_;
   Proposer& proposer_;
   Reconciler& reconciler_;
   KeyChecker& checker_;

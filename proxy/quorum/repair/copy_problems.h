@@ -2,7 +2,7 @@
 // recently lost keys.
 //
 // The report holds one failure per backend and slot and kLostKeys names; long texts are cut. Pure.
-// CopyWatch writes the entries, and the control thread reads the report.
+// CopyErrorTracker writes the entries, and the control thread reads the report.
 #pragma once
 
 #include <cstddef>

@@ -4,16 +4,16 @@
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
-#include "proxy/quorum/repair/copier.h"
-#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/copy_error_tracker.h"
+#include "proxy/quorum/repair/large_value_copier.h"
 #include "proxy/quorum/repair/reconciler.h"
-#include "proxy/quorum/repair/scanner.h"
-#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/sweep_scanner.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/repair/tombstones.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/timers.h"
@@ -22,10 +22,11 @@
 namespace quorate::quorum {
 
 KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& operations,
-                       Timers& timers, const Servers& servers, const Slots& slots, Router& router,
-                       SweepSchedule& schedule, const SweepLedger& ledger, Scanner& scanner,
-                       Tombstones& tombstones, const Copier& copier, Proposer& proposer,
-                       Reconciler& reconciler, LockWaits& lock_waits, CopyWatch& copy_watch)
+                       Timers& timers, const Servers& servers, const SlotOwnership& slots,
+                       OwnerRouter& router, SweepSchedule& schedule, const SweepState& sweep_state,
+                       SweepScanner& scanner, Tombstones& tombstones,
+                       const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
+                       LockWaits& lock_waits, CopyErrorTracker& copy_errors)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -34,17 +35,17 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       slots_(slots),
       router_(router),
       schedule_(schedule),
-      ledger_(ledger),
+      sweep_state_(sweep_state),
       scanner_(scanner),
       tombstones_(tombstones),
       copier_(copier),
       proposer_(proposer),
       reconciler_(reconciler),
       lock_waits_(lock_waits),
-      copy_watch_(copy_watch) {}
+      copy_errors_(copy_errors) {}
 
 void KeyChecker::start(Operation& operation) {
-  if (!ledger_.in_pass(operation.key->slot)) return operations_.finish(operation);
+  if (!sweep_state_.in_pass(operation.key->slot)) return operations_.finish(operation);
   router_.run_here(operation);
 }
 
@@ -53,15 +54,15 @@ void KeyChecker::judge(Operation& operation) {
   unsigned awaited = 0;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const bool is_awaited =
-        operation.votes[i].is_outstanding && !servers_.is_avoided(operation.set.places[i]);
+        operation.votes[i].is_outstanding && !servers_.is_avoided(operation.set.replicas[i]);
     if (is_awaited) awaited |= 1u << i;
   }
-  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const ReplicaMask read = operation.voted(Vote::Kind::kRead);
   const bool is_enough = operation.set.is_read_quorum(read);
-  if (awaited != 0 && operation.as<Touching>().is_patient) {
+  if (awaited != 0 && operation.as<OwnerReading>().waits_for_slow) {
     if (operation.is_retry_armed) return;
     operation.is_retry_armed = true;  // arm the timer only once per step
-    return timers_.arm(Timer::kSweepPatience, operation, limits::kSweepPatience);
+    return timers_.arm(Timer::kSweepTimeout, operation, limits::kSweepTimeout);
   }
   if (!is_enough) return operations_.finish(operation);
   // Find the newest stored version. A blank replica with a higher floor may still override it.
@@ -77,36 +78,37 @@ void KeyChecker::judge(Operation& operation) {
     operation.check.in_sync = read;
     return operations_.finish(operation);
   }
-  const auto place = static_cast<uint8_t>(newest);
-  const PlaceMask in_sync = agreeing_with(operation, place, false);
-  const Vote& vote = operation.votes[place];
+  const auto replica = static_cast<uint8_t>(newest);
+  const ReplicaMask in_sync = agreeing_with(operation, replica, false);
+  const Vote& vote = operation.votes[replica];
   const bool is_kept =
-      operation.holder_at(place) != nullptr && !mutated(Mutation::kExpireLockedKey);
+      operation.holder_at(replica) != nullptr && !mutated(Mutation::kExpireLockedKey);
   const bool has_expired =
       vote.type != acceptor::Type::kNone && context_.has_expired(vote.expires_at_ms) && !is_kept;
   const bool all_agree = (read & ~in_sync) == 0 && operation.set.is_write_quorum(in_sync) &&
                          !operation.attempt.damage.is_suspected;
-  if (all_agree && !has_expired) return conclude(operation, place, in_sync);
+  if (all_agree && !has_expired) return conclude(operation, replica, in_sync);
   if (++operation.check.rounds > limits::kSweepRounds ||
       operation.check.failed_copies >= limits::kFailedCopies) {
     if (operation.set.is_write_quorum(in_sync) && !operation.attempt.damage.is_suspected) {
       operation.check.in_sync = in_sync;
     }
     if (operation.check.failed_copies == 0) {
-      copy_watch_.note_given_up(operation, static_cast<PlaceMask>(read & ~in_sync));
+      copy_errors_.note_given_up(operation, static_cast<ReplicaMask>(read & ~in_sync));
     }
     return operations_.finish(operation);
   }
   if (all_agree) return proposer_.propose_deleted(operation, Purpose::kExpire);
-  if (reconciler_.awaits_witness(operation)) return operations_.finish(operation);  // retried later
+  if (reconciler_.awaits_tiebreaker(operation))
+    return operations_.finish(operation);  // retried later
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
   if (may_be_large && copier_.is_copying()) return scanner_.postpone(operation);
-  ++counters_.keys_mended;
+  ++counters_.keys_repaired;
   reconciler_.reconcile(operation);
 }
 
-void KeyChecker::conclude(Operation& operation, uint8_t newest, PlaceMask in_sync) {
+void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync) {
   const Vote& vote = operation.votes[newest];
   operation.check.in_sync = in_sync;
   scanner_.note_checked(operation.key->name, vote.version);

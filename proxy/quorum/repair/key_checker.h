@@ -12,17 +12,17 @@
 
 namespace quorate::quorum {
 
-class Copier;
-class CopyWatch;
+class LargeValueCopier;
+class CopyErrorTracker;
 class LockWaits;
 class Operations;
 class Proposer;
 class Reconciler;
-class Router;
-class Scanner;
+class OwnerRouter;
+class SweepScanner;
 class Servers;
-class Slots;
-class SweepLedger;
+class SlotOwnership;
+class SweepState;
 class SweepSchedule;
 class Timers;
 class Tombstones;
@@ -30,34 +30,34 @@ class Tombstones;
 class KeyChecker {
  public:
   KeyChecker(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-             const Servers& servers, const Slots& slots, Router& router, SweepSchedule& schedule,
-             const SweepLedger& ledger, Scanner& scanner, Tombstones& tombstones,
-             const Copier& copier, Proposer& proposer, Reconciler& reconciler,
-             LockWaits& lock_waits, CopyWatch& copy_watch);
+             const Servers& servers, const SlotOwnership& slots, OwnerRouter& router,
+             SweepSchedule& schedule, const SweepState& sweep_state, SweepScanner& scanner,
+             Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
+             Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
   void judge(Operation& operation);
 
  private:
-  void conclude(Operation& operation, uint8_t newest, PlaceMask in_sync);
+  void conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
   const Servers& servers_;
-  const Slots& slots_;
-  Router& router_;
+  const SlotOwnership& slots_;
+  OwnerRouter& router_;
   SweepSchedule& schedule_;
-  const SweepLedger& ledger_;
-  Scanner& scanner_;
+  const SweepState& sweep_state_;
+  SweepScanner& scanner_;
   Tombstones& tombstones_;
-  const Copier& copier_;
+  const LargeValueCopier& copier_;
   Proposer& proposer_;
   Reconciler& reconciler_;
   LockWaits& lock_waits_;
-  CopyWatch& copy_watch_;
+  CopyErrorTracker& copy_errors_;
 };
 
 }  // namespace quorate::quorum

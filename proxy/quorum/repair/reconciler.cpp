@@ -11,30 +11,31 @@
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
 #include "proxy/quorum/reads/newest.h"
-#include "proxy/quorum/repair/copy_watch.h"
+#include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/servers.h"
-#include "proxy/quorum/suspects.h"
+#include "proxy/quorum/suspect_servers.h"
 #include "proxy/quorum/timers.h"
 
 namespace quorate::quorum {
 
 Reconciler::Reconciler(const Context& context, Counters& counters, Operations& operations,
-                       Timers& timers, const Servers& servers, CopyWatch& copy_watch,
-                       Suspects& suspects, Proposer& proposer)
+                       Timers& timers, const Servers& servers, CopyErrorTracker& copy_errors,
+                       SuspectServers& suspects, Proposer& proposer)
     : context_(context),
       counters_(counters),
       operations_(operations),
       timers_(timers),
       servers_(servers),
-      copy_watch_(copy_watch),
+      copy_errors_(copy_errors),
       suspects_(suspects),
       proposer_(proposer) {}
 
-bool Reconciler::awaits_witness(const Operation& operation) const {
+bool Reconciler::awaits_tiebreaker(const Operation& operation) const {
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
     if (!vote.is_outstanding && vote.kind != Vote::Kind::kUnsent) continue;
-    if (!servers_.is_gone(operation.set.places[i].serial)) return newest_of(operation).is_disputed;
+    if (!servers_.is_gone(operation.set.replicas[i].serial))
+      return newest_of(operation).is_disputed;
   }
   return false;
 }
@@ -44,13 +45,13 @@ void Reconciler::reconcile(Operation& operation) {
   const Newest newest = newest_of(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     if ((newest.refuted & 1u << i) == 0) continue;
-    suspects_.accuse({operation.set.places[i].serial, operation.key->slot,
-                      "the server has lost or changed a key that a majority holds"},
-                     context_.now());
+    suspects_.report_damage({operation.set.replicas[i].serial, operation.key->slot,
+                             "the server has lost or changed a key that a majority holds"},
+                            context_.now());
   }
-  ++counters_.settlements;
-  const Vote vote = operation.votes[newest.place];
-  const std::string mark = mark_to_keep(operation, newest.place);
+  ++counters_.reconciliations;
+  const Vote vote = operation.votes[newest.replica];
+  const std::string mark = mark_to_keep(operation, newest.replica);
   if (vote.type == acceptor::Type::kNone) {
     return proposer_.propose_deleted(operation, Purpose::kReconcile, mark);
   }
@@ -62,7 +63,7 @@ void Reconciler::reconcile(Operation& operation) {
   operation.state.type = vote.type;
   operation.state.expires_at_ms = vote.expires_at_ms;
   operation.state.recorded = mark;
-  proposer_.propose_renewal(operation, vote.version, static_cast<PlaceMask>(behind),
+  proposer_.propose_renewal(operation, vote.version, static_cast<ReplicaMask>(behind),
                             Purpose::kReconcile);
 }
 
@@ -78,7 +79,7 @@ std::string Reconciler::mark_to_keep(const Operation& operation, uint8_t newest)
 
 bool Reconciler::pass_over_torn(Operation& operation) {
   const ReplicaSet& set = operation.set;
-  const PlaceMask read = operation.voted(Vote::Kind::kRead);
+  const ReplicaMask read = operation.voted(Vote::Kind::kRead);
   const auto is_torn = [&](uint8_t i) {
     return (read & operation.attempt.damage.torn & 1u << i) != 0 && !operation.votes[i].is_blank &&
            operation.votes[i].type != acceptor::Type::kNone;
@@ -89,7 +90,7 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     if (vote.kind != Vote::Kind::kRead || is_torn(i)) continue;
     newest_whole = std::max(newest_whole, vote.effective_version());
   }
-  PlaceMask ahead = 0;  // torn replicas that are newer than every whole copy
+  ReplicaMask ahead = 0;  // torn replicas that are newer than every whole copy
   for (uint8_t i = 0; i < set.count; ++i) {
     if (is_torn(i) && operation.votes[i].version > newest_whole) ahead |= bit_of(i);
   }
@@ -97,7 +98,7 @@ bool Reconciler::pass_over_torn(Operation& operation) {
       read != set.all() ||
       std::ranges::any_of(context_.table().slot(operation.key->slot).members.all(),
                           &cluster::Members::Place::may_return);
-  const auto others = static_cast<PlaceMask>(read & ~ahead);
+  const auto others = static_cast<ReplicaMask>(read & ~ahead);
   if (!set.is_read_quorum(others) && may_be_elsewhere) {
     wait_for_whole_copy(operation, ahead);
     return false;
@@ -113,14 +114,14 @@ bool Reconciler::pass_over_torn(Operation& operation) {
     vote.is_blank = true;
     vote.has_mark = false;
     vote.type = acceptor::Type::kNone;
-    vote.version = vote.gc_floor = {};
+    vote.version = vote.gc_watermark = {};
   }
   return true;
 }
 
-void Reconciler::wait_for_whole_copy(Operation& operation, PlaceMask torn) {
+void Reconciler::wait_for_whole_copy(Operation& operation, ReplicaMask torn) {
   if (operation.is_sweep()) {
-    copy_watch_.note_missing_value(operation, torn);
+    copy_errors_.note_missing_value(operation, torn);
     return operations_.finish(operation);
   }
   if (operation.outstanding() != 0) return;

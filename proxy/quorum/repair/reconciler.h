@@ -23,20 +23,21 @@
 
 namespace quorate::quorum {
 
-class CopyWatch;
+class CopyErrorTracker;
 class Operations;
 class Proposer;
 class Servers;
-class Suspects;
+class SuspectServers;
 class Timers;
 
 class Reconciler {
  public:
   Reconciler(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-             const Servers& servers, CopyWatch& copy_watch, Suspects& suspects, Proposer& proposer);
+             const Servers& servers, CopyErrorTracker& copy_errors, SuspectServers& suspects,
+             Proposer& proposer);
 
   /// Returns true if replicas dispute a value, and a replica that can decide may still answer.
-  bool awaits_witness(const Operation& operation) const;
+  bool awaits_tiebreaker(const Operation& operation) const;
   /// REQUIRES: the operation has read a quorum under its term.
   void reconcile(Operation& operation);
 
@@ -45,15 +46,15 @@ class Reconciler {
   std::string mark_to_keep(const Operation& operation, uint8_t newest) const;
   /// Returns true if reconciling can go on. The torn replicas then count as blank.
   bool pass_over_torn(Operation& operation);
-  void wait_for_whole_copy(Operation& operation, PlaceMask torn);
+  void wait_for_whole_copy(Operation& operation, ReplicaMask torn);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
   const Servers& servers_;
-  CopyWatch& copy_watch_;
-  Suspects& suspects_;
+  CopyErrorTracker& copy_errors_;
+  SuspectServers& suspects_;
   Proposer& proposer_;
 };
 

@@ -4,32 +4,32 @@
 
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operations.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposal_sender.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/owner_reader.h"
-#include "proxy/quorum/repair/copier.h"
-#include "proxy/quorum/repair/scanner.h"
-#include "proxy/quorum/repair/sweep_ledger.h"
+#include "proxy/quorum/repair/large_value_copier.h"
+#include "proxy/quorum/repair/sweep_scanner.h"
+#include "proxy/quorum/repair/sweep_state.h"
 
 namespace quorate::quorum {
 
-Repairer::Repairer(Operations& operations, const Slots& slots, SweepLedger& ledger,
-                   Scanner& scanner, const Copier& copier, ProposalSender& sender,
+Repairer::Repairer(Operations& operations, const SlotOwnership& slots, SweepState& sweep_state,
+                   SweepScanner& scanner, const LargeValueCopier& copier, ProposalSender& sender,
                    Proposer& proposer, OwnerReader& owner_reader)
     : operations_(operations),
       slots_(slots),
-      ledger_(ledger),
+      sweep_state_(sweep_state),
       scanner_(scanner),
       copier_(copier),
       sender_(sender),
       proposer_(proposer),
       owner_reader_(owner_reader) {}
 
-void Repairer::start(Operation& operation, PlaceMask lagging) {
+void Repairer::start(Operation& operation, ReplicaMask lagging) {
   Proposal& proposal = operation.proposal;
   if (lagging == 0 || slots_.is_term_over(operation)) return end(operation);
-  const PlaceMask accepted = operation.voted(Vote::Kind::kAccepted);
+  const ReplicaMask accepted = operation.voted(Vote::Kind::kAccepted);
   operation.enter<Repairing>();
   if (!operation.is_sweep()) proposal.copied_to = 0;  // only a sweep continues a copy
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -50,16 +50,17 @@ void Repairer::judge(Operation& operation) {
   if (operation.voted(Vote::Kind::kOutran) != 0) {
     return proposer_.propose_state(operation, Purpose::kReconcile);
   }
-  const PlaceMask lagging = operation.voted(Vote::Kind::kLagging);
+  const ReplicaMask lagging = operation.voted(Vote::Kind::kLagging);
   // A large copy is left to a sweep, because clients would have to wait for the key.
   const bool is_left_to_sweep = proposal.is_state_known && !operation.is_sweep() &&
                                 operation.state.form == acceptor::Form::kParts;
   if (lagging == 0 || is_left_to_sweep || proposal.attempts == UINT8_MAX) {
-    ledger_.note_missed(operation.key->slot,
-                        static_cast<PlaceMask>(lagging | operation.voted(Vote::Kind::kRefused) |
-                                               operation.voted(Vote::Kind::kErrored) |
-                                               operation.voted(Vote::Kind::kUnsent) |
-                                               operation.voted(Vote::Kind::kMissing)));
+    sweep_state_.note_missed(
+        operation.key->slot,
+        static_cast<ReplicaMask>(lagging | operation.voted(Vote::Kind::kRefused) |
+                                 operation.voted(Vote::Kind::kErrored) |
+                                 operation.voted(Vote::Kind::kUnsent) |
+                                 operation.voted(Vote::Kind::kMissing)));
     return end(operation);
   }
   const bool is_large = operation.state.form == acceptor::Form::kParts;
@@ -71,15 +72,15 @@ void Repairer::judge(Operation& operation) {
 }
 
 void Repairer::on_fetch_failed(Operation& operation) {
-  const PlaceMask sources = operation.untried_sources();
+  const ReplicaMask sources = operation.untried_sources();
   if (sources != 0) return sender_.fetch(operation, sources);
-  ledger_.note_missed(operation.key->slot, operation.voted(Vote::Kind::kLagging));
+  sweep_state_.note_missed(operation.key->slot, operation.voted(Vote::Kind::kLagging));
   operations_.finish(operation);
 }
 
 void Repairer::end(Operation& operation) {
   if (!operation.is_sweep() || slots_.is_term_over(operation)) return operations_.finish(operation);
-  owner_reader_.touch(operation);
+  owner_reader_.start(operation);
 }
 
 }  // namespace quorate::quorum

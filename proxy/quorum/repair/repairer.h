@@ -7,24 +7,24 @@
 
 namespace quorate::quorum {
 
-class Copier;
+class LargeValueCopier;
 class Operations;
 class OwnerReader;
 class ProposalSender;
 class Proposer;
-class Scanner;
-class Slots;
-class SweepLedger;
+class SweepScanner;
+class SlotOwnership;
+class SweepState;
 
 class Repairer {
  public:
-  Repairer(Operations& operations, const Slots& slots, SweepLedger& ledger, Scanner& scanner,
-           const Copier& copier, ProposalSender& sender, Proposer& proposer,
-           OwnerReader& owner_reader);
+  Repairer(Operations& operations, const SlotOwnership& slots, SweepState& sweep_state,
+           SweepScanner& scanner, const LargeValueCopier& copier, ProposalSender& sender,
+           Proposer& proposer, OwnerReader& owner_reader);
 
   /// Repairs the lagging replicas, if there are any. Then finishes the operation, or lets a sweep
   /// read the key again. REQUIRES: the proposal is chosen.
-  void start(Operation& operation, PlaceMask lagging);
+  void start(Operation& operation, ReplicaMask lagging);
   /// Decides the next step after a vote has changed.
   void judge(Operation& operation);
   void on_fetch_failed(Operation& operation);
@@ -33,10 +33,10 @@ class Repairer {
   void end(Operation& operation);
 
   Operations& operations_;
-  const Slots& slots_;
-  SweepLedger& ledger_;
-  Scanner& scanner_;
-  const Copier& copier_;
+  const SlotOwnership& slots_;
+  SweepState& sweep_state_;
+  SweepScanner& scanner_;
+  const LargeValueCopier& copier_;
   ProposalSender& sender_;
   Proposer& proposer_;
   OwnerReader& owner_reader_;

@@ -9,8 +9,8 @@ namespace quorate::quorum {
 SweepSchedule::SweepSchedule(const Context& context) : context_(context) {}
 
 void SweepSchedule::want_pass(base::Instant at) {
-  next_whole_ = std::min(next_whole_, std::max(at, rests_until_));
-  hurry(next_whole_);
+  next_full_ = std::min(next_full_, std::max(at, rests_until_));
+  hurry(next_full_);
 }
 
 void SweepSchedule::hurry(base::Instant at) {
@@ -28,10 +28,10 @@ void SweepSchedule::expect_expiry(int64_t expires_at_ms) {
 }
 
 bool SweepSchedule::take_due_pass() {
-  const bool is_whole = next_whole_ <= context_.now();
-  if (is_whole) next_whole_ = base::kNever;
-  next_pass_ = next_whole_;
-  return is_whole;
+  const bool is_full = next_full_ <= context_.now();
+  if (is_full) next_full_ = base::kNever;
+  next_pass_ = next_full_;
+  return is_full;
 }
 
 void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {

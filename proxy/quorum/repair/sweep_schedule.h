@@ -51,7 +51,7 @@ class SweepSchedule {
   base::Instant wakes_at_ = base::kNever;
   base::Instant began_{};
   base::Instant next_pass_ = base::kNever;  // urgent or whole
-  base::Instant next_whole_ = base::kNever;
+  base::Instant next_full_ = base::kNever;
   base::Instant rests_until_{};
   base::Duration pause_{};                      // after a pass that left urgent slots
   base::Instant lacking_since_ = base::kNever;  // every pass since then left a replica incomplete

@@ -13,33 +13,34 @@
 #include <string>
 
 #include "consensus/base/version.h"
+#include "proxy/quorum/acceptor_requests.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/output.h"
-#include "proxy/quorum/requests.h"
 
 namespace quorate::quorum {
 
 class Operations;
-class Slots;
-class SweepLedger;
+class SlotOwnership;
+class SweepState;
 class SweepSchedule;
 
 class Tombstones {
  public:
-  Tombstones(const Context& context, Counters& counters, Operations& operations, Requests& requests,
-             Slots& slots, SweepSchedule& schedule, SweepLedger& ledger);
+  Tombstones(const Context& context, Counters& counters, Operations& operations,
+             AcceptorRequests& requests, SlotOwnership& slots, SweepSchedule& schedule,
+             SweepState& sweep_state);
 
   void begin_pass();
   /// Records a tombstone on which the replicas agree.
   void add(const Key& key, const base::Version& version);
 
   /// Returns true once all floors are sent and answered. Otherwise sends the next floors.
-  bool raise_floors();
-  void on_floor_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
+  bool raise_watermarks();
+  void on_watermark_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   /// Returns true once all tombstones are dealt with. Otherwise drops the next tombstones.
-  bool forget();
-  void on_forget_answer(const acceptor::Answer* answer);
+  bool drop_tombstones();
+  void on_drop_answer(const acceptor::Answer* answer);
 
  private:
   struct Tombstone {
@@ -50,10 +51,10 @@ class Tombstones {
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
-  Requests& requests_;
-  Slots& slots_;
+  AcceptorRequests& requests_;
+  SlotOwnership& slots_;
   SweepSchedule& schedule_;
-  SweepLedger& ledger_;
+  SweepState& sweep_state_;
 
   std::deque<Tombstone> found_;
   size_t found_bytes_ = 0;

@@ -6,11 +6,11 @@
 #include "backends/wire/resp_cursor.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/repair/copy_problems.h"
-#include "proxy/quorum/transactions/record.h"
+#include "proxy/quorum/transactions/commit_record.h"
 
 namespace quorate::quorum {
 
-using redis::ReplicatedCommand;
+using redis::QuorumCommand;
 
 namespace {
 
@@ -23,7 +23,7 @@ bool is_written(const StepResult& result) {
 
 void Committer::commit(Prepared prepared) {
   const uint64_t number = steps_.next_batch();
-  Open& open = open_[number] = {.lane = Lane::of(prepared.id), .outstanding = 1};
+  Open& open = open_[number] = {.record_key = RecordKey::of(prepared.id), .outstanding = 1};
   std::vector<bool> is_only_locked = prepared.is_locked;
   for (redis::TransactionPlan::Task& change : prepared.decision.changes) {
     change.step.set_transaction(prepared.id, static_cast<uint64_t>(context_.wall_us()));
@@ -33,22 +33,22 @@ void Committer::commit(Prepared prepared) {
   if (prepared.decision.reply.empty()) open.results.resize(open.confirms.size());
   for (size_t key = 0; key < is_only_locked.size(); ++key) {
     if (!is_only_locked[key]) continue;
-    open.confirms.push_back(ReplicatedCommand::make_step({Step::Kind::kUnlock, prepared.id},
-                                                         {prepared.plan->keys()[key].name}));
+    open.confirms.push_back(QuorumCommand::make_step({Step::Kind::kUnlock, prepared.id},
+                                                     {prepared.plan->keys()[key].name}));
   }
   if (mutated(Mutation::kPublishBeforeCommit) && !prepared.plan->messages().empty()) {
     output_.published.push_back(prepared.plan->messages());
   }
-  steps_.start(ReplicatedCommand::make_step({Step::Kind::kCommit, prepared.id},
-                                            {open.lane.key(), encode_record(open.confirms)}),
+  steps_.start(QuorumCommand::make_step({Step::Kind::kCommit, prepared.id},
+                                        {open.record_key.key(), encode_record(open.confirms)}),
                {number});
   open.prepared = std::move(prepared);
 }
 
 void Committer::on_result(const StepResult& result) {
-  const auto [number, item] = Ticket::of(*result.step);
+  const auto [number, item] = StepTag::of(*result.step);
   switch (result.step->command.step().kind) {
-    case Step::Kind::kSettle: return on_settle(result);
+    case Step::Kind::kRecover: return on_recover(result);
     case Step::Kind::kCommit: return on_commit(number, result);
     case Step::Kind::kRelease: return on_release(number, result);
     default:
@@ -57,9 +57,9 @@ void Committer::on_result(const StepResult& result) {
 }
 
 void Committer::release_records() {
-  while (const auto lane = lanes_.take_for_release()) {
+  while (const auto record_key = record_keys_.take_for_release()) {
     const uint64_t number = steps_.next_batch();
-    open_[number] = {.lane = *lane};
+    open_[number] = {.record_key = *record_key};
     advance(number);
   }
 }
@@ -92,14 +92,15 @@ void Committer::on_commit(uint64_t number, const StepResult& result) {
     return;
   }
   if (result.end == End::kUnknown) {
-    lanes_.doubt(open.lane);  // whoever meets a lock makes the home settle the lane
+    record_keys_.mark_unknown(
+        open.record_key);  // whoever meets a lock makes the home settle the lane
     listener_.on_ended(prepared.command,
                        mutated(Mutation::kUnknownCommitIsFailed) ? End::kFailed : End::kUnknown,
                        kUnknownTransaction);
   } else {
     prepared.unlock_all(steps_);
-    lanes_.free(open.lane);
-    if (is_passing(result)) {
+    record_keys_.free(open.record_key);
+    if (is_transient(result)) {
       listener_.on_given_up(prepared.command);
     } else {
       listener_.on_ended(prepared.command, End::kFailed, result.reply);
@@ -132,23 +133,23 @@ void Committer::on_release(uint64_t number, const StepResult& result) {
   Open& open = open_.at(number);
   open.outstanding = 0;
   if (!is_written(result)) return;
-  lanes_.free(open.lane);
+  record_keys_.free(open.record_key);
   open_.erase(number);
 }
 
-void Committer::on_settle(const StepResult& result) {
-  const Lane lane = Lane::of(result.step->command.step().transaction);
+void Committer::on_recover(const StepResult& result) {
+  const RecordKey record_key = RecordKey::of(result.step->command.step().transaction);
   wire::RespCursor cursor(result.reply);
   wire::RespElement value;
-  if (!is_written(result) || !cursor.read(value)) return lanes_.doubt(lane);
-  if (value.is_nil()) return lanes_.free(lane);
+  if (!is_written(result) || !cursor.read(value)) return record_keys_.mark_unknown(record_key);
+  if (value.is_nil()) return record_keys_.free(record_key);
   auto confirms = decode_record(value.text);
   // A damaged record is not dropped, because its transaction may be half applied.
-  if (!confirms) return lanes_.doubt(lane);
+  if (!confirms) return record_keys_.mark_unknown(record_key);
   ++counters_.recovered_transactions;
-  lanes_.hold(lane, confirms->front().step().transaction);
+  record_keys_.hold(record_key, confirms->front().step().transaction);
   const uint64_t number = steps_.next_batch();
-  open_[number] = {.lane = lane, .confirms = *std::move(confirms)};
+  open_[number] = {.record_key = record_key, .confirms = *std::move(confirms)};
   begin_confirms(number);
 }
 
@@ -165,15 +166,15 @@ void Committer::advance(uint64_t number) {
   // A client that waits for the results gets further tries even from a former home.
   const Operation* command = operations_.find(open.prepared.command);
   const bool is_awaited = command != nullptr && command->is<Transacting>();
-  if (!lanes_.is_current(open.lane) && !is_awaited) {
+  if (!record_keys_.is_current(open.record_key) && !is_awaited) {
     open_.erase(number);
   } else if (open.confirms.empty()) {
     open.outstanding = 1;
-    steps_.start(
-        ReplicatedCommand::make_step({Step::Kind::kRelease, open.lane.id()}, {open.lane.key()}),
-        {number});
+    steps_.start(QuorumCommand::make_step({Step::Kind::kRelease, open.record_key.id()},
+                                          {open.record_key.key()}),
+                 {number});
   } else if (open.due.empty()) {
-    lanes_.free_with_record(open.lane);
+    record_keys_.free_with_record(open.record_key);
     open_.erase(number);
   } else {
     open.outstanding = open.due.size();

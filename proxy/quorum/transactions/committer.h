@@ -15,12 +15,12 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/transactions/attempt_listener.h"
-#include "proxy/quorum/transactions/lanes.h"
 #include "proxy/quorum/transactions/prepared.h"
+#include "proxy/quorum/transactions/record_key_table.h"
 #include "proxy/quorum/transactions/steps.h"
 
 namespace quorate::quorum {
@@ -28,13 +28,13 @@ namespace quorate::quorum {
 class Committer {
  public:
   Committer(const Context& context, Output& output, Counters& counters, Operations& operations,
-            Steps& steps, Lanes& lanes, AttemptListener& listener)
+            Steps& steps, RecordKeyTable& record_keys, AttemptListener& listener)
       : context_(context),
         output_(output),
         counters_(counters),
         operations_(operations),
         steps_(steps),
-        lanes_(lanes),
+        record_keys_(record_keys),
         listener_(listener) {}
 
   void commit(Prepared prepared);
@@ -43,18 +43,18 @@ class Committer {
   void release_records();
   /// Repeats the steps that have failed.
   void on_tick();
-  bool is_idle() const { return open_.empty() && !lanes_.has_spent_records(); }
+  bool is_idle() const { return open_.empty() && !record_keys_.has_spent_records(); }
   /// Returns Alarms::locked_key.
   std::string locked_key() const;
 
  private:
   /// A transaction, or a release if it has no confirms.
   struct Open {
-    Lane lane;
-    std::vector<redis::ReplicatedCommand> confirms{};  ///< the plan's changes, then the unlocks
-    Prepared prepared{};                               ///< empty for another home's transaction
-    std::vector<std::string> results{};                ///< of the changes, if the reply needs them
-    std::vector<uint32_t> due{};                       ///< the confirms that are not running
+    RecordKey record_key;
+    std::vector<redis::QuorumCommand> confirms{};  ///< the plan's changes, then the unlocks
+    Prepared prepared{};                           ///< empty for another home's transaction
+    std::vector<std::string> results{};            ///< of the changes, if the reply needs them
+    std::vector<uint32_t> due{};                   ///< the confirms that are not running
     size_t outstanding = 0;
     base::Instant failing_since = base::kNever;
     std::string failure{};  ///< of the last confirm that has failed
@@ -63,7 +63,7 @@ class Committer {
   void on_commit(uint64_t number, const StepResult& result);
   void on_confirm(uint64_t number, uint32_t item, const StepResult& result);
   void on_release(uint64_t number, const StepResult& result);
-  void on_settle(const StepResult& result);
+  void on_recover(const StepResult& result);
   void begin_confirms(uint64_t number);
   /// Starts the steps that are due, or else frees the lane. REQUIRES: no step is running.
   void advance(uint64_t number);
@@ -75,7 +75,7 @@ class Committer {
   Counters& counters_;
   Operations& operations_;
   Steps& steps_;
-  Lanes& lanes_;
+  RecordKeyTable& record_keys_;
   AttemptListener& listener_;
 
   std::map<uint64_t, Open> open_;

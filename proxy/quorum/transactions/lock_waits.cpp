@@ -4,10 +4,10 @@
 
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
-#include "proxy/quorum/ownership/router.h"
-#include "proxy/quorum/ownership/slots.h"
+#include "proxy/quorum/ownership/owner_router.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/reads/agreement.h"
-#include "proxy/quorum/transactions/lanes.h"
+#include "proxy/quorum/transactions/record_key_table.h"
 
 namespace quorate::quorum {
 
@@ -34,7 +34,7 @@ void LockWaits::on_retry(Operation& operation) {
 }
 
 void LockWaits::on_asked(const StepResult& result) {
-  const redis::ReplicatedCommand& ask = result.step->command;
+  const redis::QuorumCommand& ask = result.step->command;
   const bool is_about_lock = ask.step().transaction.term != base::Term{};
   if (is_about_lock && result.end == End::kSucceeded && result.reply == ":1\r\n") {
     steps_.unlock(ask.part(1), ask.step().transaction);
@@ -44,12 +44,12 @@ void LockWaits::on_asked(const StepResult& result) {
 void LockWaits::ask_about(std::string_view key, const TransactionId& holder) {
   if (mutated(Mutation::kBreakLockWithoutAsking)) return steps_.unlock(key, holder);
   if (operations_.count(Origin::kStep) >= limits::kStepsWithAsks) return;  // it is asked again
-  steps_.start(redis::ReplicatedCommand::make_step({Step::Kind::kAsk, holder},
-                                                   {Lane::of(holder).key(), key}));
+  steps_.start(redis::QuorumCommand::make_step({Step::Kind::kAsk, holder},
+                                               {RecordKey::of(holder).key(), key}));
 }
 
 void LockWaits::ask_about_record(std::string_view key) {
-  if (const auto lane = Lane::of_key(key)) ask_about(key, lane->id());
+  if (const auto record_key = RecordKey::of_key(key)) ask_about(key, record_key->id());
 }
 
 }  // namespace quorate::quorum

@@ -13,13 +13,13 @@
 
 namespace quorate::quorum {
 
-class Router;
-class Slots;
+class OwnerRouter;
+class SlotOwnership;
 
 class LockWaits {
  public:
   LockWaits(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-            const Slots& slots, Router& router, Steps& steps)
+            const SlotOwnership& slots, OwnerRouter& router, Steps& steps)
       : context_(context),
         counters_(counters),
         operations_(operations),
@@ -43,8 +43,8 @@ class LockWaits {
   Counters& counters_;
   Operations& operations_;
   Timers& timers_;
-  const Slots& slots_;
-  Router& router_;
+  const SlotOwnership& slots_;
+  OwnerRouter& router_;
   Steps& steps_;
 };
 

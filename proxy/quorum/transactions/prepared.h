@@ -7,7 +7,7 @@
 
 #include "backends/redis/quorum/transaction_plan.h"
 #include "proxy/quorum/operation.h"
-#include "proxy/quorum/transactions/reply_room.h"
+#include "proxy/quorum/transactions/reply_budget.h"
 #include "proxy/quorum/transactions/steps.h"
 
 namespace quorate::quorum {
@@ -19,7 +19,7 @@ struct Prepared {
   std::vector<bool> is_locked{};  ///< by key; also set if the lock's outcome is unknown
   redis::TransactionPlan::Findings findings{};
   redis::TransactionPlan::Decision decision{};
-  ReplyRoom::Share replies{};
+  ReplyBudget::Share replies{};
 
   /// REQUIRES: the attempt can no longer commit.
   void unlock_all(Steps& steps) const {
@@ -30,7 +30,7 @@ struct Prepared {
 };
 
 /// Returns true if the step has not succeeded, but the next one may.
-inline bool is_passing(const StepResult& result) {
+inline bool is_transient(const StepResult& result) {
   return result.end == End::kUnknown || result.reply.starts_with("-TRYAGAIN");
 }
 

@@ -8,21 +8,21 @@
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/servers.h"
-#include "proxy/quorum/transactions/lanes.h"
+#include "proxy/quorum/transactions/record_key_table.h"
 
 namespace quorate::quorum {
 
 namespace {
 
-using redis::ReplicatedCommand;
+using redis::QuorumCommand;
 using redis::TransactionPlan;
 
 /// The reply of EXEC if a watched key has changed, and of the lock that finds this.
 constexpr std::string_view kWatchFailed = "_\r\n";
 
-ReplicatedCommand look_at_meta(std::string_view key) {
-  return ReplicatedCommand::make_step(Step::Kind::kLook,
-                                      std::array<std::string_view, 2>{"EXISTS", key});
+QuorumCommand meta_read(std::string_view key) {
+  return QuorumCommand::make_step(Step::Kind::kRead,
+                                  std::array<std::string_view, 2>{"EXISTS", key});
 }
 
 /// Only the owner knows whether an absent key has stayed absent (absent_keys.h), so a lock asks it.
@@ -40,22 +40,20 @@ uint64_t Preparer::begin(OperationRef command, std::shared_ptr<const Transaction
   attempt.prepared = {.command = command,
                       .plan = std::move(plan),
                       .id = id,
-                      .replies = ReplyRoom::Share(reply_room_)};
+                      .replies = ReplyBudget::Share(reply_budget_)};
   attempt.prepared.findings.states.resize(keys.size());
   attempt.prepared.findings.oldest_release = servers_.oldest_of_mixed_releases();
   attempt.prepared.is_locked.resize(keys.size());
   attempt.is_seen_again.resize(keys.size());
   attempt.outstanding = keys.size();
-  attempt.patience =
-      limits::kLockPatience * (1 << std::min(failures, limits::kLargestPatienceShift));
+  attempt.timeout = limits::kLockTimeout * (1 << std::min(failures, limits::kLargestTimeoutShift));
   attempt.progress_at = context_.now();
   for (uint32_t i = 0; i < keys.size(); ++i) {
     const TransactionPlan::Key& key = keys[i];
-    steps_.start(
-        needs_lock(key) || failures > 0
-            ? ReplicatedCommand::make_step({Step::Kind::kLock, id}, {key.name}, key.watched)
-            : look_at_meta(key.name),
-        {number, i});
+    steps_.start(needs_lock(key) || failures > 0
+                     ? QuorumCommand::make_step({Step::Kind::kLock, id}, {key.name}, key.watched)
+                     : meta_read(key.name),
+                 {number, i});
   }
   return number;
 }
@@ -65,15 +63,15 @@ bool Preparer::cancel(uint64_t number) {
   if (found == attempts_.end()) return false;
   const Prepared& prepared = found->second.prepared;
   prepared.unlock_all(steps_);
-  if (!prepared.id.is_zero()) lanes_.free(Lane::of(prepared.id));
+  if (!prepared.id.is_zero()) record_keys_.free(RecordKey::of(prepared.id));
   if (found->second.outstanding != 0) steps_left_[number] = found->second.outstanding;
   attempts_.erase(found);
   return true;
 }
 
 void Preparer::on_result(const StepResult& result) {
-  const ReplicatedCommand& step = result.step->command;
-  const auto [number, item] = Ticket::of(*result.step);
+  const QuorumCommand& step = result.step->command;
+  const auto [number, item] = StepTag::of(*result.step);
   const bool may_have_locked = step.step().kind == Step::Kind::kLock &&
                                result.end != End::kFailed && result.reply != kWatchFailed;
   const auto found = attempts_.find(number);
@@ -88,7 +86,7 @@ void Preparer::on_result(const StepResult& result) {
   const bool is_granted =
       may_have_locked && result.end == End::kUnknown && mutated(Mutation::kLockTakenForGranted);
   if (result.end != End::kSucceeded && !is_granted) {
-    return is_passing(result) ? give_up(number) : end(number, End::kFailed, result.reply);
+    return is_transient(result) ? give_up(number) : end(number, End::kFailed, result.reply);
   }
   const bool goes_on =
       is_granted || (attempt.keys_of_round.empty() ? take_first_state(number, item, result.reply)
@@ -101,7 +99,7 @@ void Preparer::on_result(const StepResult& result) {
 void Preparer::on_tick() {
   std::vector<uint64_t> late;
   for (const auto& [number, attempt] : attempts_) {
-    if (attempt.progress_at + attempt.patience <= context_.now()) late.push_back(number);
+    if (attempt.progress_at + attempt.timeout <= context_.now()) late.push_back(number);
   }
   for (const uint64_t number : late) give_up(number);
 }
@@ -132,20 +130,20 @@ bool Preparer::take_later_state(uint64_t number, uint32_t item, std::string_view
   const auto state = redis::take_state(reply);
   const bool is_same = state && !reply.empty() &&
                        (!state->has_changed_since({first.version, !first.present()}) ||
-                        mutated(Mutation::kSecondLookNotCompared));
+                        mutated(Mutation::kSecondReadNotCompared));
   if (!is_same) {
     give_up(number);
     return false;
   }
   if (attempt.first_reply + item >= findings.replies.size()) return true;  // only the meta was read
-  ReplyRoom::Share& share = attempt.prepared.replies;
+  ReplyBudget::Share& share = attempt.prepared.replies;
   share.add(reply.size());
   if (share.is_too_large()) {
     end(number, End::kFailed,
         "-OOM the replies of the transaction are too large; nothing was applied\r\n");
     return false;
   }
-  if (share.is_crowded()) {
+  if (share.is_congested()) {
     give_up(number);
     return false;
   }
@@ -162,16 +160,16 @@ void Preparer::next_round(uint64_t number) {
   attempt.first_reply = prepared.findings.replies.size();
   prepared.findings.replies.resize(attempt.first_reply + decision.reads.size());
   const bool may_commit = !decision.reads.empty() || !decision.changes.empty();
-  for (TransactionPlan::Task& read : decision.reads) look(number, std::move(read));
+  for (TransactionPlan::Task& read : decision.reads) start_read(number, std::move(read));
   const std::vector<TransactionPlan::Key>& keys = prepared.plan->keys();
-  for (uint32_t i = 0; i < keys.size() && !mutated(Mutation::kNoSecondLook); ++i) {
+  for (uint32_t i = 0; i < keys.size() && !mutated(Mutation::kNoSecondRead); ++i) {
     if (attempt.is_seen_again[i] || (prepared.is_locked[i] && may_commit)) continue;
-    look(number, {i, look_at_meta(keys[i].name)});
+    start_read(number, {i, meta_read(keys[i].name)});
   }
   if (attempt.outstanding == 0) conclude(number);
 }
 
-void Preparer::look(uint64_t number, TransactionPlan::Task task) {
+void Preparer::start_read(uint64_t number, TransactionPlan::Task task) {
   Attempt& attempt = attempts_.at(number);
   task.step.set_transaction(attempt.prepared.id);
   steps_.start(task.step, {number, static_cast<uint32_t>(attempt.keys_of_round.size())});

@@ -25,19 +25,20 @@
 
 namespace quorate::quorum {
 
-class Lanes;
+class RecordKeyTable;
 class Servers;
 
 class Preparer {
  public:
   Preparer(const Context& context, Output& output, const Servers& servers, Steps& steps,
-           ReplyRoom& reply_room, Lanes& lanes, Committer& committer, AttemptListener& listener)
+           ReplyBudget& reply_budget, RecordKeyTable& record_keys, Committer& committer,
+           AttemptListener& listener)
       : context_(context),
         output_(output),
         servers_(servers),
         steps_(steps),
-        reply_room_(reply_room),
-        lanes_(lanes),
+        reply_budget_(reply_budget),
+        record_keys_(record_keys),
         committer_(committer),
         listener_(listener) {}
 
@@ -56,11 +57,11 @@ class Preparer {
  private:
   struct Attempt {
     Prepared prepared;
-    std::vector<uint32_t> keys_of_round{};  ///< by Ticket::item; empty in the first round
+    std::vector<uint32_t> keys_of_round{};  ///< by StepTag::item; empty in the first round
     std::vector<bool> is_seen_again{};      ///< by key
     size_t first_reply = 0;                 ///< of the round's reads, in Findings::replies
     size_t outstanding = 0;
-    base::Duration patience{};
+    base::Duration timeout{};
     base::Instant progress_at{};
   };
 
@@ -68,7 +69,7 @@ class Preparer {
   bool take_first_state(uint64_t number, uint32_t key, std::string_view reply);
   bool take_later_state(uint64_t number, uint32_t item, std::string_view reply);
   void next_round(uint64_t number);
-  void look(uint64_t number, redis::TransactionPlan::Task task);
+  void start_read(uint64_t number, redis::TransactionPlan::Task task);
   void conclude(uint64_t number);
   void give_up(uint64_t number);
   void end(uint64_t number, End end, std::string_view reply);
@@ -77,8 +78,8 @@ class Preparer {
   Output& output_;
   const Servers& servers_;
   Steps& steps_;
-  ReplyRoom& reply_room_;
-  Lanes& lanes_;
+  ReplyBudget& reply_budget_;
+  RecordKeyTable& record_keys_;
   Committer& committer_;
   AttemptListener& listener_;
 

@@ -38,7 +38,7 @@ void plan_state(Type type, int64_t expires_at_ms, std::string_view value, Plan& 
   out.reply = kDone;
 }
 
-void plan_lock(const redis::ReplicatedCommand& command, const BaseState& base, Plan& out) {
+void plan_lock(const redis::QuorumCommand& command, const BaseState& base, Plan& out) {
   const auto watched = command.watched();
   if (watched && base.has_changed_since(*watched)) {
     out.reply = kNil;
@@ -48,7 +48,7 @@ void plan_lock(const redis::ReplicatedCommand& command, const BaseState& base, P
   redis::append_state({base.value_version(), base.type, base.expires_at_ms, {}}, out.reply);
 }
 
-void plan_end_of_lock(const redis::ReplicatedCommand& command, const BaseState& base, Plan& out) {
+void plan_end_of_lock(const redis::QuorumCommand& command, const BaseState& base, Plan& out) {
   const redis::Step& step = command.step();
   const redis::TransactionId* holder = base.holder();
   if (holder == nullptr || (*holder != step.transaction && !mutated(Mutation::kEndAnyLock))) {
@@ -66,10 +66,10 @@ void plan_end_of_lock(const redis::ReplicatedCommand& command, const BaseState& 
 
 /// The lane always gets a new version, with or without a record. A minority may hold a newer commit
 /// of an earlier home, which a later home would adopt unless a higher version is chosen.
-void plan_settle(const redis::ReplicatedCommand& command, const BaseState& base,
-                 std::string_view read_reply, Plan& out) {
+void plan_recover(const redis::QuorumCommand& command, const BaseState& base,
+                  std::string_view read_reply, Plan& out) {
   if (!base.present()) {
-    if (!mutated(Mutation::kSettleWithoutWriting)) plan_state(Type::kNone, 0, {}, out);
+    if (!mutated(Mutation::kRecoverWithoutWriting)) plan_state(Type::kNone, 0, {}, out);
     out.reply = kNil;
   } else if (read_reply.empty()) {
     out.kind = Plan::Kind::kRead;
@@ -77,21 +77,21 @@ void plan_settle(const redis::ReplicatedCommand& command, const BaseState& base,
     wire::append_bulk(out.arguments, command.key());
     out.argument_count = 2;
   } else {
-    if (!mutated(Mutation::kSettleWithoutRenewal)) plan_mark(base, {}, out);
+    if (!mutated(Mutation::kRecoverWithoutRenewal)) plan_mark(base, {}, out);
     out.reply = read_reply;
   }
 }
 
 }  // namespace
 
-void plan_step(const redis::ReplicatedCommand& command, const BaseState& base,
+void plan_step(const redis::QuorumCommand& command, const BaseState& base,
                std::string_view read_reply, Plan& out) {
   out = {};
   switch (command.step().kind) {
     case redis::Step::Kind::kLock: return plan_lock(command, base, out);
     case redis::Step::Kind::kCommit: return plan_state(Type::kString, 0, command.part(1), out);
     case redis::Step::Kind::kRelease: return plan_state(Type::kNone, 0, {}, out);
-    case redis::Step::Kind::kSettle: return plan_settle(command, base, read_reply, out);
+    case redis::Step::Kind::kRecover: return plan_recover(command, base, read_reply, out);
     default: return plan_end_of_lock(command, base, out);
   }
 }

@@ -3,13 +3,13 @@
 
 #include <string_view>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 
 namespace quorate::quorum {
 
-/// Works like ReplicatedCommand::plan(). REQUIRES: the base is not locked, unless the step ends
+/// Works like QuorumCommand::plan(). REQUIRES: the base is not locked, unless the step ends
 /// locks.
-void plan_step(const redis::ReplicatedCommand& command, const redis::BaseState& base,
+void plan_step(const redis::QuorumCommand& command, const redis::BaseState& base,
                std::string_view read_reply, redis::Plan& out);
 
 }  // namespace quorate::quorum

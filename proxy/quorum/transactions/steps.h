@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/timers.h"
@@ -18,12 +18,12 @@ using redis::Step;
 using redis::TransactionId;
 
 /// Tells the starter of a step what the result belongs to.
-struct Ticket {
+struct StepTag {
   uint64_t batch = 0;  ///< from Steps::next_batch(); 0: nobody waits for the result
   uint32_t item = 0;   ///< below kItems
 
   static constexpr uint64_t kItems = 1 << 16;
-  static Ticket of(const Operation& step) {
+  static StepTag of(const Operation& step) {
     return {step.caller.id / kItems, static_cast<uint32_t>(step.caller.id % kItems)};
   }
 };
@@ -35,15 +35,15 @@ class Steps {
 
   uint64_t next_batch() { return ++batches_; }
 
-  void start(const redis::ReplicatedCommand& step, Ticket ticket = {}) {
-    const uint64_t id = ticket.batch * Ticket::kItems + ticket.item;
+  void start(const redis::QuorumCommand& step, StepTag tag = {}) {
+    const uint64_t id = tag.batch * StepTag::kItems + tag.item;
     timers_.arm(Timer::kClientDeadline, operations_.add(Origin::kStep, id, step),
                 context_.options().request_timeout);
   }
   /// Ends the lock of a transaction that can no longer commit. If this fails, whoever meets the
   /// lock ends it.
   void unlock(std::string_view key, const TransactionId& holder) {
-    start(redis::ReplicatedCommand::make_step({Step::Kind::kUnlock, holder}, {key}));
+    start(redis::QuorumCommand::make_step({Step::Kind::kUnlock, holder}, {key}));
   }
 
  private:

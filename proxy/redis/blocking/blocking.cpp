@@ -8,7 +8,7 @@
 #include "backends/wire/key_walk.h"
 #include "backends/wire/resp_request.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
 
@@ -18,7 +18,7 @@ using session::BlockedCommand;
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-Progress Blocking::block(const Command& command) {
+DispatchResult Blocking::block(const Command& command) {
   Session& session = command.session;
   if (session.input_ended && !session.is_half_closed()) {
     session.closing = true;
@@ -40,11 +40,11 @@ Progress Blocking::block(const Command& command) {
   return block_on_several(command);
 }
 
-Progress Blocking::wait_for_replicas(const Command& command) {
+DispatchResult Blocking::wait_for_replicas(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
-  const bool on_one = pool.plan->members.size() == 1;
+  const bool on_one = pool.plan->nodes.size() == 1;
   if (session.input_ended && (!on_one || !session.is_half_closed())) {
     session.closing = true;
     return kDone;
@@ -56,9 +56,9 @@ Progress Blocking::wait_for_replicas(const Command& command) {
   if (session.pin != nullptr) return replies_.refuse(session, kCrossSlot);
   auto blocked = std::make_unique<BlockedCommand>();
   const auto& without_slots = pool.plan->without_slots;  // these nodes may have no replicas
-  for (const cluster::BackendId member : pool.plan->members) {
-    if (std::ranges::find(without_slots, member) != without_slots.end()) continue;
-    blocked->backends.push_back(member);
+  for (const cluster::BackendId node : pool.plan->nodes) {
+    if (std::ranges::find(without_slots, node) != without_slots.end()) continue;
+    blocked->backends.push_back(node);
   }
   blocked->words.assign(arguments.begin(), arguments.end());
   blocked->is_wait = true;
@@ -88,7 +88,7 @@ link::Backend& Blocking::any_to_wait_on(const Session& session) {
   return relay_.backends.any(relay_.pools[session.pool], session);
 }
 
-Progress Blocking::block_on_one(const Command& command, link::Backend& backend) {
+DispatchResult Blocking::block_on_one(const Command& command, link::Backend& backend) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   if (!backend.available()) return replies_.refuse_unavailable(session, backend, true);
@@ -110,7 +110,7 @@ Progress Blocking::block_on_one(const Command& command, link::Backend& backend) 
   return kDone;
 }
 
-Progress Blocking::block_on_several(const Command& command) {
+DispatchResult Blocking::block_on_several(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;

@@ -11,8 +11,8 @@
 
 #include <string_view>
 
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/blocking_steps.h"
-#include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/unblocker.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/command.h"
@@ -25,7 +25,7 @@ namespace quorate::redis {
 
 class Blocking {
  public:
-  Blocking(Core& relay, Invalidations& invalidations, Rounds& rounds, OwnReplies& replies,
+  Blocking(Core& relay, Invalidations& invalidations, BlockingRounds& rounds, OwnReplies& replies,
            Databases& databases, WriteMarks& marks, BlockingSteps& steps, Unblocker& unblocker)
       : relay_(relay),
         invalidations_(invalidations),
@@ -37,9 +37,9 @@ class Blocking {
         unblocker_(unblocker) {}
 
   /// Starts any blocking command except WAIT and WAITAOF.
-  Progress block(const Command& command);
+  DispatchResult block(const Command& command);
   /// Starts WAIT or WAITAOF.
-  Progress wait_for_replicas(const Command& command);
+  DispatchResult wait_for_replicas(const Command& command);
   /// Returns the time by which a blocking request is answered if it is sent now, or kNever.
   base::Instant deadline_of(std::string_view request) const;
 
@@ -47,12 +47,12 @@ class Blocking {
   /// Returns a backend for a command without keys. A session has only one pinned link, so the
   /// backend of its WATCH comes first.
   link::Backend& any_to_wait_on(const Session& session);
-  Progress block_on_one(const Command& command, link::Backend& backend);
-  Progress block_on_several(const Command& command);
+  DispatchResult block_on_one(const Command& command, link::Backend& backend);
+  DispatchResult block_on_several(const Command& command);
 
   Core& relay_;
   Invalidations& invalidations_;
-  Rounds& rounds_;
+  BlockingRounds& rounds_;
   OwnReplies& replies_;
   Databases& databases_;
   WriteMarks& marks_;

@@ -10,7 +10,7 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
@@ -24,7 +24,7 @@ namespace {
 /// The timeout of a poll, in seconds. The pop would block if the server refused MULTI.
 constexpr std::string_view kPollTimeout = "0.100";
 /// Enough for MOVED, TRYAGAIN and ASK in a row.
-constexpr uint8_t kMostPollRedirections = 3;
+constexpr uint8_t kMaxPollRedirections = 3;
 
 /// Returns true if the pop got no element.
 bool is_nothing(std::string_view reply) {
@@ -55,7 +55,7 @@ void BlockingSteps::next(Session& session) {
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
   if (!blocked.is_wait) return next_of_pop(session);
   if (blocked.next == blocked.backends.size()) return end_waiting(session);
-  if (pin(session, relay_.leads.lead_of(relay_.backends[blocked.backends[blocked.next]])))
+  if (pin(session, relay_.primaries.primary_of(relay_.backends[blocked.backends[blocked.next]])))
     send_wait(session);
 }
 
@@ -75,9 +75,9 @@ void BlockingSteps::next_of_pop(Session& session) {
 
 bool BlockingSteps::pin(Session& session, link::Backend& backend) {
   const auto [result, wait] = relay_.links.pin(session, backend, 1);
-  if (wait == Wait::kLead ||
-      (result == PinResult::kUnavailable && relay_.leads.waits_after_failure(backend))) {
-    relay_.leads.schedule_soon(session);
+  if (wait == Wait::kPrimary ||
+      (result == PinResult::kUnavailable && relay_.primaries.waits_after_failure(backend))) {
+    relay_.primaries.schedule_soon(session);
     return false;
   }
   if (result != PinResult::kPinned && result != PinResult::kWait) refuse(session, backend, result);
@@ -144,17 +144,18 @@ RoundPart BlockingSteps::on_reply(Session& session, const link::Pending& pending
 
 void BlockingSteps::send_poll(Session& session) {
   BlockedCommand& blocked = *session.blocked;
-  const BlockedCommand::Detour* detour = blocked.detour_of_next();
-  link::Backend& backend = detour != nullptr ? relay_.backends[detour->backend]
-                                             : relay_.backends.for_key(relay_.pools[session.pool],
-                                                                       blocked.keys[blocked.next]);
+  const BlockedCommand::Redirect* redirect = blocked.redirect_of_next();
+  link::Backend& backend =
+      redirect != nullptr
+          ? relay_.backends[redirect->backend]
+          : relay_.backends.for_key(relay_.pools[session.pool], blocked.keys[blocked.next]);
   if (!pin(session, backend)) return;
   if (!backend.databases.contains(session.database)) return try_database(session);
   relay_.requests.select_database(*session.pin, session.database);
   // A migrating slot serves several keys at once only if they are all on one node.
   blocked.polled_end =
-      detour != nullptr ? blocked.next + 1 : search_.end_of_run(session, blocked.next);
-  if (detour != nullptr && detour->is_asking) forwarder_.send_quietly(session, "ASKING");
+      redirect != nullptr ? blocked.next + 1 : search_.end_of_run(session, blocked.next);
+  if (redirect != nullptr && redirect->is_asking) forwarder_.send_quietly(session, "ASKING");
   forwarder_.send_quietly(session, "MULTI");
   text_.clear();
   append_part(blocked, text_);
@@ -168,9 +169,9 @@ void BlockingSteps::send_poll(Session& session) {
 bool BlockingSteps::follow(Session& session, std::string_view error) {
   using Kind = Redirection::Kind;
   BlockedCommand& blocked = *session.blocked;
-  const bool lacks_follower = error.starts_with("-NOREPLICAS ") &&
-                              relay_.backends.pool_of(*session.pin).plan->has_followers();
-  if (lacks_follower || is_from_former_primary(session, error)) {
+  const bool lacks_replica = error.starts_with("-NOREPLICAS ") &&
+                             relay_.backends.pool_of(*session.pin).plan->has_shard_replicas();
+  if (lacks_replica || is_from_former_primary(session, error)) {
     ++blocked.next;  // the next round tries the key again
     return true;
   }
@@ -180,22 +181,22 @@ bool BlockingSteps::follow(Session& session, std::string_view error) {
   if (!is_redirected || !relay_.pools[session.pool].plan->follows_servers) return false;
   const link::Backend* target =
       is_torn ? &relay_.backends.of(*session.pin) : named_backend(relay_, *session.pin, to);
-  const BlockedCommand::Detour* earlier = blocked.detour_of_next();
+  const BlockedCommand::Redirect* earlier = blocked.redirect_of_next();
   const uint8_t redirections = earlier != nullptr ? earlier->redirections : 0;
-  if (target == nullptr || redirections == kMostPollRedirections) {
+  if (target == nullptr || redirections == kMaxPollRedirections) {
     ++blocked.next;  // the nodes or the plan need time, and the next round tries the key again
     return true;
   }
-  blocked.detour = {.key = blocked.next,
-                    .backend = target->number(),
-                    .is_asking = to.kind == Kind::kAsk,
-                    .redirections = static_cast<uint8_t>(redirections + 1)};
+  blocked.redirect = {.key = blocked.next,
+                      .backend = target->number(),
+                      .is_asking = to.kind == Kind::kAsk,
+                      .redirections = static_cast<uint8_t>(redirections + 1)};
   return true;
 }
 
 bool BlockingSteps::is_from_former_primary(const Session& session, std::string_view reply) const {
   return reply.starts_with('-') && redirection_of(reply).kind == Redirection::Kind::kPrimary &&
-         relay_.leads.has_successor(relay_.backends.of(*session.pin));
+         relay_.primaries.has_failover_target(relay_.backends.of(*session.pin));
 }
 
 void BlockingSteps::try_database(Session& session) {

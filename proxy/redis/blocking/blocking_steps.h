@@ -21,8 +21,8 @@
 
 #include <string>
 
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/blocking/key_search.h"
-#include "proxy/redis/blocking/rounds.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
@@ -32,7 +32,7 @@ namespace quorate::redis {
 
 class BlockingSteps {
  public:
-  BlockingSteps(Core& relay, KeyWaiters& waiters, Rounds& rounds, KeySearch& search,
+  BlockingSteps(Core& relay, KeyWaiters& waiters, BlockingRounds& rounds, KeySearch& search,
                 Forwarder& forwarder, WriteMarks& marks)
       : relay_(relay),
         waiters_(waiters),
@@ -70,7 +70,7 @@ class BlockingSteps {
 
   Core& relay_;
   KeyWaiters& waiters_;
-  Rounds& rounds_;
+  BlockingRounds& rounds_;
   KeySearch& search_;
   Forwarder& forwarder_;
   WriteMarks& marks_;

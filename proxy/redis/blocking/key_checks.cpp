@@ -29,7 +29,7 @@ void KeyChecks::ask(const Question& question, std::vector<Key> keys) {
   for (Key& key : keys) {
     if (key.name.size() > limits::kCheckedKeyBytes) {
       question.asker->on_checked(question, key, true);
-    } else if (pool.plan->versioned()) {
+    } else if (pool.plan->is_quorum()) {
       start(question, {std::move(key)});
     } else {
       const cluster::BackendId backend = relay_.backends.for_key(pool, key.name).number();
@@ -70,8 +70,8 @@ void KeyChecks::start(const Question& question, std::vector<Key> keys) {
   Check& check = checks_.emplace();
   check.question = question;
   check.keys = std::move(keys);
-  const bool is_versioned = relay_.pools[question.pool].plan->versioned();
-  if (!(is_versioned ? send_to_replicas(check) : send_to_backend(check))) on_answer(check.id, {});
+  const bool is_quorum = relay_.pools[question.pool].plan->is_quorum();
+  if (!(is_quorum ? send_to_replicas(check) : send_to_backend(check))) on_answer(check.id, {});
 }
 
 bool KeyChecks::send_to_backend(const Check& check) {

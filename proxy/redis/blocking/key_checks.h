@@ -3,7 +3,7 @@
 //
 // One EXISTS names many keys of a backend (in a Redis Cluster: of a slot), on the shared link. Its
 // reply is only a count, so if some of the keys exist, one EXISTS for each key follows. In a
-// replicated pool, each key is one read.
+// quorum pool, each key is one read.
 //
 // A key that cannot be checked "may exist". The pop that follows then finds the element, or gets
 // the error that the client must see.
@@ -14,7 +14,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/quorum/client_operations.h"
@@ -74,8 +74,8 @@ class KeyChecks final : public Receiver {
   Core& relay_;
   ClientOperations& operations_;
   base::Slab<Check> checks_;
-  ReplicatedCommand read_;  // reused for each key
-  std::string text_;        // scratch buffer
+  QuorumCommand read_;  // reused for each key
+  std::string text_;    // scratch buffer
 };
 
 }  // namespace quorate::redis

@@ -7,7 +7,7 @@
 namespace quorate::redis {
 
 using session::BlockedCommand;
-using Sight = BlockedCommand::Sight;
+using Existence = BlockedCommand::Existence;
 
 namespace {
 
@@ -19,8 +19,8 @@ constexpr size_t kNarrowestSearchStep = 32;
 constexpr size_t kWidestSearchStep = 1024;
 constexpr size_t kSearchStepGrowth = 3;
 
-Sight sight_of(const BlockedCommand& blocked, size_t key) {
-  return blocked.sights.empty() ? Sight::kUnknown : blocked.sights[key];
+Existence existence_of(const BlockedCommand& blocked, size_t key) {
+  return blocked.existence.empty() ? Existence::kUnknown : blocked.existence[key];
 }
 
 }  // namespace
@@ -28,11 +28,11 @@ Sight sight_of(const BlockedCommand& blocked, size_t key) {
 KeySearch::Result KeySearch::advance(Session& session) {
   BlockedCommand& blocked = *session.blocked;
   while (blocked.next < blocked.keys.size()) {
-    switch (sight_of(blocked, blocked.next)) {
-      case Sight::kMissing: ++blocked.next; break;
-      case Sight::kAsked: return Result::kWait;
-      case Sight::kMayExist: return Result::kTry;
-      case Sight::kUnknown:
+    switch (existence_of(blocked, blocked.next)) {
+      case Existence::kMissing: ++blocked.next; break;
+      case Existence::kAsked: return Result::kWait;
+      case Existence::kMayExist: return Result::kTry;
+      case Existence::kUnknown:
         if (!is_worth_checks(session)) return Result::kTry;
         check(session);
         break;
@@ -44,7 +44,7 @@ KeySearch::Result KeySearch::advance(Session& session) {
 size_t KeySearch::end_of_run(const Session& session, size_t first) {
   const BlockedCommand& blocked = *session.blocked;
   if (first == blocked.keys.size()) return first;
-  if (session.versioned()) return first + 1;
+  if (session.is_quorum()) return first + 1;
   PoolRuntime& pool = relay_.pools[session.pool];
   const auto group_of = [&](size_t index) {
     const std::string& key = blocked.keys[index];
@@ -68,17 +68,17 @@ bool KeySearch::is_worth_checks(const Session& session) {
 
 void KeySearch::check(Session& session) {
   BlockedCommand& blocked = *session.blocked;
-  if (blocked.sights.empty()) {
-    blocked.sights.assign(blocked.keys.size(), Sight::kUnknown);
+  if (blocked.existence.empty()) {
+    blocked.existence.assign(blocked.keys.size(), Existence::kUnknown);
     blocked.search = ++searches_;
   }
-  const bool is_key_by_key = session.versioned() || relay_.pools[session.pool].plan->by_slot;
+  const bool is_key_by_key = session.is_quorum() || relay_.pools[session.pool].plan->by_slot;
   const size_t width = is_key_by_key ? std::clamp(kSearchStepGrowth * blocked.next,
                                                   kNarrowestSearchStep, kWidestSearchStep)
                                      : kWidestSearchStep;
   std::vector<KeyChecks::Key> keys;
   for (size_t i = blocked.next; i < blocked.keys.size() && keys.size() < width; ++i) {
-    blocked.sights[i] = Sight::kAsked;
+    blocked.existence[i] = Existence::kAsked;
     keys.push_back({.name = blocked.keys[i], .index = i});
   }
   checks_.ask({.asker = this,
@@ -95,7 +95,7 @@ void KeySearch::on_checked(const KeyChecks::Question& question, const KeyChecks:
   if (session == nullptr || session->blocked == nullptr) return;
   BlockedCommand& blocked = *session->blocked;
   if (blocked.search != question.number) return;
-  blocked.sights[key.index] = may_exist ? Sight::kMayExist : Sight::kMissing;
+  blocked.existence[key.index] = may_exist ? Existence::kMayExist : Existence::kMissing;
   if (key.index == blocked.next) relay_.clients.schedule(*session);
 }
 

@@ -1,7 +1,7 @@
 #include "proxy/redis/blocking/unblocker.h"
 
 #include "backends/wire/resp_write.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/command.h"
 
 namespace quorate::redis {
@@ -33,7 +33,7 @@ void Unblocker::unblock(Session& session, bool with_error) {
   if (pin == nullptr || pin->pendings().empty() || is_replying(*pin)) return;
   // If the blocking command has not been sent yet, the server has nothing to unblock.
   const auto command = static_cast<RedisCommand>(session.last_command);
-  const bool closes = with_error && Rounds::is_shut_down(session);
+  const bool closes = with_error && BlockingRounds::is_shut_down(session);
   const std::string_view reply = with_error ? kUnblocked : nothing_of(command, is_resp3(session));
   if (rounds_.end_unsent(session, closes ? "" : reply)) {
     session.closing = session.closing || closes;

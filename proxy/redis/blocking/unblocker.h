@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/common/question_receiver.h"
 #include "proxy/redis/common/relay_names.h"
 
@@ -14,7 +14,7 @@ namespace quorate::redis {
 
 class Unblocker final : public QuestionReceiver {
  public:
-  Unblocker(Core& relay, Rounds& rounds)
+  Unblocker(Core& relay, BlockingRounds& rounds)
       : QuestionReceiver(relay), relay_(relay), rounds_(rounds) {}
 
   /// Ends the session's blocking command as CLIENT UNBLOCK does. REQUIRES: Wait::kBlocked.
@@ -37,7 +37,7 @@ class Unblocker final : public QuestionReceiver {
                     const link::Pending& question) override;
 
   Core& relay_;
-  Rounds& rounds_;
+  BlockingRounds& rounds_;
   std::string text_;  // scratch buffer
 };
 

@@ -7,14 +7,14 @@
 // RESTORE of no functions: it changes nothing, needs no key, and works in a Redis Cluster too.
 #pragma once
 
-#include "proxy/redis/blocking/rounds.h"
+#include "proxy/redis/blocking/blocking_rounds.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
 
 class WriteMarks final : public Receiver {
  public:
-  WriteMarks(Core& relay, Rounds& rounds)
+  WriteMarks(Core& relay, BlockingRounds& rounds)
       : Receiver(relay.receivers), relay_(relay), rounds_(rounds) {}
 
   /// Sends a mark on the session's pinned link. The caller sends WAIT next. If the server refuses
@@ -27,7 +27,7 @@ class WriteMarks final : public Receiver {
 
  private:
   Core& relay_;
-  Rounds& rounds_;
+  BlockingRounds& rounds_;
 };
 
 }  // namespace quorate::redis

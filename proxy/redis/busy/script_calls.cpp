@@ -9,7 +9,7 @@
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_map.h"
 #include "consensus/ring/hash.h"
-#include "proxy/relay/shared/script_shelf.h"
+#include "proxy/relay/shared/script_cache.h"
 
 namespace quorate::redis {
 

@@ -35,41 +35,41 @@ std::optional<ScriptCall> ScriptGate::call_of(const Command& command) {
   return calls_.of(command.spec, command.arguments, relay_.turn.now());
 }
 
-relay::Admission ScriptGate::admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
-                                   const link::Link* link) {
+relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
+                                      const link::Link* link) {
   const relay::BusyScriptList& list = relay_.facts.busy_scripts;
   if (const uint64_t version = list.version(); version != version_) [[unlikely]] {
     version_ = version;
     records_ = list.all();
   }
-  relay::Admission admission;
+  relay::SendDecision decision;
   for (const cluster::BusyScripts& record : records_) {
     if (record.pool != pool.name) continue;
     for (const cluster::ScriptPattern& pattern : record.patterns) {
       if (std::ranges::none_of(calls, std::bind_front(matches, std::cref(pattern)))) continue;
       if (record.refuses()) return {.refusal = refusal_of(record, pattern)};
       if (relay_.cluster_time() < std::chrono::milliseconds(record.wait_until_ms)) {
-        admission.pause = kLookForVerdict;
+        decision.pause = kLookForVerdict;
       }
     }
   }
   const auto is_too_early = [&](const ScriptCall& call) {
     return watch_.is_too_early(*link, call);
   };
-  if (admission.passes() && link != nullptr && std::ranges::any_of(calls, is_too_early)) {
-    admission.pause = kLookForReply;
+  if (decision.passes() && link != nullptr && std::ranges::any_of(calls, is_too_early)) {
+    decision.pause = kLookForReply;
   }
-  return admission;
+  return decision;
 }
 
-relay::Admission ScriptGate::admit(const PoolPlan& pool, std::string_view request) {
+relay::SendDecision ScriptGate::admit(const PoolPlan& pool, std::string_view request) {
   if (!pool.fails_over) return {};
   return admit(pool, calls_.in(request, relay_.turn.now()));
 }
 
-Wait ScriptGate::wait(const relay::Admission& admission) {
-  relay_.leads.resume_soon(relay_.turn.now() + admission.pause);
-  return Wait::kLead;
+Wait ScriptGate::wait(const relay::SendDecision& decision) {
+  relay_.primaries.resume_soon(relay_.turn.now() + decision.pause);
+  return Wait::kPrimary;
 }
 
 void ScriptGate::note_next(link::Link& link, std::span<const ScriptCall> calls) {

@@ -24,12 +24,12 @@ class ScriptGate {
   }
 
   /// `link` is the link that the calls would take, or nullptr if that is not known yet.
-  relay::Admission admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
-                         const link::Link* link = nullptr);
+  relay::SendDecision admit(const PoolPlan& pool, std::span<const ScriptCall> calls,
+                            const link::Link* link = nullptr);
   /// Like admit(), for a request that is sent again.
-  relay::Admission admit(const PoolPlan& pool, std::string_view request);
-  /// Returns Wait::kLead, and has the session resumed soon.
-  Wait wait(const relay::Admission& admission);
+  relay::SendDecision admit(const PoolPlan& pool, std::string_view request);
+  /// Returns Wait::kPrimary, and has the session resumed soon.
+  Wait wait(const relay::SendDecision& decision);
 
   /// Notes that the link's next request makes these calls.
   void note_next(link::Link& link, std::span<const ScriptCall> calls);

@@ -35,15 +35,15 @@ struct ScriptKills::Kill {
   std::string reply{};
 };
 
-Progress ScriptKills::send(const Command& command) {
+DispatchResult ScriptKills::send(const Command& command) {
   Session& session = command.session;
   const auto kill = std::make_shared<Kill>(Kill{.session = session.id});
   kill->slot = relay_.output.open_slot(session, kill->is_silent);
-  const auto& rules = relay_.pools[session.home].plan->prefixes;
+  const auto& rules = relay_.pools[session.listener_pool].plan->prefixes;
   for (const auto& server : relay_.pools.plan().backends) {
-    if (server == nullptr || server->is_nobody()) continue;
+    if (server == nullptr || server->is_placeholder()) continue;
     const bool is_named = std::ranges::count(rules, server->pool, &relay::PrefixPlan::holder) != 0;
-    if (server->pool != session.home && !is_named) continue;
+    if (server->pool != session.listener_pool && !is_named) continue;
     ++kill->open;
     urgent_.ask(relay_.backends[server->id], std::string(command.raw),
                 [this, kill, id = server->id](const UrgentRequests::Result& result) {
@@ -52,7 +52,7 @@ Progress ScriptKills::send(const Command& command) {
   }
   if (kill->open == 0) {
     kill->open = 1;
-    on_result(*kill, relay_.backends[relay_.pools[session.home].plan->members.front()], {});
+    on_result(*kill, relay_.backends[relay_.pools[session.listener_pool].plan->nodes.front()], {});
   }
   return kDone;
 }

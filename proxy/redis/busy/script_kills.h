@@ -1,5 +1,5 @@
 // ScriptKills: SCRIPT KILL and FUNCTION KILL. The command goes at once to every server that can
-// have a script of this client: followers, spares, ejected servers, and those of the pools that
+// have a script of this client: replicas, spares, ejected servers, and those of the pools that
 // rules name.
 //
 // The first +OK or -UNKILLABLE is the client's reply, so a silent server delays neither. Any other
@@ -19,7 +19,7 @@ class ScriptKills {
  public:
   ScriptKills(Core& relay, UrgentRequests& urgent) : relay_(relay), urgent_(urgent) {}
 
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
 
  private:
   struct Kill;

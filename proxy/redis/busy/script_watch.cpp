@@ -10,7 +10,7 @@ namespace quorate::redis {
 
 namespace {
 
-constexpr size_t kMostWatches = 256;
+constexpr size_t kMaxWatches = 256;
 constexpr base::Duration kLongestWatch = std::chrono::seconds(60);
 /// The retries of a script that has run before wait from this silence on.
 constexpr base::Duration kSilenceUntilDelay = std::chrono::seconds(1);
@@ -73,7 +73,7 @@ ScriptWatch::Watch* ScriptWatch::begin(LinkScripts& scripts) {
     return link.pendings()[one.position - link.popped()].end > link.requests().sent();
   });
   if (unsent == scripts.sent.begin() || scripts.judged_heard == heard ||
-      link.silent_since() == base::kNever || watches_.size() >= kMostWatches) {
+      link.silent_since() == base::kNever || watches_.size() >= kMaxWatches) {
     return nullptr;
   }
   const base::Instant since = std::max(scripts.sent.front().sent_at, heard);
@@ -93,8 +93,7 @@ void ScriptWatch::on_time() {
     if (link.silent_since() <= relay_.turn.now() - link::kLateReply && watch_of(link) == nullptr) {
       begin(scripts);
     }
-    const bool is_large_and_idle =
-        link.pendings().empty() && scripts.sent.capacity() > kMostWatches;
+    const bool is_large_and_idle = link.pendings().empty() && scripts.sent.capacity() > kMaxWatches;
     entry = is_large_and_idle ? links_.erase(entry) : std::next(entry);
   }
   advance_all();
@@ -196,8 +195,8 @@ void ScriptWatch::on_script_killed(const link::Link& link) {
       scripts.sent, [&](const SentScript& one) { return one.position != link.popped(); });
   if (later == scripts.sent.begin()) return;
   Suspects suspects = suspects_among({scripts.sent.begin(), later}, {});
-  // A script can return these words itself, except from inside the scripts of a versioned pool.
-  if (relay_.backends.pool_of(link).plan->versioned()) {
+  // A script can return these words itself, except from inside the scripts of a quorum pool.
+  if (relay_.backends.pool_of(link).plan->is_quorum()) {
     return publish(new_id(), link.backend(), 0, std::move(suspects.to_refuse));
   }
   for (auto& [id, watch] : watches_) {

@@ -45,11 +45,11 @@ std::optional<std::string> sort_pattern_error(const PoolPlan& pool, const Comman
   return std::nullopt;
 }
 
-bool is_exempt_from_echo(const PoolPlan& pool, const Command& command) {
-  return is_exempt_from_echo(pool, command.spec, command.arguments);
+bool is_exempt_from_acks(const PoolPlan& pool, const Command& command) {
+  return is_exempt_from_acks(pool, command.spec, command.arguments);
 }
 
-bool is_exempt_from_echo(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments) {
+bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments) {
   if (!pool.holds_by_key()) return false;
   if (spec.name == "sort" || spec.name == "sort_ro") return false;  // its patterns read other keys
   const wire::KeyWalk keys(spec, arguments);
@@ -60,12 +60,12 @@ bool is_exempt_from_echo(const PoolPlan& pool, const wire::CommandSpec& spec, Ar
 }
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
-  for (const cluster::BackendId member : pool.plan->members) {
+  for (const cluster::BackendId node : pool.plan->nodes) {
     // A shard keeps its data while its primary is replaced.
-    if (relay.backends[member].available() || pool.plan->has_followers())
-      return relay.backends[member];
+    if (relay.backends[node].available() || pool.plan->has_shard_replicas())
+      return relay.backends[node];
   }
-  return relay.backends[pool.plan->members.front()];
+  return relay.backends[pool.plan->nodes.front()];
 }
 
 bool seems_busy(Core& relay, const Session& session, link::Backend& backend) {

@@ -7,14 +7,14 @@
 #include <string>
 #include <string_view>
 
-#include "backends/wire/command_rules.h"
+#include "backends/wire/command_traits.h"
 #include "backends/wire/known_forms.h"
 #include "backends/wire/resp_request.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/release.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/relay/clients/join.h"
-#include "proxy/relay/progress.h"
+#include "proxy/relay/dispatch_result.h"
 #include "proxy/session/session.h"
 
 namespace quorate::redis {
@@ -34,7 +34,7 @@ struct Command {
 
 /// The result of one stage of a dispatch: nothing if the next stage follows, otherwise the
 /// command's result.
-using Stop = std::optional<Progress>;
+using Stop = std::optional<DispatchResult>;
 
 inline bool is_resp3(const session::Session& session) {
   return session.flavor == link::Flavor::kResp3;
@@ -68,7 +68,7 @@ inline bool runs_script(const wire::CommandSpec& spec) {
 inline bool may_write(const wire::CommandSpec& spec) {
   if (spec.flags.has(wire::CommandFlag::kReadonly)) return false;
   if (spec.id == wire::RedisCommand::kUnknown) return !spec.name.ends_with("|help");
-  return wire::rule_of(spec.id).effect == wire::CommandEffect::kMayWrite;
+  return wire::traits_of(spec.id).effect == wire::CommandEffect::kMayWrite;
 }
 
 /// Frees a scratch buffer that a client's arguments have made large. Otherwise every family of

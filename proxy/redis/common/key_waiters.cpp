@@ -48,23 +48,22 @@ void KeyWaiters::remove(const Session& session) {
 }
 
 bool KeyWaiters::contains(cluster::PoolId pool, std::string_view key) const {
-  return std::ranges::any_of(circles_, [&](const auto& one) {
-    return one.first.pool == pool && one.second.contains(key);
-  });
+  return std::ranges::any_of(
+      groups_, [&](const auto& one) { return one.first.pool == pool && one.second.contains(key); });
 }
 
 void KeyWaiters::on_written(cluster::PoolId pool, std::string_view key) {
-  for (auto& [circle, keys] : circles_) {
-    if (circle.pool != pool) continue;
+  for (auto& [group, keys] : groups_) {
+    if (group.pool != pool) continue;
     // Every reader of a stream gets a new entry, but only one client gets an element.
-    keys.wake(key, circle.size_class == Circle::kStreams ? SIZE_MAX : 1, relay_.turn.now(),
+    keys.wake(key, group.size_class == Group::kStreams ? SIZE_MAX : 1, relay_.turn.now(),
               std::bind_front(&KeyWaiters::wake, this));
   }
 }
 
-void KeyWaiters::on_checked(const Circle& circle, std::string_view key, bool may_exist) {
-  const auto known = circles_.find(circle);
-  if (known == circles_.end()) return;
+void KeyWaiters::on_checked(const Group& group, std::string_view key, bool may_exist) {
+  const auto known = groups_.find(group);
+  if (known == groups_.end()) return;
   known->second.on_checked(key, may_exist, relay_.turn.now(),
                            std::bind_front(&KeyWaiters::wake, this));
 }
@@ -81,7 +80,7 @@ void KeyWaiters::on_time() {
     }
   }
   if (!alarms_.empty()) relay_.turn.wake_at(alarms_.begin()->first);
-  std::erase_if(circles_,
+  std::erase_if(groups_,
                 [now](const auto& one) { return one.second.empty() && !one.second.is_busy(now); });
 }
 
@@ -95,9 +94,9 @@ void KeyWaiters::take_places(const Session& session, Waiter& waiter) {
   }
   waiter.is_checked = !blocked.reads_streams;
   waiter.keys =
-      &circles_[{.pool = session.pool,
-                 .database = link::database_of(session.database),
-                 .size_class = waiter.is_checked ? size_class_of(count) : Circle::kStreams}];
+      &groups_[{.pool = session.pool,
+                .database = link::database_of(session.database),
+                .size_class = waiter.is_checked ? size_class_of(count) : Group::kStreams}];
   waiter.places.reserve(count);
   for (const std::string& key : blocked.keys) {
     waiter.places.push_back(waiter.keys->add(key, session.id, relay_.turn.now()));
@@ -120,7 +119,7 @@ void KeyWaiters::end_round(Waiter& waiter, bool ends_command) {
 }
 
 base::Instant KeyWaiters::end_of_pause(const Session& session) const {
-  const auto waiting = static_cast<int64_t>(relay_.pools[session.home].counters.blocked);
+  const auto waiting = static_cast<int64_t>(relay_.pools[session.listener_pool].counters.blocked);
   const auto length = std::clamp(kPausePerClient * waiting, kShortestPause, kLongestPause);
   return std::min(relay_.turn.now() + length, session.blocked->deadline);
 }

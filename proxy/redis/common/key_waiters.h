@@ -1,8 +1,8 @@
 // KeyWaiters: the sessions whose blocking command (session.blocked) has found nothing, and sleeps
 // until its next round. No server blocks for such a command. The command wakes:
 //
-// - when a check finds one of its keys (blocking/lookout.h);
-// - when this worker has written to one of its keys in a replicated pool;
+// - when a check finds one of its keys (blocking/key_poller.h);
+// - when this worker has written to one of its keys in a quorum pool;
 // - at the client's timeout;
 // - after a pause, if checks cannot serve it: it reads streams, or has too many or too long keys.
 //
@@ -26,14 +26,14 @@ namespace quorate::redis {
 class KeyWaiters final : public Receiver {
  public:
   /// The commands that share one WaitedKeys.
-  struct Circle {
+  struct Group {
     static constexpr uint8_t kStreams = UINT8_MAX;  ///< the size class that is never checked
 
     cluster::PoolId pool{};
     uint16_t database = 0;
     uint8_t size_class = 0;
 
-    auto operator<=>(const Circle&) const = default;  // NOLINT(modernize-use-nullptr)
+    auto operator<=>(const Group&) const = default;  // NOLINT(modernize-use-nullptr)
   };
 
   explicit KeyWaiters(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
@@ -50,15 +50,15 @@ class KeyWaiters final : public Receiver {
   /// Wakes the sessions that may get something from the written key.
   void on_written(cluster::PoolId pool, std::string_view key);
 
-  /// Calls visit(circle, keys) for each WaitedKeys that needs checks.
+  /// Calls visit(group, keys) for each WaitedKeys that needs checks.
   template <class Visit>
   void for_each_checked(Visit&& visit) {
-    for (auto& [circle, keys] : circles_) {
-      if (circle.size_class != Circle::kStreams && !keys.empty()) visit(circle, keys);
+    for (auto& [group, keys] : groups_) {
+      if (group.size_class != Group::kStreams && !keys.empty()) visit(group, keys);
     }
   }
   /// Takes the result of a check that WaitedKeys::take_due() has asked for.
-  void on_checked(const Circle& circle, std::string_view key, bool may_exist);
+  void on_checked(const Group& group, std::string_view key, bool may_exist);
 
   void on_time() override;
   void on_session_end(Session& session) override { remove(session); }
@@ -80,7 +80,7 @@ class KeyWaiters final : public Receiver {
   bool wake(const WaitedKeys::Place& place);
 
   Core& relay_;
-  std::map<Circle, WaitedKeys> circles_;
+  std::map<Group, WaitedKeys> groups_;
   std::unordered_map<uint32_t, Waiter> waiters_;  // by the place of the session's id
   Alarms alarms_;
   size_t places_ = 0;

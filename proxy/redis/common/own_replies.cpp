@@ -10,18 +10,18 @@ namespace quorate::redis {
 
 using wire::CommandSpec;
 
-Progress OwnReplies::send(Session& session, std::string_view reply) {
+DispatchResult OwnReplies::send(Session& session, std::string_view reply) {
   relay_.output.reply(session, reply);
   return kDone;
 }
 
-Progress OwnReplies::send_scratch(Session& session, std::string& reply) {
+DispatchResult OwnReplies::send_scratch(Session& session, std::string& reply) {
   relay_.output.reply(session, reply);
   trim_scratch(reply);
   return kDone;
 }
 
-Progress OwnReplies::ok(Session& session) { return send(session, kOkReply); }
+DispatchResult OwnReplies::ok(Session& session) { return send(session, kOkReply); }
 
 void OwnReplies::send_error(Session& session, std::string_view error) {
   text_.clear();
@@ -30,24 +30,24 @@ void OwnReplies::send_error(Session& session, std::string_view error) {
   trim_scratch(text_);
 }
 
-Progress OwnReplies::refuse(Session& session, std::string_view error) {
+DispatchResult OwnReplies::refuse(Session& session, std::string_view error) {
   send_error(session, error);
   return kDone;
 }
 
-Progress OwnReplies::refuse_and_abort(Session& session, std::string_view error) {
+DispatchResult OwnReplies::refuse_and_abort(Session& session, std::string_view error) {
   abort_transaction(session);
   return refuse(session, error);
 }
 
-Progress OwnReplies::refuse_arity(Session& session, const CommandSpec& spec) {
+DispatchResult OwnReplies::refuse_arity(Session& session, const CommandSpec& spec) {
   text_.clear();
   wire::append_wrong_arity(text_, spec);
   relay_.output.reply_own_error(session, text_);
   return kDone;
 }
 
-Progress OwnReplies::refuse_form(const Command& command, std::string_view container) {
+DispatchResult OwnReplies::refuse_form(const Command& command, std::string_view container) {
   return refuse(command.session,
                 std::string("ERR unknown subcommand or wrong number of arguments for '")
                     .append(command.arguments[1])
@@ -56,15 +56,15 @@ Progress OwnReplies::refuse_form(const Command& command, std::string_view contai
                     .append(" HELP."));
 }
 
-Progress OwnReplies::refuse_subcommand(Session& session, Arguments arguments) {
+DispatchResult OwnReplies::refuse_subcommand(Session& session, Arguments arguments) {
   text_.clear();
   wire::append_unknown_subcommand(text_, arguments);
   relay_.output.reply_own_error(session, text_);
   return kDone;
 }
 
-Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend,
-                                        bool blocks) {
+DispatchResult OwnReplies::refuse_unavailable(Session& session, const link::Backend& backend,
+                                              bool blocks) {
   if (session.tracking != nullptr && !session.tracking->refusal.empty()) {
     return refuse(session, std::exchange(session.tracking->refusal, {}));
   }
@@ -73,9 +73,9 @@ Progress OwnReplies::refuse_unavailable(Session& session, const link::Backend& b
                   "ERR all side_connections to backend " + backend.label() + " are in use");
   }
   if ((!failed_.has(session) || failed_.is_lost(session)) &&
-      relay_.leads.waits_after_failure(backend)) {
+      relay_.primaries.waits_after_failure(backend)) {
     failed_.end_command(session);
-    return Wait::kLead;
+    return Wait::kPrimary;
   }
   auto failure = failed_.take(session);
   if ((!failure || failure->is_lost) && (blocks || relay_.clients.hang_up(session, true))) {

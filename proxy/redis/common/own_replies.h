@@ -1,6 +1,6 @@
 // OwnReplies: the replies that the proxy sends in place of a backend: OK, and errors.
 //
-// A reply finishes its command, so the functions that return Progress all return kDone.
+// A reply finishes its command, so the functions that return DispatchResult all return kDone.
 #pragma once
 
 #include <string>
@@ -17,25 +17,26 @@ class OwnReplies {
   OwnReplies(Core& relay, FailedQuestions& failed) : relay_(relay), failed_(failed) {}
 
   /// Sends `reply`, which is RESP.
-  Progress send(Session& session, std::string_view reply);
+  DispatchResult send(Session& session, std::string_view reply);
   /// Sends the reply in a scratch buffer, and then calls trim_scratch().
-  Progress send_scratch(Session& session, std::string& reply);
-  Progress ok(Session& session);
+  DispatchResult send_scratch(Session& session, std::string& reply);
+  DispatchResult ok(Session& session);
 
   /// Sends an error. `error` has no leading "-" and no line end.
   void send_error(Session& session, std::string_view error);
   /// Finishes the command with send_error().
-  Progress refuse(Session& session, std::string_view error);
+  DispatchResult refuse(Session& session, std::string_view error);
   /// Refuses the command, and makes the EXEC of an open transaction fail.
-  Progress refuse_and_abort(Session& session, std::string_view error);
-  Progress refuse_arity(Session& session, const wire::CommandSpec& spec);
+  DispatchResult refuse_and_abort(Session& session, std::string_view error);
+  DispatchResult refuse_arity(Session& session, const wire::CommandSpec& spec);
   /// Refuses a subcommand of `container` that has the wrong arguments.
-  Progress refuse_form(const Command& command, std::string_view container);
-  Progress refuse_subcommand(Session& session, Arguments arguments);
+  DispatchResult refuse_form(const Command& command, std::string_view container);
+  DispatchResult refuse_subcommand(Session& session, Arguments arguments);
   /// Refuses a command that got no link to `backend`, with the most specific reason. In a pool with
   /// close_on_failure, a lost backend closes the client instead. So it does if the command
   /// `blocks`.
-  Progress refuse_unavailable(Session& session, const link::Backend& backend, bool blocks = false);
+  DispatchResult refuse_unavailable(Session& session, const link::Backend& backend,
+                                    bool blocks = false);
 
   /// Returns nothing if `pick` is a link. Otherwise the command waits, or is refused.
   Stop check(Session& session, const link::Backend& backend, OrWait<Pick> pick) {

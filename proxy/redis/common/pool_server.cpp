@@ -23,9 +23,9 @@ bool is_connected(const link::Backend* backend) { return backend->counters.conne
 }  // namespace
 
 Stop PoolServer::await_connection(Session& session) {
-  const auto& members = relay_.pools[session.pool].plan->members;
+  const auto& nodes = relay_.pools[session.pool].plan->nodes;
   const bool has_connection = std::ranges::any_of(
-      members, [this](cluster::BackendId id) { return is_connected(&relay_.backends[id]); });
+      nodes, [this](cluster::BackendId id) { return is_connected(&relay_.backends[id]); });
   if (has_connection || failed_.has(session) || !ask_any_backend(session, kHelloRequest)) {
     return std::nullopt;
   }
@@ -39,7 +39,7 @@ void PoolServer::refresh(const Session& session) {
     }
     backend->described = relay_.turn.now();
     link::Link* link = relay_.links.for_question(*backend);
-    if (link != nullptr) ask_for_nobody(*link, kHelloRequest);
+    if (link != nullptr) ask_in_background(*link, kHelloRequest);
   }
 }
 
@@ -74,8 +74,8 @@ link::ServerDescription PoolServer::description(const Session& session) const {
 
 std::vector<link::Backend*> PoolServer::described(const Session& session) const {
   std::vector<link::Backend*> backends;
-  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
-    link::Backend& backend = relay_.backends[member];
+  for (const cluster::BackendId node : relay_.pools[session.pool].plan->nodes) {
+    link::Backend& backend = relay_.backends[node];
     if (!backend.server_version.empty()) backends.push_back(&backend);
   }
   if (std::ranges::any_of(backends, is_connected)) {

@@ -14,7 +14,7 @@ void QuestionReceiver::ask(const Session& session, link::Link& link, std::string
                          .opcode = opcode});
 }
 
-void QuestionReceiver::ask_for_nobody(link::Link& link, std::string_view bytes) {
+void QuestionReceiver::ask_in_background(link::Link& link, std::string_view bytes) {
   core_.requests.append(link, bytes);
   core_.requests.expect(link, *this, {.arrival = core_.turn.now()});
 }

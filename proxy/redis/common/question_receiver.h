@@ -23,7 +23,7 @@ class QuestionReceiver : public Receiver {
   void ask(const Session& session, link::Link& link, std::string_view bytes, uint32_t detail = 0,
            uint16_t opcode = 0);
   /// Sends a question that no session waits for.
-  void ask_for_nobody(link::Link& link, std::string_view bytes);
+  void ask_in_background(link::Link& link, std::string_view bytes);
   /// Returns false if no backend takes a request now. Sends a question to any backend of the pool.
   bool ask_any_backend(const Session& session, std::string_view bytes);
 

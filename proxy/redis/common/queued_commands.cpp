@@ -19,9 +19,9 @@ std::string_view abort_reason_of(link::ClientLimit limit) {
 }  // namespace
 
 size_t copies_of_command(const PoolPlan& pool) {
-  // A replicated pool: the encoded command, its operation, its plan, and a batch for each replica,
+  // A quorum pool: the encoded command, its operation, its plan, and a batch for each replica,
   // of which one is on its way to its link.
-  return pool.versioned() ? 4 + size_t{pool.replicas_per_key} : 1;
+  return pool.is_quorum() ? 4 + size_t{pool.replicas_per_key} : 1;
 }
 
 std::optional<std::string_view> admit_queued_commands(Core& relay, Session& session) {
@@ -52,9 +52,9 @@ void drop_queued_commands(Core& relay, Session& session, link::ClientLimit limit
   base::release(transaction.own);
   base::release(transaction.queued);
   base::release(transaction.scripts);
-  if (transaction.replicated != nullptr) {
-    transaction.replicated = std::make_unique<ReplicatedCommand>();
-    transaction.replicated->begin_transaction();
+  if (transaction.quorum_command != nullptr) {
+    transaction.quorum_command = std::make_unique<QuorumCommand>();
+    transaction.quorum_command->begin_transaction();
   }
 }
 

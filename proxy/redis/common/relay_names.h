@@ -6,6 +6,7 @@
 namespace quorate::redis {
 
 using relay::Core;
+using relay::DispatchResult;
 using relay::Join;
 using relay::JoinKind;
 using relay::kDone;
@@ -14,7 +15,6 @@ using relay::Pick;
 using relay::PinResult;
 using relay::PoolPlan;
 using relay::PoolRuntime;
-using relay::Progress;
 using relay::Receiver;
 using relay::RequestEnd;
 using relay::Use;

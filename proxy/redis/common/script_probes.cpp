@@ -26,7 +26,7 @@ std::string_view probe_without_keys(bool writes) {
 void probe_before_script(Core& relay, link::Link& link, const wire::CommandSpec& spec,
                          Arguments arguments, size_t distance) {
   const PoolPlan& pool = *relay.backends.pool_of(link).plan;
-  if (!pool.follows_servers && !pool.has_followers()) return;
+  if (!pool.follows_servers && !pool.has_shard_replicas()) return;
   if (!pool.by_slot)
     return relay.requests.send_probe(link, probe_without_keys(may_write(spec)), distance);
   const wire::KeyWalk keys(spec, arguments);

@@ -137,7 +137,7 @@ bool append_hiding_script(Core& relay, const Command& command, Arguments argumen
   const PoolPlan& pool = *relay.pools[command.session.pool].plan;
   if (script.empty() || pool.shards.empty()) return false;
   const bool is_in_first_database = link::database_of(command.session.database) == 0 &&
-                                    relay.backends.plan_of(pool.members.front()).database == 0;
+                                    relay.backends.plan_of(pool.nodes.front()).database == 0;
   if (!is_in_first_database && command.spec.id != RedisCommand::kFlushall) return false;
   std::vector<std::string_view> words = {"EVAL", script, "0"};
   words.insert(words.end(), arguments.begin(), arguments.end());

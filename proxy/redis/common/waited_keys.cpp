@@ -16,7 +16,7 @@ constexpr base::Duration kSharedSweepPause = std::chrono::milliseconds(20);
 constexpr base::Duration kBusySweepPause = std::chrono::milliseconds(2);
 constexpr int kBusyPauses = 4;  // that growth takes as long as this many idle pauses
 constexpr size_t kKeysCheckedAtOnce = 1024;
-constexpr uint32_t kMostWokenByKey = 64;
+constexpr uint32_t kMaxWokenByKey = 64;
 
 }  // namespace
 
@@ -38,12 +38,12 @@ void WaitedKeys::remove(const Place& place) {
   if (keys_.empty()) to_repeat_.clear();
 }
 
-void WaitedKeys::wake(std::string_view key, size_t most, base::Instant now, const Wake& wake_one) {
+void WaitedKeys::wake(std::string_view key, size_t max, base::Instant now, const Wake& wake_one) {
   const auto known = keys_.find(key);
   if (known == keys_.end()) return;
   Key& waited = known->second;
   std::list<base::SlabId> woken;
-  for (auto next = waited.sessions.begin(); next != waited.sessions.end() && woken.size() < most;) {
+  for (auto next = waited.sessions.begin(); next != waited.sessions.end() && woken.size() < max;) {
     const auto session = next++;
     if (!wake_one({.key = known, .session = session})) continue;
     woken.splice(woken.end(), waited.sessions, session);
@@ -61,7 +61,7 @@ void WaitedKeys::end_round(const Place& place, bool has_popped, base::Instant no
     return;
   }
   busy_until_ = now + kBusyPauses * kIdleSweepPause;
-  waited.to_wake = std::min(waited.to_wake + 1, kMostWokenByKey);
+  waited.to_wake = std::min(waited.to_wake + 1, kMaxWokenByKey);
   if (waited.awake == 0 && waited.sessions.size() > 1) to_repeat_.push_back(place.key->first);
 }
 

@@ -47,7 +47,7 @@ class WaitedKeys {
   bool contains(std::string_view key) const { return keys_.contains(key); }
 
   /// Wakes up to `most` sessions that wait for `key`, and moves them to the end of its queue.
-  void wake(std::string_view key, size_t most, base::Instant now, const Wake& wake_one);
+  void wake(std::string_view key, size_t max, base::Instant now, const Wake& wake_one);
   /// Notes that the round of a woken session has ended. `has_popped` makes the key due again.
   void end_round(const Place& place, bool has_popped, base::Instant now);
 

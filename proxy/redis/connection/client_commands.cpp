@@ -62,7 +62,7 @@ Stop ClientCommands::prepare(const Command& command) {
   }
 }
 
-Progress ClientCommands::run(const Command& command) {
+DispatchResult ClientCommands::run(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   const auto is = [&](size_t i, std::string_view word) {
@@ -112,7 +112,7 @@ Progress ClientCommands::run(const Command& command) {
   return replies_.send_scratch(session, text_);
 }
 
-Progress ClientCommands::client_reply(const Command& command) {
+DispatchResult ClientCommands::client_reply(const Command& command) {
   Session& session = command.session;
   const std::string_view mode = command.arguments[2];
   if (equal_ignoring_case(mode, "on")) {
@@ -128,7 +128,7 @@ Progress ClientCommands::client_reply(const Command& command) {
   return kDone;
 }
 
-Progress ClientCommands::run_newer(const Command& command) {
+DispatchResult ClientCommands::run_newer(const Command& command) {
   const auto newer = wire::find_newer_client_command(command.arguments[1]);
   if (!newer) return replies_.refuse_subcommand(command.session, command.arguments);
   note_command(command.session, *newer);
@@ -141,7 +141,7 @@ Progress ClientCommands::run_newer(const Command& command) {
   return kDone;
 }
 
-Progress ClientCommands::client_setinfo(const Command& command) {
+DispatchResult ClientCommands::client_setinfo(const Command& command) {
   Session& session = command.session;
   const std::string_view option = command.arguments[2];
   const std::string_view value = command.arguments[3];
@@ -156,7 +156,7 @@ Progress ClientCommands::client_setinfo(const Command& command) {
   return replies_.ok(session);
 }
 
-Progress ClientCommands::client_capa(const Command& command) {
+DispatchResult ClientCommands::client_capa(const Command& command) {
   // The proxy is always a primary, so it never sends the redirections that the client accepts.
   for (const std::string_view word : command.arguments.subspan(2)) {
     if (equal_ignoring_case(word, "redirect")) {
@@ -166,13 +166,13 @@ Progress ClientCommands::client_capa(const Command& command) {
   return replies_.ok(command.session);
 }
 
-Progress ClientCommands::client_list(const Command& command) {
+DispatchResult ClientCommands::client_list(const Command& command) {
   return gather_filtered(command, {.kind = ClientQuestion::Kind::kList,
                                    .filter = {.pool = command.session.pool},
                                    .asker_bytes = command.raw.size()});
 }
 
-Progress ClientCommands::client_kill(const Command& command) {
+DispatchResult ClientCommands::client_kill(const Command& command) {
   Session& session = command.session;
   ClientQuestion question{.kind = ClientQuestion::Kind::kKill,
                           .filter = {.pool = session.pool},
@@ -186,7 +186,7 @@ Progress ClientCommands::client_kill(const Command& command) {
   return gather_filtered(command, std::move(question));
 }
 
-Progress ClientCommands::gather_filtered(const Command& command, ClientQuestion question) {
+DispatchResult ClientCommands::gather_filtered(const Command& command, ClientQuestion question) {
   Session& session = command.session;
   question.release = server_.release(session);
   const auto is_user = [&](std::string_view name) {
@@ -198,7 +198,7 @@ Progress ClientCommands::gather_filtered(const Command& command, ClientQuestion 
   return client_questions_.gather(session, std::move(question));
 }
 
-Progress ClientCommands::client_pause(const Command& command) {
+DispatchResult ClientCommands::client_pause(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   const auto milliseconds = base::parse_integer<int64_t>(arguments[2]);
@@ -223,7 +223,7 @@ Progress ClientCommands::client_pause(const Command& command) {
                                             .pause_writes_only = writes_only});
 }
 
-Progress ClientCommands::client_unblock(const Command& command) {
+DispatchResult ClientCommands::client_unblock(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   bool with_error = false;

@@ -34,21 +34,21 @@ class ClientCommands {
   /// backend or for the session's earlier commands, or is refused.
   Stop prepare(const Command& command);
   /// Answers a subcommand, and never waits.
-  Progress run(const Command& command);
+  DispatchResult run(const Command& command);
 
  private:
   static constexpr int64_t kLongestPauseMs = int64_t{24} * 3600 * 1000;
 
-  Progress client_reply(const Command& command);
-  Progress run_newer(const Command& command);
-  Progress client_setinfo(const Command& command);
-  Progress client_capa(const Command& command);
-  Progress client_list(const Command& command);
-  Progress client_kill(const Command& command);
+  DispatchResult client_reply(const Command& command);
+  DispatchResult run_newer(const Command& command);
+  DispatchResult client_setinfo(const Command& command);
+  DispatchResult client_capa(const Command& command);
+  DispatchResult client_list(const Command& command);
+  DispatchResult client_kill(const Command& command);
   /// Adds the command's filters to the question, and asks all workers.
-  Progress gather_filtered(const Command& command, session::ClientQuestion question);
-  Progress client_pause(const Command& command);
-  Progress client_unblock(const Command& command);
+  DispatchResult gather_filtered(const Command& command, session::ClientQuestion question);
+  DispatchResult client_pause(const Command& command);
+  DispatchResult client_unblock(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;

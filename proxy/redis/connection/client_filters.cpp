@@ -101,10 +101,10 @@ class FilterReader {
     if (is("id")) return read_only_id(value);
     if (is("skipme")) return read_skipme(value);
     if (is("maxage") && (release_.redis >= 704 || release_.is_valkey())) {
-      return read_seconds("maxage", value, filter_.least_age_s);
+      return read_seconds("maxage", value, filter_.min_age_s);
     }
     if (is("idle") && release_.is_valkey()) {
-      return read_seconds("idle", value, filter_.least_idle_s);
+      return read_seconds("idle", value, filter_.min_idle_s);
     }
     return std::string(kSyntaxError);
   }
@@ -252,12 +252,12 @@ ClientCondition client_condition(ClientField field, std::string_view value) {
 }
 
 bool matches(const ClientFilter& filter, const Session& session, base::Instant now) {
-  if (session.home != filter.pool || session.dead || session.io == nullptr) return false;
+  if (session.listener_pool != filter.pool || session.dead || session.io == nullptr) return false;
   const uint64_t id = session.client_id;
   if (filter.skip == id || std::ranges::binary_search(filter.other_ids, id)) return false;
   if (!filter.ids.empty() && !std::ranges::binary_search(filter.ids, id)) return false;
-  if (whole_seconds(now - session.created) < filter.least_age_s) return false;
-  if (whole_seconds(now - session.last_input) < filter.least_idle_s) return false;
+  if (whole_seconds(now - session.created) < filter.min_age_s) return false;
+  if (whole_seconds(now - session.last_input) < filter.min_idle_s) return false;
   return std::ranges::all_of(filter.conditions, [&session](const ClientCondition& condition) {
     return holds(condition, session) != condition.is_negated;
   });

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "proxy/redis/common/command.h"
-#include "proxy/session/holdings.h"
+#include "proxy/session/client_memory.h"
 
 namespace quorate::redis {
 
@@ -53,15 +53,15 @@ void add_buffers(InfoLine& line, const Session& session, ServerRelease release, 
   const size_t unread = session.carry.size() + session.backlog_bytes() + running;
   const size_t unsent = session.output.size() + session.slots.held_bytes();
   line.add("qbuf", unread);
-  const session::Holdings holdings = session::holdings_of(session);
+  const session::ClientMemory client_memory = session::memory_of(session);
   line.add_zeros({"qbuf-free", "argv-mem"});
-  line.add("multi-mem", holdings.transaction);
+  line.add("multi-mem", client_memory.transaction);
   line.add_zeros({"rbs", "rbp", "obl", "oll"});
   line.add("omem", unsent);
   if (release.redis >= 808) line.add_zeros({"omem-shared", "omem-unshared"});
   // The rest is an estimate, so it counts in whole pages.
   constexpr size_t kPage = 4 * limits::kKiB;
-  const size_t rest = running + holdings.total() - unread - unsent;
+  const size_t rest = running + client_memory.total() - unread - unsent;
   line.add("tot-mem", unread + unsent + rest / kPage * kPage);
 }
 

@@ -39,7 +39,7 @@ Stop ClientModes::confirm(const Command& command) {
   return Wait::kQuestion;
 }
 
-Progress ClientModes::set(const Command& command, link::Selection bit) {
+DispatchResult ClientModes::set(const Command& command, link::Selection bit) {
   Session& session = command.session;
   if (equal_ignoring_case(command.arguments[2], "on")) {
     session.database |= bit;

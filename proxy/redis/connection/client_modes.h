@@ -30,7 +30,7 @@ class ClientModes final : public QuestionReceiver {
   /// mode. Otherwise the command waits, or is refused.
   Stop confirm(const Command& command);
   /// Turns the mode `bit` on or off. REQUIRES: confirm() has let the command pass.
-  Progress set(const Command& command, link::Selection bit);
+  DispatchResult set(const Command& command, link::Selection bit);
 
  private:
   void on_answer(Session* session, link::Link& link, const link::Pending& question,

@@ -31,7 +31,7 @@ size_t bytes_of(const ClientQuestion& question) {
 
 }  // namespace
 
-Progress ClientQuestions::gather(Session& session, ClientQuestion question) {
+DispatchResult ClientQuestions::gather(Session& session, ClientQuestion question) {
   question.asker = session.client_id;
   question.kills_asker = question.kind == ClientQuestion::Kind::kKill &&
                          matches(question.filter, session, relay_.turn.now());

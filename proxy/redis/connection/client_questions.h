@@ -25,7 +25,7 @@ class ClientQuestions final : public Receiver {
       : Receiver(relay.receivers), relay_(relay), tracking_(tracking), unblocker_(unblocker) {}
 
   /// Opens the command's reply slot, and queues the question for all workers.
-  Progress gather(Session& session, session::ClientQuestion question);
+  DispatchResult gather(Session& session, session::ClientQuestion question);
   /// Returns this worker's answer. Applies the question to this worker's clients.
   session::ClientAnswer answer(const session::ClientQuestion& question);
   /// Takes the answers of all workers, and replies to the client.

@@ -94,7 +94,7 @@ bool ClusterEmulation::needs_no_cluster(const Command& command) const {
   }
 }
 
-Progress ClusterEmulation::run(const Command& command) {
+DispatchResult ClusterEmulation::run(const Command& command) {
   Session& session = command.session;
   if (!relay_.pools[session.pool].plan->emulates_cluster && !needs_no_cluster(command)) {
     return replies_.refuse(session, "ERR This instance has cluster support disabled");

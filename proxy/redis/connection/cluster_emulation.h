@@ -18,7 +18,7 @@ class ClusterEmulation {
       : relay_(relay), replies_(replies), server_(server) {}
 
   /// Without `emulate_cluster`, replies like a server that has no cluster support.
-  Progress run(const Command& command);
+  DispatchResult run(const Command& command);
 
  private:
   /// Returns true if the pool's servers take the command without cluster support.

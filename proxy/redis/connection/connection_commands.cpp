@@ -40,7 +40,7 @@ Stop ConnectionCommands::admit_login(Session& session, std::string_view user,
   return replies_.refuse(session, "ERR " + std::string(relay::Logins::kTooManyFailures));
 }
 
-Progress ConnectionCommands::auth(const Command& command) {
+DispatchResult ConnectionCommands::auth(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   if (arguments.size() > 3) return replies_.refuse(session, "ERR syntax error");
@@ -60,7 +60,7 @@ Progress ConnectionCommands::auth(const Command& command) {
   return replies_.ok(session);
 }
 
-Progress ConnectionCommands::hello(const Command& command) {
+DispatchResult ConnectionCommands::hello(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   link::Flavor flavor = session.flavor;
@@ -114,7 +114,7 @@ Progress ConnectionCommands::hello(const Command& command) {
   return send_hello_reply(session);
 }
 
-Progress ConnectionCommands::reset(Session& session) {
+DispatchResult ConnectionCommands::reset(Session& session) {
   const bool has_connections = session.tracking != nullptr || session.pin != nullptr;
   if (has_connections && session.slots.in_flight() != 0) {
     return Wait::kAnswered;  // RESET closes these links, which would lose their replies
@@ -146,7 +146,7 @@ bool ConnectionCommands::switch_flavor(Session& session, link::Flavor flavor) {
   return true;
 }
 
-Progress ConnectionCommands::send_hello_reply(Session& session) {
+DispatchResult ConnectionCommands::send_hello_reply(Session& session) {
   text_.clear();
   const link::ServerDescription server = server_.description(session);
   wire::append_map(text_, server.zone.empty() ? 7 : 8, is_resp3(session));

@@ -26,9 +26,9 @@ class ConnectionCommands {
         server_(server),
         users_(users) {}
 
-  Progress auth(const Command& command);
-  Progress hello(const Command& command);
-  Progress reset(Session& session);
+  DispatchResult auth(const Command& command);
+  DispatchResult hello(const Command& command);
+  DispatchResult reset(Session& session);
 
  private:
   /// Returns nothing if the password for `user` may be checked now.
@@ -36,7 +36,7 @@ class ConnectionCommands {
   /// Returns false if requests are still in flight. Otherwise changes the session's protocol. Each
   /// protocol has its own links, so a new request could overtake an old request.
   bool switch_flavor(Session& session, link::Flavor flavor);
-  Progress send_hello_reply(Session& session);
+  DispatchResult send_hello_reply(Session& session);
 
   Core& relay_;
   Subscriptions& subscriptions_;

@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/common/errors.h"
 #include "proxy/redis/data/config_secrets.h"
 
@@ -41,10 +41,10 @@ bool ExecReplies::is_own(const Command& command) {
 }
 
 std::optional<std::string_view> ExecReplies::error_of_one_more(const Command& command) {
-  constexpr size_t kMostLists = 16;  // all client lists are in memory at once
+  constexpr size_t kMaxLists = 16;  // all client lists are in memory at once
   const bool lists = command.spec.id == wire::RedisCommand::kClientList;
   const Transaction& transaction = *command.session.transaction;
-  if (transaction.own.size() < (lists ? kMostLists : limits::kOwnInTransaction) ||
+  if (transaction.own.size() < (lists ? kMaxLists : limits::kOwnInTransaction) ||
       transaction.aborted) {
     return std::nullopt;
   }
@@ -142,7 +142,7 @@ void ExecReplies::run_own(Session& session, std::string_view raw) {
     wire::append_error(error, timeout_error(spec.id, framed_.arguments));
     return relay_.output.reply(session, error);
   }
-  const Progress progress = local_.run({session, spec, framed_.arguments, raw});
+  const DispatchResult progress = local_.run({session, spec, framed_.arguments, raw});
   ASSERT(progress.is_done());  // no command that waits is queued for the proxy
 }
 

@@ -37,7 +37,7 @@ std::optional<std::string_view> bulk_text_of(std::string_view reply) {
   return text;
 }
 
-/// Returns the line "keys=75,…" of a versioned pool with an estimate of the clients' keys. The
+/// Returns the line "keys=75,…" of a quorum pool with an estimate of the clients' keys. The
 /// servers also count one meta key for each key, one fence each, and the metas of deleted keys. A
 /// server that did not answer is assumed to have the average.
 std::string keys_of_clients(std::string_view line, size_t answered, size_t servers,
@@ -80,13 +80,13 @@ bool names_keyspace(Arguments arguments) {
 
 }  // namespace
 
-Progress InfoCommand::send(const Command& command) {
+DispatchResult InfoCommand::send(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
   links_.clear();
-  for (const cluster::BackendId member : pool.plan->holders) {
+  for (const cluster::BackendId node : pool.plan->holders) {
     link::Link* link = nullptr;
-    const auto pick = relay_.links.pick(session, relay_.backends[member], Use::kShared, link);
+    const auto pick = relay_.links.pick(session, relay_.backends[node], Use::kShared, link);
     switch (pick.result) {
       case Pick::kWait: return pick.wait;
       case Pick::kUnavailable: break;
@@ -147,9 +147,9 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
     info.set("used_memory_human", std::to_string(bytes >> 20) + "M");
   }
   if (canaries != 0) {
-    // In a replicated pool each key has a meta key, which has no time to live.
-    const uint16_t database = relay_.backends.plan_of(plan.members.front()).database;
-    hide_keys(info, "db" + std::to_string(database), canaries * (plan.versioned() ? 2 : 1),
+    // In a quorum pool each key has a meta key, which has no time to live.
+    const uint16_t database = relay_.backends.plan_of(plan.nodes.front()).database;
+    hide_keys(info, "db" + std::to_string(database), canaries * (plan.is_quorum() ? 2 : 1),
               canaries);
   }
   if (plan.replica_table != nullptr) {

@@ -22,7 +22,7 @@ class InfoCommand {
   InfoCommand(Core& relay, OwnReplies& replies, PoolServer& server)
       : relay_(relay), replies_(replies), server_(server) {}
 
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
   void render(const Session& session, const Join& join, std::string& out);
 
  private:

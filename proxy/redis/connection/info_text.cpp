@@ -125,8 +125,8 @@ std::string merged_fields(std::string_view one, std::string_view other) {
 void merge_value(std::string_view name, bool has_fields, std::string_view theirs,
                  std::string& ours) {
   // No real value is this long. A server could repeat the name to make the proxy parse it often.
-  constexpr size_t kLongestFigures = 256;
-  if (ours.size() > kLongestFigures) return;
+  constexpr size_t kLongestStats = 256;
+  if (ours.size() > kLongestStats) return;
   if (has_fields) {
     ours = merged_fields(ours, theirs);
     return;

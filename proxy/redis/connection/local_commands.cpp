@@ -9,7 +9,7 @@ namespace quorate::redis {
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-Progress LocalCommands::run(const Command& command) {
+DispatchResult LocalCommands::run(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   text_.clear();
@@ -22,7 +22,8 @@ Progress LocalCommands::run(const Command& command) {
       return kDone;
     case RedisCommand::kTime: {
       const int64_t now =
-          (session.versioned() ? replication_.pools().now().wall : relay_.turn.wall_time()).count();
+          (session.is_quorum() ? quorum_driver_.pools().now().wall : relay_.turn.wall_time())
+              .count();
       wire::append_array(text_, 2);
       wire::append_bulk(text_, std::to_string(now / 1'000'000));
       wire::append_bulk(text_, std::to_string(now % 1'000'000));
@@ -59,13 +60,13 @@ Progress LocalCommands::run(const Command& command) {
   return replies_.send_scratch(session, text_);
 }
 
-Progress LocalCommands::ping(const Command& command) {
+DispatchResult LocalCommands::ping(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   if (arguments.size() > 2) return replies_.refuse_arity(session, command.spec);
   if (const auto use = use_for_ping(session)) {
     const PoolPlan& plan = *relay_.pools[session.pool].plan;
-    return forwarder_.send_on(command, relay_.backends[plan.members.front()], *use);
+    return forwarder_.send_on(command, relay_.backends[plan.nodes.front()], *use);
   }
   text_.clear();
   if (session.in_subscriber_mode()) {
@@ -82,11 +83,11 @@ Progress LocalCommands::ping(const Command& command) {
 
 std::optional<Use> LocalCommands::use_for_ping(const Session& session) {
   const PoolPlan& plan = *relay_.pools[session.pool].plan;
-  const bool is_plain = plan.members.size() == 1 && !plan.by_slot && !session.versioned();
+  const bool is_plain = plan.nodes.size() == 1 && !plan.by_slot && !session.is_quorum();
   if (!is_plain || session.is_subscribed() || session.slots.in_flight() != 0) {
     return std::nullopt;
   }
-  link::Backend& backend = relay_.backends[plan.members.front()];
+  link::Backend& backend = relay_.backends[plan.nodes.front()];
   if (!backend.available()) return Use::kShared;         // the client gets the backend's error
   if (session.tracking != nullptr) return Use::kShared;  // PONG must follow earlier invalidations
   if (backend.main_link(session.flavor, session.id.place).pendings().empty()) return Use::kShared;

@@ -17,17 +17,17 @@
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/quorum/replication.h"
+#include "proxy/redis/quorum/quorum_driver.h"
 
 namespace quorate::redis {
 
 class LocalCommands {
  public:
-  LocalCommands(Core& relay, Replication& replication, OwnReplies& replies, Databases& databases,
+  LocalCommands(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies, Databases& databases,
                 Forwarder& forwarder, Users& users, InfoCommand& info, PubSub& pubsub,
                 ClientCommands& client, ConnectionCommands& connection, ClusterEmulation& cluster)
       : relay_(relay),
-        replication_(replication),
+        quorum_driver_(quorum_driver),
         replies_(replies),
         databases_(databases),
         forwarder_(forwarder),
@@ -41,10 +41,10 @@ class LocalCommands {
   /// Returns nothing if the command may run, or be queued for EXEC. Otherwise the command waits, or
   /// is refused.
   Stop prepare(const Command& command) { return client_.prepare(command); }
-  Progress run(const Command& command);
+  DispatchResult run(const Command& command);
 
  private:
-  Progress ping(const Command& command);
+  DispatchResult ping(const Command& command);
   /// Returns the kind of link for PING, or nothing if the proxy answers. With one backend, PING
   /// tests that backend. The test is skipped if the backend is serving other requests, or if the
   /// client's earlier requests will show a failure. A busy backend is tested on an open side link,
@@ -52,7 +52,7 @@ class LocalCommands {
   std::optional<Use> use_for_ping(const Session& session);
 
   Core& relay_;
-  Replication& replication_;
+  QuorumDriver& quorum_driver_;
   OwnReplies& replies_;
   Databases& databases_;
   Forwarder& forwarder_;

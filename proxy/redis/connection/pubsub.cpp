@@ -40,9 +40,9 @@ link::Backend& backend_for_channel(Core& relay, PoolRuntime& pool, std::string_v
            backend.main_link(link::Flavor::kResp3, 0).state() == link::LinkState::kReady;
   };
   link::Backend& home = relay.backends.for_key(pool, channel);
-  if (!pool.plan->versioned() || is_up(home)) return home;
-  for (const cluster::BackendId member : pool.plan->members) {
-    if (is_up(relay.backends[member])) return relay.backends[member];
+  if (!pool.plan->is_quorum() || is_up(home)) return home;
+  for (const cluster::BackendId node : pool.plan->nodes) {
+    if (is_up(relay.backends[node])) return relay.backends[node];
   }
   return home;
 }
@@ -62,13 +62,14 @@ std::vector<std::string_view> next_names(wire::RespCursor& cursor) {
 
 }  // namespace
 
-Progress PubSub::subscribe(const Command& command, TopicKind kind) {
+DispatchResult PubSub::subscribe(const Command& command, TopicKind kind) {
   const Arguments names = command.arguments.subspan(1);
   if (std::ranges::any_of(names, [](auto name) { return name.size() > limits::kTopicNameBytes; })) {
     return replies_.refuse(command.session, "ERR a channel or pattern is longer than 64 KiB");
   }
   // The cluster takes a subscriber of this channel for a Sentinel, and lets no server join.
-  if (kind == TopicKind::kChannel && !relay_.pools[command.session.home].plan->shards.empty() &&
+  if (kind == TopicKind::kChannel &&
+      !relay_.pools[command.session.listener_pool].plan->shards.empty() &&
       std::ranges::find(names, "__sentinel__:hello") != names.end()) {
     return replies_.refuse(command.session,
                            "ERR a pool with shards has no channel __sentinel__:hello");
@@ -77,7 +78,7 @@ Progress PubSub::subscribe(const Command& command, TopicKind kind) {
   return add_topics(command.session, kind, names).value_or(kDone);
 }
 
-Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
+DispatchResult PubSub::unsubscribe(const Command& command, TopicKind kind) {
   Session& session = command.session;
   const Arguments names = command.arguments.subspan(1);
   const bool may_be_many =
@@ -86,7 +87,7 @@ Progress PubSub::unsubscribe(const Command& command, TopicKind kind) {
   return remove_topics(session, kind, names);
 }
 
-Progress PubSub::begin_steps(const Command& command, TopicKind kind, bool unsubscribes) {
+DispatchResult PubSub::begin_steps(const Command& command, TopicKind kind, bool unsubscribes) {
   const std::string_view name = command.arguments.front();
   const auto behind_name = static_cast<size_t>(name.data() + name.size() + 2 - command.raw.data());
   command.session.own_subscriber().rest = std::make_unique<session::TopicsLeft>(
@@ -112,7 +113,7 @@ void PubSub::next_step(Session& session) {
       rest.has_yielded = true;
     }
     if (rest.unsubscribes) {
-      const Progress progress = remove_topics(session, rest.kind, names);
+      const DispatchResult progress = remove_topics(session, rest.kind, names);
       if (!progress.is_done()) return session.hold_later_commands(progress.wait());
     } else if (const Stop stop = add_topics(session, rest.kind, names)) {
       if (stop->is_done()) break;  // one error answers the rest of the command
@@ -134,7 +135,7 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
   switch (subscriptions_.prepare(session, kind, names)) {
     case Subscriptions::Verdict::kWait: return Wait::kQuestion;
     case Subscriptions::Verdict::kFull: return Wait::kBackend;
-    case Subscriptions::Verdict::kNoLead: return Wait::kLead;
+    case Subscriptions::Verdict::kNoPrimary: return Wait::kPrimary;
     case Subscriptions::Verdict::kRefused:
       return replies_.refuse(session, subscriptions_.refusal());
     case Subscriptions::Verdict::kLost:
@@ -156,7 +157,7 @@ Stop PubSub::add_topics(Session& session, TopicKind kind, Arguments names) {
   return std::nullopt;
 }
 
-Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names) {
+DispatchResult PubSub::remove_topics(Session& session, TopicKind kind, Arguments names) {
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
   const std::string_view what = kUnsubscribed[static_cast<size_t>(kind)];
   if (session.subscriber != nullptr && !session.subscriber->unsubscribe_reply.empty()) {
@@ -191,7 +192,7 @@ Progress PubSub::remove_topics(Session& session, TopicKind kind, Arguments names
   return finish_unsubscribe(session);
 }
 
-Progress PubSub::publish(const Command& command) {
+DispatchResult PubSub::publish(const Command& command) {
   Session& session = command.session;
   const std::string_view channel = command.arguments[1];
   link::Backend& backend = backend_for_channel(relay_, relay_.pools[session.pool], channel);
@@ -209,7 +210,7 @@ Progress PubSub::publish(const Command& command) {
   return kDone;
 }
 
-Progress PubSub::describe(const Command& command) {
+DispatchResult PubSub::describe(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
@@ -236,7 +237,7 @@ Progress PubSub::describe(const Command& command) {
   return replies_.send_scratch(session, text_);
 }
 
-Progress PubSub::list_topics(const Command& command, TopicKind kind) {
+DispatchResult PubSub::list_topics(const Command& command, TopicKind kind) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   if (arguments.size() > 3) return replies_.refuse_form(command, "PUBSUB");
@@ -282,7 +283,7 @@ void PubSub::append_subscription(const Session& session, std::string_view what,
   wire::append_integer(text_, static_cast<int64_t>(count));
 }
 
-Progress PubSub::finish_unsubscribe(Session& session) {
+DispatchResult PubSub::finish_unsubscribe(Session& session) {
   if (subscriptions_.await_removals(session)) return Wait::kQuestion;
   const std::string unsubscribe_reply = std::exchange(session.subscriber->unsubscribe_reply, {});
   relay_.output.reply_always(session, unsubscribe_reply);

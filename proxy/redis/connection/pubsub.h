@@ -31,31 +31,31 @@ class PubSub {
         databases_(databases),
         forwarder_(forwarder) {}
 
-  Progress subscribe(const Command& command, session::TopicKind kind);
-  Progress unsubscribe(const Command& command, session::TopicKind kind);
+  DispatchResult subscribe(const Command& command, session::TopicKind kind);
+  DispatchResult unsubscribe(const Command& command, session::TopicKind kind);
   /// Continues a command that runs in steps. REQUIRES: session.has_topics_left().
   void next_step(Session& session);
   /// Sends PUBLISH or SPUBLISH to the channel's backend. The reply also counts the subscribers that
   /// the backend cannot see (subscriber_counts.h); inside MULTI or a script it does not.
-  Progress publish(const Command& command);
+  DispatchResult publish(const Command& command);
   /// Answers PUBSUB, about the clients of this process.
-  Progress describe(const Command& command);
+  DispatchResult describe(const Command& command);
   /// Returns nothing if a subscribed RESP2 client may run the command. Otherwise refuses the
   /// command.
   Stop check_subscriber_mode(const Command& command);
 
  private:
-  Progress begin_steps(const Command& command, session::TopicKind kind, bool unsubscribes);
+  DispatchResult begin_steps(const Command& command, session::TopicKind kind, bool unsubscribes);
   /// Returns nothing if the topics were added and confirmed to the client.
   Stop add_topics(Session& session, session::TopicKind kind, Arguments names);
   /// Removes `names`, or without names as many of the session's topics as one step may take.
-  Progress remove_topics(Session& session, session::TopicKind kind, Arguments names);
-  Progress list_topics(const Command& command, session::TopicKind kind);
+  DispatchResult remove_topics(Session& session, session::TopicKind kind, Arguments names);
+  DispatchResult list_topics(const Command& command, session::TopicKind kind);
   /// Appends a confirmation: the word `what`, the topic, and the number of subscriptions.
   void append_subscription(const Session& session, std::string_view what,
                            const std::string_view* topic, session::TopicKind kind);
   /// Sends the reply to UNSUBSCRIBE when the backends have stopped sending the topics' messages.
-  Progress finish_unsubscribe(Session& session);
+  DispatchResult finish_unsubscribe(Session& session);
 
   Core& relay_;
   Subscriptions& subscriptions_;

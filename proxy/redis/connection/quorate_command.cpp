@@ -51,7 +51,7 @@ class MapWriter {
 
 }  // namespace
 
-Progress QuorateCommand::run(Session& session, Arguments arguments) {
+DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
   if (in_multi(session)) {
     return replies_.refuse_and_abort(session, "ERR QUORATE is not part of a transaction");
   }
@@ -64,10 +64,11 @@ Progress QuorateCommand::run(Session& session, Arguments arguments) {
   if (arguments.size() == 2 && base::equal_ignoring_case(arguments[1], "STATUS")) {
     append_status(session);
   } else if (arguments.size() == 3 && base::equal_ignoring_case(arguments[1], "ROUTE")) {
-    const auto* rule = cluster::rule_for(relay_.pools[session.home].plan->prefixes, arguments[2]);
+    const auto* rule =
+        cluster::rule_for(relay_.pools[session.listener_pool].plan->prefixes, arguments[2]);
     if (rule != nullptr && rule->refuser) return replies_.refuse(session, unserved_error(*rule));
-    append_route(*relay_.pools[rule != nullptr ? rule->holder : session.home].plan, arguments[2],
-                 is_resp3(session));
+    append_route(*relay_.pools[rule != nullptr ? rule->holder : session.listener_pool].plan,
+                 arguments[2], is_resp3(session));
   } else {
     return replies_.refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
   }
@@ -91,7 +92,7 @@ void QuorateCommand::append_status(const Session& session) {
   answer.add("cluster", group->cluster);
   answer.add("member", group->member);
   answer.add("leader", group->leader);
-  answer.add("in_touch", group->in_touch ? 1 : 0);
+  answer.add("in_touch", group->has_leader ? 1 : 0);
   answer.add("term", group->term);
   answer.add("applied", group->applied);
   answer.add("lag", group->behind);
@@ -107,7 +108,7 @@ void QuorateCommand::append_status(const Session& session) {
   wire::append_bulk(text_, "backends");
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : relay_.pools.plan().backends) {
-    if (backend == nullptr || backend->pool != pool.id || backend->is_nobody()) continue;
+    if (backend == nullptr || backend->pool != pool.id || backend->is_placeholder()) continue;
     backends.push_back(backend.get());
   }
   append_backends(backends, resp3);
@@ -138,7 +139,7 @@ void QuorateCommand::append_route(const PoolPlan& pool, std::string_view key, bo
   if (pool.replica_table != nullptr) return append_replicas(pool, key, resp3);
   const auto how = pool.placement.explain(key);
   const relay::BackendPlan* backend =
-      how.member ? relay_.pools.plan().backends[pool.members[*how.member]].get() : nullptr;
+      how.node ? relay_.pools.plan().backends[pool.nodes[*how.node]].get() : nullptr;
   MapWriter answer(text_, resp3);
   answer.open(8);
   answer.add("pool", pool.name);

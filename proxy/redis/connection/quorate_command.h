@@ -19,13 +19,13 @@ class QuorateCommand {
  public:
   QuorateCommand(Core& relay, OwnReplies& replies) : relay_(relay), replies_(replies) {}
 
-  Progress run(Session& session, Arguments arguments);
+  DispatchResult run(Session& session, Arguments arguments);
 
  private:
   void append_status(const Session& session);
   void append_backends(std::span<const relay::BackendPlan* const> backends, bool resp3);
   void append_route(const PoolPlan& pool, std::string_view key, bool resp3);
-  /// Appends the route of a key in a versioned pool: its slot, the slot's owner, and the replicas.
+  /// Appends the route of a key in a quorum pool: its slot, the slot's owner, and the replicas.
   void append_replicas(const PoolPlan& pool, std::string_view key, bool resp3);
 
   Core& relay_;

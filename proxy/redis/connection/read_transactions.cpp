@@ -16,7 +16,7 @@ constexpr std::string_view kMultiCommand = "*1\r\n$5\r\nMULTI\r\n";
 constexpr std::string_view kExecCommand = "*1\r\n$4\r\nEXEC\r\n";
 constexpr std::string_view kEarlierWaits = "-TRYAGAIN an earlier command waits for its node\r\n";
 /// MOVED and then ASK. Two nodes that name each other must not cause a busy loop.
-constexpr uint32_t kMostRedirections = 2;
+constexpr uint32_t kMaxRedirections = 2;
 
 }  // namespace
 
@@ -46,7 +46,7 @@ link::Backend* ReadTransactions::backend_of(const Session& session) {
   return &relay_.backends.for_key(relay_.pools[session.pool], transaction.read_key);
 }
 
-Progress ReadTransactions::exec(Session& session, link::Backend& backend) {
+DispatchResult ReadTransactions::exec(Session& session, link::Backend& backend) {
   link::Link* link = nullptr;
   if (const Stop stop = databases_.pick(session, backend, Use::kAny, link)) return *stop;
   Sent& sent = sent_.emplace();
@@ -108,7 +108,7 @@ void ReadTransactions::on_no_reply(link::Backend& backend, const link::Pending& 
 bool ReadTransactions::follow(Session& session, const link::Link& from, Sent& sent) {
   const Redirection to = redirection_of(sent.error);
   link::Backend* target = named_backend(relay_, from, to);
-  if (target == nullptr || !target->available() || sent.redirections == kMostRedirections) {
+  if (target == nullptr || !target->available() || sent.redirections == kMaxRedirections) {
     return false;
   }
   link::Link& link = target->main_link(session.flavor, session.id.place);

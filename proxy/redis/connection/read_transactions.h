@@ -37,7 +37,7 @@ class ReadTransactions final : public Receiver {
   /// Returns the backend of the reads that the session's transaction holds, or nullptr.
   link::Backend* backend_of(const Session& session);
   /// Sends the transaction. REQUIRES: takes() has taken all its commands.
-  Progress exec(Session& session, link::Backend& backend);
+  DispatchResult exec(Session& session, link::Backend& backend);
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
   void on_no_reply(link::Backend& backend, const link::Pending& pending, RequestEnd end) override;

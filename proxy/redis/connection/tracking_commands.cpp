@@ -44,7 +44,7 @@ std::optional<std::string_view> conflict_of(const TrackingOptions& options, bool
 
 }  // namespace
 
-Progress TrackingCommands::client_tracking(const Command& command) {
+DispatchResult TrackingCommands::client_tracking(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   TrackingOptions options;
@@ -90,7 +90,7 @@ Progress TrackingCommands::client_tracking(const Command& command) {
   return turn_on(session, std::move(options), prefixes);
 }
 
-Progress TrackingCommands::client_caching(const Command& command) {
+DispatchResult TrackingCommands::client_caching(const Command& command) {
   Session& session = command.session;
   const std::string_view mode = command.arguments[2];
   Tracking* tracking = session.tracking.get();
@@ -117,7 +117,7 @@ Progress TrackingCommands::client_caching(const Command& command) {
   return replies_.ok(session);
 }
 
-Progress TrackingCommands::client_trackinginfo(Session& session) {
+DispatchResult TrackingCommands::client_trackinginfo(Session& session) {
   const TrackingOptions none;
   const bool is_on = session.tracking != nullptr;
   const TrackingOptions& options = is_on ? session.tracking->options : none;
@@ -144,7 +144,7 @@ Progress TrackingCommands::client_trackinginfo(Session& session) {
   return replies_.send(session, text_);
 }
 
-Progress TrackingCommands::monitor(const Command& command) {
+DispatchResult TrackingCommands::monitor(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
   if (session.user == nullptr) return replies_.refuse(session, no_permission(command.spec));
@@ -164,7 +164,7 @@ Progress TrackingCommands::monitor(const Command& command) {
     case Monitors::Verdict::kRefused: return replies_.refuse(session, monitors_.refusal());
     case Monitors::Verdict::kUnavailable: break;
   }
-  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->members.front()]);
+  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->nodes.front()]);
 }
 
 void TrackingCommands::on_located(const Session& session,
@@ -186,11 +186,11 @@ void TrackingCommands::end_tracked_command(Session& session, const wire::Command
   }
 }
 
-Progress TrackingCommands::turn_on(Session& session, TrackingOptions options,
-                                   const std::vector<std::string>& prefixes) {
+DispatchResult TrackingCommands::turn_on(Session& session, TrackingOptions options,
+                                         const std::vector<std::string>& prefixes) {
   PoolRuntime& pool = relay_.pools[session.pool];
   if (session.slots.in_flight() != 0) return Wait::kAnswered;
-  if (session.versioned()) {
+  if (session.is_quorum()) {
     const auto conflict = conflict_of(options, !prefixes.empty(), session.tracking.get());
     if (conflict) return replies_.refuse(session, *conflict);
   }
@@ -215,7 +215,7 @@ Progress TrackingCommands::turn_on(Session& session, TrackingOptions options,
       return replies_.refuse(session, invalidations_.refusal());
     case Invalidations::Verdict::kUnavailable: break;
   }
-  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->members.front()]);
+  return replies_.refuse_unavailable(session, relay_.backends[pool.plan->nodes.front()]);
 }
 
 void TrackingCommands::locate(Session& session, uint64_t client_id) {

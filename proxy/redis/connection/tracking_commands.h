@@ -2,7 +2,7 @@
 // parses the commands; Invalidations and Monitors do the work.
 //
 // The backends check that the options of CLIENT TRACKING ON fit each other and the earlier options.
-// The client gets their error. In a replicated pool, the backends check only the prefixes.
+// The client gets their error. In a quorum pool, the backends check only the prefixes.
 #pragma once
 
 #include <optional>
@@ -24,11 +24,11 @@ class TrackingCommands {
                    OwnReplies& replies)
       : relay_(relay), invalidations_(invalidations), monitors_(monitors), replies_(replies) {}
 
-  Progress client_tracking(const Command& command);
-  Progress client_caching(const Command& command);
-  Progress client_trackinginfo(Session& session);
+  DispatchResult client_tracking(const Command& command);
+  DispatchResult client_caching(const Command& command);
+  DispatchResult client_trackinginfo(Session& session);
   /// Starts MONITOR. It shows the commands of all clients, so only configured users may run it.
-  Progress monitor(const Command& command);
+  DispatchResult monitor(const Command& command);
 
   /// Takes the workers' answers to the search for the client of REDIRECT.
   void on_located(const Session& session, const std::vector<session::ClientAnswer>& answers);
@@ -45,8 +45,8 @@ class TrackingCommands {
     std::optional<session::ClientPlace> place;
   };
 
-  Progress turn_on(Session& session, session::TrackingOptions options,
-                   const std::vector<std::string>& prefixes);
+  DispatchResult turn_on(Session& session, session::TrackingOptions options,
+                         const std::vector<std::string>& prefixes);
   /// Asks all workers for the client with this ID.
   void locate(Session& session, uint64_t client_id);
 

@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/blocking/blocking_words.h"
+#include "proxy/redis/blocking/blocking_timeouts.h"
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/errors.h"
@@ -49,7 +49,7 @@ bool needs_all_backends(const CommandSpec& spec, std::span<const std::string_vie
 
 }  // namespace
 
-Progress Transactions::run(const Command& command) {
+DispatchResult Transactions::run(const Command& command) {
   Session& session = command.session;
   const bool open = in_multi(session);
   switch (command.spec.id) {
@@ -79,7 +79,7 @@ Progress Transactions::run(const Command& command) {
   return enqueue(command);
 }
 
-Progress Transactions::enqueue(const Command& command) {
+DispatchResult Transactions::enqueue(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
   if (const auto error = queueing_error(command)) return replies_.refuse_and_abort(session, *error);
@@ -87,14 +87,14 @@ Progress Transactions::enqueue(const Command& command) {
     if (const Stop stop = local_.prepare(command)) return *stop;
     return hold(command);
   }
-  const std::vector<cluster::BackendId>& members = relay_.pools[session.pool].plan->members;
-  const bool one_backend = members.size() == 1;
+  const std::vector<cluster::BackendId>& nodes = relay_.pools[session.pool].plan->nodes;
+  const bool one_backend = nodes.size() == 1;
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
   if (runs_script(command.spec)) {
     if (const Stop stop = note_script(command)) return *stop;
   }
-  if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
-    transaction.needs_echo = true;
+  if (!is_exempt_from_acks(*relay_.pools[session.pool].plan, command))
+    transaction.needs_acks = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
   if (keys.error() == wire::KeyError::kAskServer && !one_backend) {
     return replies_.refuse_and_abort(
@@ -103,15 +103,15 @@ Progress Transactions::enqueue(const Command& command) {
   }
   bool crosses = false;
   link::Backend* backend = backend_of_keys(relay_, command, crosses);
-  link::Backend* home = home_of(session);
-  crosses = crosses || (home != nullptr && backend != nullptr && backend != home);
+  link::Backend* destination = chosen_backend(session);
+  crosses = crosses || (destination != nullptr && backend != nullptr && backend != destination);
   if (backend != nullptr && !crosses && reads_.takes(command)) return hold(command);
-  if (backend == nullptr && home != nullptr) {
-    backend = home;
+  if (backend == nullptr && destination != nullptr) {
+    backend = destination;
   } else if (backend == nullptr && session.holds_pin) {
     backend = relay_.backends.find(session.pin->backend());
   } else if (backend == nullptr && one_backend) {
-    backend = relay_.backends.find(members.front());
+    backend = relay_.backends.find(nodes.front());
   }
   if (backend != nullptr && waits_for_pin(session, *backend)) return Wait::kAnswered;
   const bool elsewhere =
@@ -133,8 +133,8 @@ Stop Transactions::note_script(const Command& command) {
   session.transaction->runs_script = true;
   auto call = gate_.call_of(command);
   if (!call) return std::nullopt;
-  const relay::Admission admission = gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1});
-  if (!admission.refusal.empty()) return replies_.refuse_and_abort(session, admission.refusal);
+  const relay::SendDecision decision = gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1});
+  if (!decision.refusal.empty()) return replies_.refuse_and_abort(session, decision.refusal);
   // Each script gets its place, but not each of a thousand calls.
   std::vector<ScriptCall>& calls = session.transaction->script_calls;
   const bool is_listed = std::ranges::count(calls, call->script, &ScriptCall::script) != 0;
@@ -173,7 +173,7 @@ void Transactions::on_pin_lost(Session& session) {
   transaction.begun = transaction.watching = false;
 }
 
-Progress Transactions::watch(const Command& command) {
+DispatchResult Transactions::watch(const Command& command) {
   Session& session = command.session;
   bool crosses = false;
   link::Backend& backend = *backend_of_keys(relay_, command, crosses);
@@ -185,8 +185,8 @@ Progress Transactions::watch(const Command& command) {
                           {.opcode = kWatching, .detail = session.database});
   Transaction& transaction = session.begin_transaction();
   transaction.watching = true;
-  if (!is_exempt_from_echo(*relay_.pools[session.pool].plan, command))
-    transaction.needs_echo = true;
+  if (!is_exempt_from_acks(*relay_.pools[session.pool].plan, command))
+    transaction.needs_acks = true;
   transaction.watched_keys += command.arguments.size() - 1;
   if (transaction.watches++ == 0) {
     transaction.first_watch = session.pin->pendings().back().slot;
@@ -194,7 +194,7 @@ Progress Transactions::watch(const Command& command) {
   return kDone;
 }
 
-Progress Transactions::unwatch(Session& session) {
+DispatchResult Transactions::unwatch(Session& session) {
   if (session.pin == nullptr || session.transaction == nullptr) {
     session.end_transaction();
     return replies_.ok(session);
@@ -207,7 +207,7 @@ Progress Transactions::unwatch(Session& session) {
   return kDone;
 }
 
-Progress Transactions::discard(Session& session) {
+DispatchResult Transactions::discard(Session& session) {
   const Transaction& transaction = *session.transaction;
   if (session.pin != nullptr && (transaction.begun || transaction.watching)) {
     text_.clear();
@@ -221,7 +221,7 @@ Progress Transactions::discard(Session& session) {
   return kDone;
 }
 
-Progress Transactions::exec(const Command& command) {
+DispatchResult Transactions::exec(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
   if (transaction.aborted) {
@@ -244,25 +244,25 @@ Progress Transactions::exec(const Command& command) {
     return kDone;
   }
   if (!transaction.script_calls.empty()) {
-    const auto admission = gate_.admit(*relay_.pools[session.pool].plan, transaction.script_calls);
-    if (!admission.refusal.empty()) {
+    const auto decision = gate_.admit(*relay_.pools[session.pool].plan, transaction.script_calls);
+    if (!decision.refusal.empty()) {
       drop(session);
       return replies_.refuse(session,
-                             "EXECABORT Transaction discarded because of: " + admission.refusal);
+                             "EXECABORT Transaction discarded because of: " + decision.refusal);
     }
-    if (!admission.passes()) return gate_.wait(admission);
+    if (!decision.passes()) return gate_.wait(decision);
   }
   if (is_sent_whole(session)) return exec_whole(command);
-  link::Backend* home = reads_.backend_of(session);
-  if (home != nullptr && transaction.reads == transaction.queue_length) {
-    const Progress progress = reads_.exec(session, *home);
+  link::Backend* destination = reads_.backend_of(session);
+  if (destination != nullptr && transaction.reads == transaction.queue_length) {
+    const DispatchResult progress = reads_.exec(session, *destination);
     if (progress.is_done()) end(session);
     return progress;
   }
   if (!transaction.begun) {
     // If no queued command has a key, EXEC uses the pinned link if the session still has that link,
     // and otherwise the backend where scripts without keys run.
-    link::Backend& backend = home != nullptr ? *home
+    link::Backend& backend = destination != nullptr ? *destination
                              : session.pin != nullptr
                                  ? relay_.backends[session.pin->backend()]
                                  : first_backend(relay_, relay_.pools[session.pool]);
@@ -301,7 +301,7 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
     return std::string(*error);
   }
   if (ExecReplies::is_own(command)) return std::nullopt;
-  const bool one_backend = relay_.pools[session.pool].plan->members.size() == 1;
+  const bool one_backend = relay_.pools[session.pool].plan->nodes.size() == 1;
   if (changes_connection(spec) && !(one_backend && operates_server(session, spec))) {
     return std::string("ERR '").append(spec.name).append("' is not queued by this proxy");
   }
@@ -313,7 +313,7 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
   return sort_pattern_error(*relay_.pools[session.pool].plan, command);
 }
 
-Progress Transactions::refuse_nested(const Command& command, std::string_view error) {
+DispatchResult Transactions::refuse_nested(const Command& command, std::string_view error) {
   // Valkey flags these commands "no_multi", so they make EXEC fail. Redis only refuses them.
   if (!server_.release(command.session).is_valkey()) return replies_.refuse(command.session, error);
   return replies_.refuse_and_abort(command.session, not_in_multi(command));
@@ -333,14 +333,14 @@ std::optional<Transaction::Own::Kind> Transactions::change_of_reply(const Comman
   }
   // Inside MULTI a server counts at once, and no mark can precede it. The count would miss the
   // client's writes on other links. 0 is also a server's reply just after a write.
-  const auto& members = relay_.pools[command.session.pool].plan->members;
-  if (members.size() == 1 && WriteMarks::is_implied(relay_.backends[members.front()])) {
+  const auto& nodes = relay_.pools[command.session.pool].plan->nodes;
+  if (nodes.size() == 1 && WriteMarks::is_implied(relay_.backends[nodes.front()])) {
     return std::nullopt;
   }
   return Transaction::Own::Kind::kCounts;
 }
 
-Progress Transactions::hold(const Command& command) {
+DispatchResult Transactions::hold(const Command& command) {
   Session& session = command.session;
   Transaction& transaction = *session.transaction;
   if (transaction.aborted || transaction.watch_lost) return replies_.send(session, "+QUEUED\r\n");
@@ -355,7 +355,7 @@ Progress Transactions::hold(const Command& command) {
     if (const auto change = change_of_reply(command)) {
       transaction.own.push_back({transaction.queue_length, *change, {}});
     }
-    scripts_.update_shelf(command);
+    scripts_.update_cache(command);
     const bool by_name = is_evalsha(command.spec.id);
     if (by_name) transaction.scripts.insert(base::lower(command.arguments[1]));
     scripts_.count_queued(command);
@@ -369,7 +369,7 @@ Stop Transactions::queue_on(const Command& command, link::Backend& backend) {
   Transaction& transaction = *session.transaction;
   if (command.spec.categories.has(wire::AclCategory::kScripting)) {
     if (const Stop stop = scripts_.prepare(command, backend)) return stop;
-    scripts_.update_shelf(command);
+    scripts_.update_cache(command);
   }
   if (const Stop stop = begin_on(session, backend)) return stop;
   if (const auto change = change_of_reply(command)) {

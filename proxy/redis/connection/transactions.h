@@ -10,7 +10,7 @@
 //
 // In a Redis Cluster, the proxy also holds the reads of a tracking client (read_transactions.h).
 //
-// In a pool with followers, the proxy holds all commands until EXEC, and then sends them as one
+// In a pool with replicas, the proxy holds all commands until EXEC, and then sends them as one
 // request. So a transaction outlasts a change of the primary (proxy/redis/shard_retries.h).
 //
 // WATCH pins the link too. If the link is lost, the watched keys count as changed and EXEC replies
@@ -64,7 +64,7 @@ class Transactions {
   static constexpr uint16_t kWatchedExec = 4;
 
   /// Runs one of the five commands, or any command inside MULTI.
-  Progress run(const Command& command);
+  DispatchResult run(const Command& command);
   /// Aborts the transaction after a refused command, or discards the transaction after a refused
   /// EXEC. `spec` is nullptr for an unknown command.
   void on_refused(Session& session, const wire::CommandSpec* spec);
@@ -79,41 +79,41 @@ class Transactions {
   static void on_pin_lost(Session& session);
   /// Returns the reply to WATCH, or to the EXEC behind it, if the server has not executed that
   /// request. The watched keys count as changed. Returns an empty view for other requests.
-  static std::string_view stand_in(const Session& session, const link::Pending& pending);
+  static std::string_view substitute_reply(const Session& session, const link::Pending& pending);
   /// Expects `count` replies that nobody gets. The bytes of the whole transaction must follow.
   static void expect_before_exec(Core& relay, link::Link& link, link::Selection selection,
                                  size_t count);
 
  private:
-  Progress watch(const Command& command);
-  Progress unwatch(Session& session);
-  Progress discard(Session& session);
-  Progress exec(const Command& command);
+  DispatchResult watch(const Command& command);
+  DispatchResult unwatch(Session& session);
+  DispatchResult discard(Session& session);
+  DispatchResult exec(const Command& command);
   /// Sends the held commands from MULTI to EXEC as one request.
-  Progress exec_whole(const Command& command);
+  DispatchResult exec_whole(const Command& command);
   /// Returns true if the session's transaction is held until EXEC.
   bool is_sent_whole(const Session& session) const;
   /// Returns the backend that the held commands have chosen, or nullptr.
-  link::Backend* home_of(const Session& session);
+  link::Backend* chosen_backend(const Session& session);
   /// Sends an empty MULTI and EXEC for an aborted transaction that reached no server, so that
   /// MONITOR shows the transaction as a server would.
   void show_as_empty(Session& session, std::string_view exec);
 
   /// Queues a command. REQUIRES: in_multi(command.session).
-  Progress enqueue(const Command& command);
+  DispatchResult enqueue(const Command& command);
   /// Returns nothing unless the script is refused.
   Stop note_script(const Command& command);
   /// Returns the error if the command cannot be part of a transaction.
   std::optional<std::string> queueing_error(const Command& command);
   /// Refuses MULTI or WATCH inside MULTI. `error` is the text of Redis.
-  Progress refuse_nested(const Command& command, std::string_view error);
+  DispatchResult refuse_nested(const Command& command, std::string_view error);
   /// Returns the server's error for a command with the flag "no_multi".
   std::string not_in_multi(const Command& command) const;
   /// Returns nothing if the client gets the backend's reply to a queued command unchanged.
   std::optional<session::Transaction::Own::Kind> change_of_reply(const Command& command) const;
   /// Answers QUEUED, and holds the command until EXEC or until a key chooses the backend. A
   /// transaction that will not run holds nothing.
-  Progress hold(const Command& command);
+  DispatchResult hold(const Command& command);
   /// Returns nothing if the command was sent to `backend`. Otherwise the command waits, or is
   /// refused.
   Stop queue_on(const Command& command, link::Backend& backend);

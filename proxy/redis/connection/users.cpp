@@ -23,7 +23,7 @@ constexpr std::string_view kDefault = "default";
 void Users::begin(Session& session) {
   session.user = find(session, kDefault);
   session.authenticated = password_matches(session, kDefault, "");
-  session.reads_replicas = relay_.pools[session.home].plan->reads_from_replicas;
+  session.reads_replicas = relay_.pools[session.listener_pool].plan->reads_from_replicas;
   session.restrict_commands();
 }
 
@@ -41,7 +41,7 @@ bool Users::renew(Session& session) {
 }
 
 std::shared_ptr<const AclUser> Users::find(const Session& session, std::string_view name) const {
-  const auto& users = relay_.pools[session.home].plan->users;
+  const auto& users = relay_.pools[session.listener_pool].plan->users;
   const AclUser* found = users != nullptr ? users->find(name) : nullptr;
   if (found == nullptr) return nullptr;
   return {users, found};  // keeps the whole user list alive
@@ -51,7 +51,7 @@ bool Users::password_matches(const Session& session, std::string_view user,
                              std::string_view password) const {
   if (const auto named = find(session, user)) return named->accepts(password);
   if (user != kDefault) return false;
-  const std::string& secret = relay_.pools[session.home].plan->password;
+  const std::string& secret = relay_.pools[session.listener_pool].plan->password;
   return secret.empty() || wire::sha256_hex(password) == wire::sha256_hex(secret);
 }
 
@@ -89,7 +89,7 @@ std::optional<std::string> Users::violation(const Command& command) {
 
 bool Users::needs_named_user(const Command& command) const {
   if (command.spec.id == RedisCommand::kAclList) {  // shows the other users' password hashes
-    return relay_.pools[command.session.home].plan->users != nullptr;
+    return relay_.pools[command.session.listener_pool].plan->users != nullptr;
   }
   return has_trait(command.spec.id, wire::CommandTrait::kNeedsNamedUser);
 }
@@ -99,7 +99,7 @@ bool Users::may_stream(const Command& command) const {
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
   if (!session.needs_checks()) return true;
-  if (session.versioned() || !session.authenticated || session.in_subscriber_mode()) return false;
+  if (session.is_quorum() || !session.authenticated || session.in_subscriber_mode()) return false;
   if (session.user == nullptr || spec.single_key == 0) return false;
   // Later arguments decide whether these commands read, write, or do both.
   const bool may_do_both = spec.id == RedisCommand::kSet || spec.id == RedisCommand::kBitfield;
@@ -109,16 +109,16 @@ bool Users::may_stream(const Command& command) const {
          (spec.id != RedisCommand::kSortRo || session.user->reads_all_keys());
 }
 
-Progress Users::acl(const Command& command) {
+DispatchResult Users::acl(const Command& command) {
   Session& session = command.session;
-  const auto& users = relay_.pools[session.home].plan->users;
+  const auto& users = relay_.pools[session.listener_pool].plan->users;
   text_.clear();
   if (command.spec.id == RedisCommand::kAclWhoami) {
     wire::append_bulk(text_, session.details != nullptr ? session.details->user : kDefault);
     return replies_.send(session, text_);
   }
   AclUser unlimited{.name = std::string(kDefault), .enabled = true};
-  const std::string& secret = relay_.pools[session.home].plan->password;
+  const std::string& secret = relay_.pools[session.listener_pool].plan->password;
   unlimited.needs_no_password = secret.empty();
   if (!secret.empty()) unlimited.passwords.push_back(wire::sha256_hex(secret));
   unlimited.keys = {{"*", true, true}};

@@ -43,7 +43,7 @@ class Users {
   bool may_stream(const Command& command) const;
 
   /// Answers ACL WHOAMI, ACL USERS and ACL LIST.
-  Progress acl(const Command& command);
+  DispatchResult acl(const Command& command);
 
  private:
   /// Returns true if the user may keep all subscriptions. An unconfirmed subscription counts as

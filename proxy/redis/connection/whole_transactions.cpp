@@ -1,4 +1,4 @@
-// The part of Transactions for pools with followers, where a transaction is sent as one request.
+// The part of Transactions for pools with replicas, where a transaction is sent as one request.
 #include <string>
 
 #include "proxy/redis/common/backend_queries.h"
@@ -12,19 +12,20 @@ bool Transactions::is_sent_whole(const Session& session) const {
   // The pool's consistency may change while a transaction is open.
   const session::Transaction& transaction = *session.transaction;
   return transaction.shard_key ||
-         (!transaction.begun && relay_.pools[session.pool].plan->has_followers());
+         (!transaction.begun && relay_.pools[session.pool].plan->has_shard_replicas());
 }
 
-link::Backend* Transactions::home_of(const Session& session) {
+link::Backend* Transactions::chosen_backend(const Session& session) {
   const auto& key = session.transaction->shard_key;
   if (!key) return reads_.backend_of(session);
   return &relay_.backends.for_key(relay_.pools[session.pool], *key);
 }
 
-Progress Transactions::exec_whole(const Command& command) {
+DispatchResult Transactions::exec_whole(const Command& command) {
   Session& session = command.session;
   session::Transaction& transaction = *session.transaction;
-  link::Backend* backend = session.holds_pin ? &relay_.backends.of(*session.pin) : home_of(session);
+  link::Backend* backend =
+      session.holds_pin ? &relay_.backends.of(*session.pin) : chosen_backend(session);
   if (backend == nullptr) backend = &first_backend(relay_, relay_.pools[session.pool]);
   if (const Stop stop = replies_.check(session, *backend, relay_.links.pin(session, *backend))) {
     if (stop->is_done()) drop(session);  // EXEC was refused, so nothing will run
@@ -56,9 +57,9 @@ Progress Transactions::exec_whole(const Command& command) {
   request.opcode = transaction.watching ? kWatchedExec : 0;
   request.needs_fences = true;  // a retry uses a shared link, and nobody has checked the forms
   request.runs_script = transaction.runs_script;
-  request.needs_no_echo = !transaction.needs_echo;
+  request.needs_no_acks = !transaction.needs_acks;
   end(session);
-  return has_own ? Progress(Wait::kAnswered) : kDone;
+  return has_own ? DispatchResult(Wait::kAnswered) : kDone;
 }
 
 void Transactions::expect_before_exec(Core& relay, link::Link& link, link::Selection selection,
@@ -69,7 +70,8 @@ void Transactions::expect_before_exec(Core& relay, link::Link& link, link::Selec
   }
 }
 
-std::string_view Transactions::stand_in(const Session& session, const link::Pending& pending) {
+std::string_view Transactions::substitute_reply(const Session& session,
+                                                const link::Pending& pending) {
   if (pending.opcode == kWatching) return kOkReply;
   if (pending.opcode != kWatchedExec) return {};
   return is_resp3(session) ? "_\r\n" : "*-1\r\n";

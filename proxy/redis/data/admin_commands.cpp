@@ -32,7 +32,7 @@ size_t key_of_debug(std::span<const std::string_view> arguments) {
 
 }  // namespace
 
-Progress AdminCommands::send(const Command& command) {
+DispatchResult AdminCommands::send(const Command& command) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const Arguments arguments = command.arguments;
@@ -51,7 +51,7 @@ Progress AdminCommands::send(const Command& command) {
   size_t key = keys.empty() ? 0 : keys.front();
   if (spec.id == RedisCommand::kDebug) key = key_of_debug(arguments);
   if (key != 0) return forwarder_.send(command, relay_.backends.for_key(pool, arguments[key]));
-  const Progress progress = broadcasts_.send(
+  const DispatchResult progress = broadcasts_.send(
       command, spec.join != wire::ReplyJoin::kNone ? spec.join : wire::ReplyJoin::kAllOk);
   // The question about a module's command uses another link, and must not overtake MODULE LOAD.
   if (progress.is_done() && spec.container == RedisCommand::kModule &&

@@ -16,7 +16,7 @@ class AdminCommands {
       : relay_(relay), replies_(replies), forwarder_(forwarder), broadcasts_(broadcasts) {}
 
   /// Sends the command to the backend of its key, or to all backends if the command has no key.
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
 
  private:
   Core& relay_;

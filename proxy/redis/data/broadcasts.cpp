@@ -12,19 +12,19 @@ namespace quorate::redis {
 using wire::CommandSpec;
 using wire::RedisCommand;
 
-Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
+DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   PoolRuntime& pool = relay_.pools[session.pool];
-  const auto& members = pool.plan->members;
+  const auto& nodes = pool.plan->nodes;
   parts_.clear();
   // Reads skip an ejected backend. Writes include it, so that it keeps no deleted data.
   std::set<cluster::BackendId> targets = pool.plan->holders;
-  if (may_write(spec)) targets.insert(members.begin(), members.end());
+  if (may_write(spec)) targets.insert(nodes.begin(), nodes.end());
   for (const cluster::BackendId target : targets) {
     parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr});
   }
-  if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[members.front()]);
+  if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[nodes.front()]);
   if (const Stop stop = pick_links(session)) return *stop;
   if (const uint32_t requests = requests_to_hide_canaries(relay_, spec.id)) {
     return send_without_canaries(command, requests);
@@ -40,7 +40,7 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   Join& join =
       relay_.joins.open(session, join_kind(how), static_cast<uint32_t>(parts_.size()), false);
   join.is_write = may_write(spec);
-  if (spec.id == RedisCommand::kScriptExists) scripts_.mark_shelved(command, join);
+  if (spec.id == RedisCommand::kScriptExists) scripts_.mark_cached(command, join);
   if (spec.id == RedisCommand::kRandomkey) {
     join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
   }
@@ -53,7 +53,7 @@ Progress Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   return kDone;
 }
 
-Progress Broadcasts::send_without_canaries(const Command& command, uint32_t requests) {
+DispatchResult Broadcasts::send_without_canaries(const Command& command, uint32_t requests) {
   Session& session = command.session;
   Join& join = relay_.joins.open(session, JoinKind::kWithoutCanaries,
                                  static_cast<uint32_t>(parts_.size()) * requests, false);

@@ -19,7 +19,7 @@ class Broadcasts {
       : relay_(relay), replies_(replies), databases_(databases), scripts_(scripts) {}
 
   /// Sends the command to every backend. `how` makes one reply of their replies.
-  Progress send(const Command& command, wire::ReplyJoin how);
+  DispatchResult send(const Command& command, wire::ReplyJoin how);
 
  private:
   struct Part {
@@ -28,7 +28,7 @@ class Broadcasts {
   };
 
   /// Sends so many requests to each part; see proxy/redis/drill/hidden_canaries.h.
-  Progress send_without_canaries(const Command& command, uint32_t requests);
+  DispatchResult send_without_canaries(const Command& command, uint32_t requests);
   /// Returns nothing if every part has a link.
   Stop pick_links(Session& session);
 

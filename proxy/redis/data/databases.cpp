@@ -17,7 +17,7 @@ constexpr std::string_view kOutOfRange = "ERR DB index is out of range";
 
 }  // namespace
 
-Progress Databases::select(const Command& command) {
+DispatchResult Databases::select(const Command& command) {
   Session& session = command.session;
   const auto index = base::parse_integer<int64_t>(command.arguments[1]);
   if (!index) return replies_.refuse(session, "ERR value is not an integer or out of range");
@@ -37,7 +37,7 @@ Progress Databases::select(const Command& command) {
     if (!backend.databases.contains(database)) {
       // After a lost SELECT, many clients would continue in the wrong database.
       const bool is_refused = failed_.has(session) && !failed_.is_lost(session);
-      const Progress progress = verify(session, backend, database);
+      const DispatchResult progress = verify(session, backend, database);
       if (progress.is_done() && !is_refused) session.closing = true;
       return progress;
     }
@@ -84,13 +84,13 @@ Stop Databases::require(Session& session, link::Backend& backend) {
   return verify(session, backend, link::database_of(session.database));
 }
 
-Progress Databases::verify(Session& session, link::Backend& backend, uint16_t database) {
+DispatchResult Databases::verify(Session& session, link::Backend& backend, uint16_t database) {
   link::Link* link = failed_.has(session) ? nullptr : relay_.links.for_question(backend);
   if (link == nullptr) return replies_.refuse_unavailable(session, backend);
   return try_select(session, *link, database);
 }
 
-Progress Databases::try_select(Session& session, link::Link& link, uint16_t database) {
+DispatchResult Databases::try_select(Session& session, link::Link& link, uint16_t database) {
   std::string command;
   append_select(command, database);
   link.redis.database = link::with_database(link.redis.database, link::kOpenDatabase);

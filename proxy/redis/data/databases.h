@@ -25,7 +25,7 @@ class Databases final : public QuestionReceiver {
         failed_(failed),
         replies_(replies) {}
 
-  Progress select(const Command& command);
+  DispatchResult select(const Command& command);
   /// Returns nothing if the command may run. Refuses MOVE, SWAPDB and COPY with DB in a pool that
   /// is one database of its servers (the setting `db`).
   Stop check_target(const Command& command);
@@ -39,8 +39,8 @@ class Databases final : public QuestionReceiver {
 
  private:
   /// Asks the backend for the database, or refuses the command if that question has failed.
-  Progress verify(Session& session, link::Backend& backend, uint16_t database);
-  Progress try_select(Session& session, link::Link& link, uint16_t database);
+  DispatchResult verify(Session& session, link::Backend& backend, uint16_t database);
+  DispatchResult try_select(Session& session, link::Link& link, uint16_t database);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
   void on_no_answer(Session& session, link::Backend& backend,

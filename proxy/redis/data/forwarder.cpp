@@ -23,22 +23,22 @@ const link::Link& likely_link(const Session& session, link::Backend& backend) {
 
 }  // namespace
 
-Progress Forwarder::send(const Command& command, link::Backend& backend) {
+DispatchResult Forwarder::send(const Command& command, link::Backend& backend) {
   const size_t size = command.raw.size();
   return send_on(command, backend,
                  size > limits::kReadBytes ? relay::use_for_large(size) : Use::kAny);
 }
 
-Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {
+DispatchResult Forwarder::send_on(const Command& command, link::Backend& backend, Use use) {
   Session& session = command.session;
   const CommandSpec& spec = command.spec;
   const bool is_script = runs_script(spec);
   const auto call = is_script ? gate_.call_of(command) : std::nullopt;
   if (call) {
-    const relay::Admission admission =
+    const relay::SendDecision decision =
         gate_.admit(*relay_.pools[session.pool].plan, {&*call, 1}, &likely_link(session, backend));
-    if (!admission.refusal.empty()) return replies_.refuse(session, admission.refusal);
-    if (!admission.passes()) return gate_.wait(admission);
+    if (!decision.refusal.empty()) return replies_.refuse(session, decision.refusal);
+    if (!decision.passes()) return gate_.wait(decision);
   }
   link::Link* link = nullptr;
   const Stop stop =
@@ -62,8 +62,8 @@ Progress Forwarder::send_on(const Command& command, link::Backend& backend, Use 
                            .runs_script = is_script,
                            .wrong_types = form.wrong_types});
   if (command.raw.size() > limits::kReadBytes) [[unlikely]] {
-    link->pendings().back().needs_no_echo =
-        is_exempt_from_echo(*relay_.backends.pool_of(*link).plan, command);
+    link->pendings().back().needs_no_acks =
+        is_exempt_from_acks(*relay_.backends.pool_of(*link).plan, command);
   }
   return kDone;
 }

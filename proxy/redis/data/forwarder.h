@@ -17,9 +17,9 @@ class Forwarder {
       : relay_(relay), replies_(replies), databases_(databases), gate_(gate) {}
 
   /// Sends the command on a link that suits its size.
-  Progress send(const Command& command, link::Backend& backend);
+  DispatchResult send(const Command& command, link::Backend& backend);
   /// Sends the command on a link of the kind `use`.
-  Progress send_on(const Command& command, link::Backend& backend, Use use);
+  DispatchResult send_on(const Command& command, link::Backend& backend, Use use);
   /// Sends CONFIG GET. A join collects the whole reply, so that its passwords can be masked.
   void send_config_get(const Command& command, link::Link& link);
   /// Sends a command of one word on the session's pinned link. The reply is dropped.

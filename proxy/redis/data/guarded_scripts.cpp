@@ -18,32 +18,32 @@ using wire::RedisCommand;
 namespace {
 
 std::string restriction_of(const Session& session) {
-  return session.is_visiting() ? "a prefix in another pool" : "a restricted user";
+  return session.uses_other_pool() ? "a prefix in another pool" : "a restricted user";
 }
 
 }  // namespace
 
-Progress GuardedScripts::run(const Command& command, const Next& next) {
+DispatchResult GuardedScripts::run(const Command& command, const Next& next) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
-  relay::ScriptShelf& shelf = relay_.facts.scripts;
+  relay::ScriptCache& cache = relay_.facts.scripts;
   const bool queues = in_multi(session);
   switch (command.spec.id) {
     case RedisCommand::kEval:
     case RedisCommand::kEvalRo:
-      shelf.put(session.home, arguments[1]);
+      cache.put(session.listener_pool, arguments[1]);
       return eval_guarded(command, arguments[1], next);
     case RedisCommand::kEvalsha:
     case RedisCommand::kEvalshaRo:
-      if (const auto script = shelf.find(session.home, base::lower(arguments[1]))) {
+      if (const auto script = cache.find(session.listener_pool, base::lower(arguments[1]))) {
         return eval_guarded(command, *script, next);
       }
       if (!queues) return replies_.refuse(session, kNoScript);
       // In a transaction, the error must be an element of the reply of EXEC.
       return eval_guarded(command, "return {err='" + std::string(kNoScript) + "'}", next);
-    case RedisCommand::kScriptLoad: shelf.put(session.home, arguments[2]); break;
+    case RedisCommand::kScriptLoad: cache.put(session.listener_pool, arguments[2]); break;
     case RedisCommand::kScriptExists:
-      if (!queues) return scripts_.exists_on_shelf(command);
+      if (!queues) return scripts_.exists_in_cache(command);
       break;
     case RedisCommand::kFcall:
     case RedisCommand::kFcallRo:
@@ -56,15 +56,15 @@ Progress GuardedScripts::run(const Command& command, const Next& next) {
   return next(command);
 }
 
-Progress GuardedScripts::eval_guarded(const Command& command, std::string_view script,
-                                      const Next& next) {
+DispatchResult GuardedScripts::eval_guarded(const Command& command, std::string_view script,
+                                            const Next& next) {
   Session& session = command.session;
   // The guard does not compile on an older server, whose error would not say why.
-  const auto is_too_old = [this](cluster::BackendId member) {
-    const std::string_view version = relay_.backends[member].server_version;
+  const auto is_too_old = [this](cluster::BackendId node) {
+    const std::string_view version = relay_.backends[node].server_version;
     return base::parse_integer<int>(version.substr(0, version.find('.'))).value_or(7) < 7;
   };
-  if (std::ranges::any_of(relay_.pools[session.pool].plan->members, is_too_old)) {
+  if (std::ranges::any_of(relay_.pools[session.pool].plan->nodes, is_too_old)) {
     return replies_.refuse_and_abort(
         session, "NOPERM the scripts of " + restriction_of(session) + " need Redis 7.0 or later");
   }

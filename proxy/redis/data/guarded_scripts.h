@@ -24,17 +24,17 @@ class GuardedScripts {
       : relay_(relay), guards_(guards), replies_(replies), scripts_(scripts) {}
 
   /// The rest of the dispatch, for the original or the rewritten command.
-  using Next = std::function<Progress(const Command&)>;
+  using Next = std::function<DispatchResult(const Command&)>;
 
   /// Returns true if the command must go through run().
   bool applies(const Command& command) {
     return command.spec.categories.has(wire::AclCategory::kScripting) &&
            !guards_.of(command.session).empty();
   }
-  Progress run(const Command& command, const Next& next);
+  DispatchResult run(const Command& command, const Next& next);
 
  private:
-  Progress eval_guarded(const Command& command, std::string_view script, const Next& next);
+  DispatchResult eval_guarded(const Command& command, std::string_view script, const Next& next);
 
   Core& relay_;
   ScriptGuards& guards_;

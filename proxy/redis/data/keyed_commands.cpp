@@ -28,7 +28,7 @@ std::vector<std::string> bulks_of(std::string_view reply) {
 
 }  // namespace
 
-Progress KeyedCommands::send(const Command& command) {
+DispatchResult KeyedCommands::send(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
@@ -46,7 +46,7 @@ Progress KeyedCommands::send(const Command& command) {
     return is_script ? scripts_.run(command, any) : forwarder_.send(command, any);
   }
   link::Backend& backend = relay_.backends.for_key(pool, arguments[keys.front()]);
-  if (pool.plan->members.size() > 1) {
+  if (pool.plan->nodes.size() > 1) {
     for (const auto key : keys) {
       if (&relay_.backends.for_key(pool, arguments[key.index]) != &backend) {
         return replies_.refuse(session, kCrossSlot);
@@ -56,10 +56,10 @@ Progress KeyedCommands::send(const Command& command) {
   return is_script ? scripts_.run(command, backend) : forwarder_.send(command, backend);
 }
 
-Progress KeyedCommands::send_by_getkeys(const Command& command) {
+DispatchResult KeyedCommands::send_by_getkeys(const Command& command) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
-  if (pool.plan->members.size() == 1) {
+  if (pool.plan->nodes.size() == 1) {
     return forwarder_.send(command, relay_.backends.any(pool, session));
   }
   if (failed_.has(session)) {

@@ -28,13 +28,13 @@ class KeyedCommands final : public QuestionReceiver {
         scripts_(scripts) {}
 
   /// Sends the command to the backend of its keys, or refuses the command with -CROSSSLOT.
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
 
   void end_command(const Session& session) { keys_.erase(session); }
 
  private:
   /// Sends a command whose keys only a server can find. The command waits for COMMAND GETKEYS.
-  Progress send_by_getkeys(const Command& command);
+  DispatchResult send_by_getkeys(const Command& command);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;
   void on_no_answer(Session& session, link::Backend& backend,

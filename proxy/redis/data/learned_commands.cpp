@@ -6,7 +6,7 @@
 
 #include "backends/wire/command_error.h"
 #include "backends/wire/key_walk.h"
-#include "backends/wire/learnt_call.h"
+#include "backends/wire/learned_call.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
@@ -105,9 +105,9 @@ LearnedCommands::Findings LearnedCommands::find(const Session& session, const Co
   return findings;
 }
 
-Progress LearnedCommands::ask_or_refuse(Session& session, const CommandLookup& listed,
-                                        Arguments arguments, const std::string& name,
-                                        const Findings& findings) {
+DispatchResult LearnedCommands::ask_or_refuse(Session& session, const CommandLookup& listed,
+                                              Arguments arguments, const std::string& name,
+                                              const Findings& findings) {
   PoolRuntime& pool = relay_.pools[session.pool];
   Inquiry& inquiry = inquiries_[session];
   const auto asks = [&](link::Backend& backend) {
@@ -125,8 +125,8 @@ Progress LearnedCommands::ask_or_refuse(Session& session, const CommandLookup& l
   link::Backend& first =
       key != 0 ? relay_.backends.for_key(pool, arguments[key]) : relay_.backends.any(pool, session);
   if (!has_backend(findings.answered, first.number()) && asks(first)) return Wait::kQuestion;
-  for (const cluster::BackendId member : pool.plan->members) {
-    link::Backend& other = relay_.backends[member];
+  for (const cluster::BackendId node : pool.plan->nodes) {
+    link::Backend& other = relay_.backends[node];
     if (!is_spoken_for(other, findings.answered) && asks(other)) return Wait::kQuestion;
   }
   const bool is_certain = is_spoken_for(first, findings.answered) ||
@@ -148,8 +148,8 @@ bool LearnedCommands::is_spoken_for(const link::Backend& backend,
   });
 }
 
-Progress LearnedCommands::refuse(Session& session, const CommandLookup& verdict,
-                                 Arguments arguments) {
+DispatchResult LearnedCommands::refuse(Session& session, const CommandLookup& verdict,
+                                       Arguments arguments) {
   abort_transaction(session);
   text_.clear();
   wire::append_command_error(text_, verdict, arguments);

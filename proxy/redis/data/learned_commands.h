@@ -70,12 +70,13 @@ class LearnedCommands final : public QuestionReceiver {
   Findings find(const Session& session, const wire::CommandLookup& listed, Arguments arguments,
                 const std::string& name);
   /// Returns a wait if a further backend is asked. Otherwise refuses the call.
-  Progress ask_or_refuse(Session& session, const wire::CommandLookup& listed, Arguments arguments,
-                         const std::string& name, const Findings& findings);
+  DispatchResult ask_or_refuse(Session& session, const wire::CommandLookup& listed,
+                               Arguments arguments, const std::string& name,
+                               const Findings& findings);
   /// Returns true if one of the `answered` backends is `backend`, or has the same version.
   bool is_spoken_for(const link::Backend& backend,
                      const std::vector<cluster::BackendId>& answered) const;
-  Progress refuse(Session& session, const wire::CommandLookup& verdict, Arguments arguments);
+  DispatchResult refuse(Session& session, const wire::CommandLookup& verdict, Arguments arguments);
   void remember(const link::Backend& backend, const std::string& name, Description description);
   void on_answer(Session* session, link::Link& link, const link::Pending& question,
                  std::string_view answer) override;

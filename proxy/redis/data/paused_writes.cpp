@@ -15,7 +15,7 @@ Stop PausedWrites::check(const Command& command) {
                           ? session.transaction != nullptr && session.transaction->writes
                           : may_replicate(command);
   if (!writes) return std::nullopt;
-  if (command.spec.id == RedisCommand::kFcall && !session.versioned()) {
+  if (command.spec.id == RedisCommand::kFcall && !session.is_quorum()) {
     return check_function(command);
   }
   return Wait::kPaused;
@@ -30,7 +30,7 @@ bool PausedWrites::may_replicate(const Command& command) const {
     case RedisCommand::kEval: return writes(command.arguments[1]);
     case RedisCommand::kEvalsha: {
       const std::string name = base::lower(command.arguments[1]);
-      const auto body = relay_.facts.scripts.find(command.session.home, name);
+      const auto body = relay_.facts.scripts.find(command.session.listener_pool, name);
       return body == nullptr || writes(*body);
     }
     case RedisCommand::kUnknown:  // COMMAND does not show whether a module's command may replicate

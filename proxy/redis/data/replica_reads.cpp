@@ -16,7 +16,7 @@ bool ReplicaReads::applies(const Command& command) const {
   return reads_only(command) && !wire::KeyWalk(command.spec, command.arguments).empty();
 }
 
-Progress ReplicaReads::send(const Command& command) {
+DispatchResult ReplicaReads::send(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
@@ -27,10 +27,10 @@ Progress ReplicaReads::send(const Command& command) {
     return replies_.refuse(session, kCrossSlot);
   }
   const PoolPlan& plan = *pool.plan;
-  const auto place = std::find(plan.members.begin(), plan.members.end(), owner->number());
-  const auto member = static_cast<size_t>(place - plan.members.begin());
-  if (member >= plan.replicas.size()) return forwarder_.send(command, *owner);
-  const auto& replicas = plan.replicas[member];
+  const auto place = std::find(plan.nodes.begin(), plan.nodes.end(), owner->number());
+  const auto node = static_cast<size_t>(place - plan.nodes.begin());
+  if (node >= plan.replicas.size()) return forwarder_.send(command, *owner);
+  const auto& replicas = plan.replicas[node];
   for (size_t i = 0; i < replicas.size(); ++i) {
     link::Backend& replica = relay_.backends[replicas[(session.id.place + i) % replicas.size()]];
     if (!replica.available()) continue;
@@ -53,7 +53,7 @@ bool ReplicaReads::reads_only(const Command& command) const {
     case RouteClass::kSplitGet:
     case RouteClass::kSplitCount: {
       const PoolPlan& plan = *relay_.pools[command.session.pool].plan;
-      return plan.members.size() == 1 && !plan.by_slot;
+      return plan.nodes.size() == 1 && !plan.by_slot;
     }
     default: return false;
   }

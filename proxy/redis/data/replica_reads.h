@@ -20,7 +20,7 @@ class ReplicaReads {
   /// Returns true if a replica may answer the command.
   bool applies(const Command& command) const;
   /// REQUIRES: applies(command).
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
 
  private:
   bool reads_only(const Command& command) const;

@@ -58,7 +58,7 @@ uint64_t cursor_in_shards(const PoolPlan& pool, const Join& join, uint64_t place
 
 }  // namespace
 
-Progress Scans::send(const Command& command) {
+DispatchResult Scans::send(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
@@ -66,23 +66,23 @@ Progress Scans::send(const Command& command) {
   if (!plan.shards.empty()) return send_to_shard(command);
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
-  if (plan.members.size() == 1 && !may_be_replaced) {
+  if (plan.nodes.size() == 1 && !may_be_replaced) {
     link::Backend& only = relay_.backends.any(pool, session);
     if (!cursor || !hides_canaries(relay_)) return forwarder_.send(command, only);
     return send_part(command, only, *cursor, kKeepsCursor);
   }
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
   const uint64_t number = *cursor < kPlaces ? 0 : *cursor / kPlaces - 1;
-  const auto member = may_be_replaced ? plan.members.front() : backend_from(plan, number);
-  if (!member) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
-  link::Backend& backend = relay_.backends[*member];
+  const auto node = may_be_replaced ? plan.nodes.front() : backend_from(plan, number);
+  if (!node) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
+  link::Backend& backend = relay_.backends[*node];
   // If the cursor's backend was skipped, the next backend starts at position 0.
-  const uint64_t own = may_be_replaced ? number_of(backend) : *member;
+  const uint64_t own = may_be_replaced ? number_of(backend) : *node;
   const bool goes_on = *cursor < kPlaces || own == number;
   return send_part(command, backend, goes_on ? *cursor % kPlaces : 0);
 }
 
-Progress Scans::send_to_shard(const Command& command) {
+DispatchResult Scans::send_to_shard(const Command& command) {
   const auto cursor = base::parse_integer<uint64_t>(command.arguments[1]);
   if (!cursor) return replies_.refuse(command.session, "ERR invalid cursor");
   const auto& shards = relay_.pools[command.session.pool].plan->shards;
@@ -96,8 +96,8 @@ Progress Scans::send_to_shard(const Command& command) {
                    goes_on || is_plain ? *cursor % kShardPlaces : 0, shard, tag_of(shards[shard]));
 }
 
-Progress Scans::send_part(const Command& command, link::Backend& backend, uint64_t place,
-                          uint16_t shard, uint32_t tag) {
+DispatchResult Scans::send_part(const Command& command, link::Backend& backend, uint64_t place,
+                                uint16_t shard, uint32_t tag) {
   Session& session = command.session;
   link::Link* link = nullptr;
   if (const Stop stop = databases_.pick(session, backend, Use::kShared, link)) return *stop;
@@ -130,18 +130,18 @@ bool Scans::render(const Join& join, std::string& out) {
   if (!place || (*place >= kPlaces && join.opcode != kKeepsCursor)) return false;
 
   uint64_t cursor = 0;
-  const cluster::BackendId member = fragment.backend;
-  const PoolPlan& plan = *relay_.pools[relay_.backends[member].pool()].plan;
+  const cluster::BackendId node = fragment.backend;
+  const PoolPlan& plan = *relay_.pools[relay_.backends[node].pool()].plan;
   if (join.opcode == kKeepsCursor) {
     cursor = *place;
   } else if (join.opaque != 0) {
     cursor = cursor_in_shards(plan, join, *place);
   } else if (plan.follows_servers && !plan.by_slot) {
-    if (*place != 0) cursor = cursor_of(number_of(relay_.backends[member]), *place);
+    if (*place != 0) cursor = cursor_of(number_of(relay_.backends[node]), *place);
   } else if (*place != 0) {
-    cursor = cursor_of(member, *place);
+    cursor = cursor_of(node, *place);
   } else {
-    const auto next = backend_from(plan, uint64_t{member} + 1);
+    const auto next = backend_from(plan, uint64_t{node} + 1);
     if (next) cursor = cursor_of(*next, 0);
   }
   wire::append_array(out, 2);

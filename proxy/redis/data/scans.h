@@ -14,7 +14,7 @@
 // SCAN.
 //
 // In a pool with shards, the number is the shard's place, and the top ten of the 43 bits are a tag
-// of its name and its primary's reign. A cursor with another tag restarts the SCAN.
+// of its name and its primary's primary term. A cursor with another tag restarts the SCAN.
 #pragma once
 
 #include <string>
@@ -32,16 +32,16 @@ class Scans {
   Scans(Core& relay, OwnReplies& replies, Databases& databases, Forwarder& forwarder)
       : relay_(relay), replies_(replies), databases_(databases), forwarder_(forwarder) {}
 
-  Progress send(const Command& command);
+  DispatchResult send(const Command& command);
   /// Returns false if the backend's reply is malformed. Otherwise appends that reply with the
   /// proxy's cursor.
   bool render(const Join& join, std::string& out);
 
  private:
-  Progress send_to_shard(const Command& command);
+  DispatchResult send_to_shard(const Command& command);
   /// Sends the command with the backend's own cursor. The join gets `shard` and `tag`.
-  Progress send_part(const Command& command, link::Backend& backend, uint64_t place,
-                     uint16_t shard = 0, uint32_t tag = 0);
+  DispatchResult send_part(const Command& command, link::Backend& backend, uint64_t place,
+                           uint16_t shard = 0, uint32_t tag = 0);
 
   Core& relay_;
   OwnReplies& replies_;

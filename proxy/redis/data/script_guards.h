@@ -19,21 +19,21 @@ class ScriptGuards {
   /// Returns the guard for a script of `session` in session.pool; empty if it needs none. The view
   /// is valid until a call for another user or pool.
   std::string_view of(const Session& session) {
-    if (session.user == nullptr && !session.is_visiting()) return {};
-    Key key{session.user, {.is_confined = session.versioned()}};
-    if (session.is_visiting()) {
-      for (const relay::PrefixPlan& rule : relay_.pools[session.home].plan->prefixes) {
+    if (session.user == nullptr && !session.uses_other_pool()) return {};
+    Key key{session.user, {.is_confined = session.is_quorum()}};
+    if (session.uses_other_pool()) {
+      for (const relay::PrefixPlan& rule : relay_.pools[session.listener_pool].plan->prefixes) {
         key.second.route.push_back({rule.prefix, rule.holder == session.pool});
       }
     }
     if (const auto found = guards_.find(key); found != guards_.end()) return found->second;
-    if (guards_.size() >= kMostGuards) guards_.clear();
+    if (guards_.size() >= kMaxGuards) guards_.clear();
     return guards_[key] = script_guard(session.user.get(), key.second);
   }
 
  private:
   using Key = std::pair<std::shared_ptr<const wire::AclUser>, ScriptScope>;
-  static constexpr size_t kMostGuards = 1024;  // each reload creates new user objects
+  static constexpr size_t kMaxGuards = 1024;  // each reload creates new user objects
 
   const Core& relay_;
   std::map<Key, std::string> guards_;

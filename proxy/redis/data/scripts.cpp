@@ -14,7 +14,7 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr size_t kMostNotes = 16384;
+constexpr size_t kMaxNotes = 16384;
 constexpr std::string_view kNoScriptReply = "-NOSCRIPT No matching script. Please use EVAL.\r\n";
 /// The Pending::opcode of the question SCRIPT EXISTS.
 constexpr uint16_t kAsksExistence = 1;
@@ -26,18 +26,18 @@ uint64_t loaded_note(const link::Backend& backend) {
   return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
 }
 
-uint64_t unknown_note(const relay::ScriptShelf& scripts) { return 1 + 2 * scripts.puts(); }
+uint64_t unknown_note(const relay::ScriptCache& scripts) { return 1 + 2 * scripts.puts(); }
 
 }  // namespace
 
-Progress Scripts::run(const Command& command, link::Backend& backend) {
-  update_shelf(command);
+DispatchResult Scripts::run(const Command& command, link::Backend& backend) {
+  update_cache(command);
   if (const Stop stop = prepare(command, backend)) return *stop;
   // PING needs an open side link, because a busy server accepts no connection.
-  if (relay_.pools[command.session.pool].plan->members.size() == 1) {
+  if (relay_.pools[command.session.pool].plan->nodes.size() == 1) {
     relay_.links.keep_side_ready(command.session, backend);
   }
-  const Progress progress = forwarder_.send(command, backend);
+  const DispatchResult progress = forwarder_.send(command, backend);
   if (progress.is_done()) undeclared_keys_.count(command);
   return progress;
 }
@@ -53,7 +53,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
   uint64_t& note = note_of(backend, name);
   const uint64_t unknown = unknown_note(relay_.facts.scripts);
   if (note == loaded_note(backend) || note == unknown) return std::nullopt;
-  const auto body = relay_.facts.scripts.find(session.home, name);
+  const auto body = relay_.facts.scripts.find(session.listener_pool, name);
   if (body == nullptr) {  // the backend has the script, or replies -NOSCRIPT
     note = unknown;
     return std::nullopt;
@@ -73,7 +73,7 @@ Stop Scripts::prepare(const Command& command, link::Backend& backend) {
 
 void Scripts::load_queued(Session& session) {
   for (const std::string& name : std::exchange(session.transaction->scripts, {})) {
-    const auto body = relay_.facts.scripts.find(session.home, name);
+    const auto body = relay_.facts.scripts.find(session.listener_pool, name);
     if (body == nullptr) continue;
     std::string load;
     wire::append_command(load, {"SCRIPT", "LOAD", *body});
@@ -95,7 +95,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
   const auto note = std::exchange(note_of(relay_.backends[link.backend()], name), 0);
   // A request that another server redirected counts as a first attempt here.
   const bool was_loaded = note == loaded_note(relay_.backends[link.backend()]);
-  const auto body = relay_.facts.scripts.find(session.home, name);
+  const auto body = relay_.facts.scripts.find(session.listener_pool, name);
   const bool is_alone = session.slots.in_flight() == 1;
   if (body == nullptr || (pending.is_retry && (was_loaded || !link.redis.follows_redirects)) ||
       !is_alone || link.state() != link::LinkState::kReady || !link.has_room()) {
@@ -111,7 +111,7 @@ bool Scripts::retry(Session& session, link::Link& link, const link::Pending& pen
 void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) {
   std::optional<Missing> missing = missing_.take(session);
   if (!missing) return;
-  const auto body = relay_.facts.scripts.find(session.home, missing->name);
+  const auto body = relay_.facts.scripts.find(session.listener_pool, missing->name);
   if (!is_missing || body == nullptr || session.slots.in_flight() != 1 || !link->takes_requests()) {
     return relay_.output.answer(session, missing->pending.slot, kNoScriptReply);
   }
@@ -127,16 +127,16 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   note_of(relay_.backends.of(*link), missing->name) = loaded_note(relay_.backends.of(*link));
 }
 
-void Scripts::pass_to_followers(const Command& command) {
+void Scripts::pass_to_replicas(const Command& command) {
   for (const relay::ShardPlan& shard : relay_.pools[command.session.pool].plan->shards) {
-    for (const cluster::BackendId follower : shard.followers) {
-      link::Link* link = relay_.links.for_question(relay_.backends[follower]);
-      if (link != nullptr && link->takes_commands()) ask_for_nobody(*link, command.raw);
+    for (const cluster::BackendId replica : shard.replicas) {
+      link::Link* link = relay_.links.for_question(relay_.backends[replica]);
+      if (link != nullptr && link->takes_commands()) ask_in_background(*link, command.raw);
     }
   }
 }
 
-void Scripts::update_shelf(const Command& command) {
+void Scripts::update_cache(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   switch (command.spec.id) {
@@ -146,41 +146,41 @@ void Scripts::update_shelf(const Command& command) {
       const auto keys = base::parse_integer<int64_t>(arguments[2]);
       const bool is_valid =
           keys && *keys >= 0 && static_cast<size_t>(*keys) + 3 <= arguments.size();
-      if (is_valid) shelve(session, arguments[1]);
+      if (is_valid) add_to_cache(session, arguments[1]);
       return;
     }
-    case RedisCommand::kScriptLoad: return shelve(session, arguments[2]);
+    case RedisCommand::kScriptLoad: return add_to_cache(session, arguments[2]);
     case RedisCommand::kScriptFlush:
-      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.home);
+      if (is_valid_flush(arguments)) relay_.facts.scripts.flush(session.listener_pool);
       return;
     default: return;
   }
 }
 
-void Scripts::shelve(const Session& session, std::string_view body) {
+void Scripts::add_to_cache(const Session& session, std::string_view body) {
   if (!guards_.of(session).empty()) return;  // GuardedScripts has shelved the original
   drop_stale_notes();
-  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, body) ^ session.home;
-  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.home, body);
+  const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, body) ^ session.listener_pool;
+  if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.listener_pool, body);
 }
 
-void Scripts::mark_shelved(const Command& command, Join& join) {
+void Scripts::mark_cached(const Command& command, Join& join) {
   const Arguments arguments = command.arguments;
   for (size_t i = 2; i < arguments.size(); ++i) {
-    const bool known =
-        arguments[i].size() == relay::kScriptNameSize &&
-        relay_.facts.scripts.find(command.session.home, base::lower(arguments[i])) != nullptr;
+    const bool known = arguments[i].size() == relay::kScriptNameSize &&
+                       relay_.facts.scripts.find(command.session.listener_pool,
+                                                 base::lower(arguments[i])) != nullptr;
     join.memory.order.push_back(known ? 1 : 0);
   }
 }
 
-Progress Scripts::exists_on_shelf(const Command& command) {
+DispatchResult Scripts::exists_in_cache(const Command& command) {
   const auto names = command.arguments.subspan(2);
   text_.clear();
   wire::append_array(text_, names.size());
   for (const std::string_view name : names) {
     const bool known =
-        relay_.facts.scripts.find(command.session.home, base::lower(name)) != nullptr;
+        relay_.facts.scripts.find(command.session.listener_pool, base::lower(name)) != nullptr;
     wire::append_integer(text_, known ? 1 : 0);
   }
   return replies_.send(command.session, text_);
@@ -194,8 +194,8 @@ bool Scripts::is_valid_flush(std::span<const std::string_view> arguments) {
 
 void Scripts::drop_stale_notes() {
   const uint64_t flushes = relay_.facts.scripts.flushes();
-  if (flushes == script_flushes_ && seen_scripts_.size() < kMostNotes &&
-      loaded_scripts_.size() < kMostNotes) [[likely]]
+  if (flushes == script_flushes_ && seen_scripts_.size() < kMaxNotes &&
+      loaded_scripts_.size() < kMaxNotes) [[likely]]
     return;
   script_flushes_ = flushes;
   seen_scripts_.clear();

@@ -1,5 +1,5 @@
 // Scripts: EVAL, EVALSHA and SCRIPT with several backends, or with a restarted backend. The proxy
-// keeps its clients' scripts on a shelf (script_shelf.h), and loads them where they are missing.
+// keeps its clients' scripts on a shelf (script_cache.h), and loads them where they are missing.
 //
 //   EVALSHA x   SCRIPT LOAD goes first, unless this worker knows that the backend has x.
 //   -NOSCRIPT   A script can return this error, too. So the proxy asks SCRIPT EXISTS. If the script
@@ -40,7 +40,7 @@ class Scripts final : public QuestionReceiver {
         gate_(gate) {}
 
   /// Sends a command that runs a script or a function.
-  Progress run(const Command& command, link::Backend& backend);
+  DispatchResult run(const Command& command, link::Backend& backend);
   /// Returns nothing if the command can be sent now. Otherwise EVALSHA waits until `backend` has
   /// loaded its script, or is refused.
   Stop prepare(const Command& command, link::Backend& backend);
@@ -54,20 +54,20 @@ class Scripts final : public QuestionReceiver {
   /// Counts a script that was queued in a transaction, as run() counts the others.
   void count_queued(const Command& command) { undeclared_keys_.count(command); }
   /// Shelves the script of EVAL or SCRIPT LOAD, and empties the shelf for SCRIPT FLUSH.
-  void update_shelf(const Command& command);
-  void shelve(const Session& session, std::string_view body);
+  void update_cache(const Command& command);
+  void add_to_cache(const Session& session, std::string_view body);
   /// Marks the shelved scripts in the join of SCRIPT EXISTS, where they count as loaded.
-  void mark_shelved(const Command& command, Join& join);
+  void mark_cached(const Command& command, Join& join);
   /// Answers SCRIPT EXISTS from the shelf alone.
-  Progress exists_on_shelf(const Command& command);
+  DispatchResult exists_in_cache(const Command& command);
   /// Returns true if a server accepts these arguments of SCRIPT FLUSH.
   static bool is_valid_flush(std::span<const std::string_view> arguments);
 
   /// A server that does not lead may restart unnoticed, so its notes must not last.
-  void on_lead_moved(link::Backend&, bool) override { loaded_scripts_.clear(); }
-  /// Sends SCRIPT LOAD or FLUSH to the followers too, because a primary replicates neither. A proxy
+  void on_primary_changed(link::Backend&, bool) override { loaded_scripts_.clear(); }
+  /// Sends SCRIPT LOAD or FLUSH to the replicas too, because a primary replicates neither. A proxy
   /// without the script on its shelf can then still call it after a change of the lead.
-  void pass_to_followers(const Command& command);
+  void pass_to_replicas(const Command& command);
   void end_command(const Session& session) { loading_.erase(session); }
   void forget(const Session& session) { missing_.erase(session); }
 

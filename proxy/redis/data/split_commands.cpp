@@ -93,14 +93,14 @@ template <class Keys, class Append>
 }
 
 template <class Keys>
-[[gnu::always_inline]] inline Progress SplitCommands::split(const Command& command,
-                                                            wire::Route route, uint32_t step,
-                                                            const Keys& keys) {
+[[gnu::always_inline]] inline DispatchResult SplitCommands::split(const Command& command,
+                                                                  wire::Route route, uint32_t step,
+                                                                  const Keys& keys) {
   Session& session = command.session;
   PoolRuntime& pool = relay_.pools[session.pool];
   const PoolPlan& plan = *pool.plan;
-  if (plan.members.size() == 1 && !plan.by_slot) {
-    return forwarder_.send(command, relay_.backends[plan.members.front()]);
+  if (plan.nodes.size() == 1 && !plan.by_slot) {
+    return forwarder_.send(command, relay_.backends[plan.nodes.front()]);
   }
   group_keys(pool, keys);
   if (parts_.size() == 1) return forwarder_.send(command, *parts_[0].backend);
@@ -147,19 +147,19 @@ template <class Keys>
   return kDone;
 }
 
-Progress SplitCommands::send(const Command& command, wire::Route route, uint32_t step) {
+DispatchResult SplitCommands::send(const Command& command, wire::Route route, uint32_t step) {
   const Arguments arguments = command.arguments;
-  const Progress progress =
+  const DispatchResult progress =
       split(command, route, step, FramedKeys{&arguments[1], step, (arguments.size() - 1) / step});
   if (owners_.size() > limits::kReadBytes) base::release(owners_);
   return progress;
 }
 
-Progress SplitCommands::send_unframed(const Command& command, wire::Route route, uint32_t step,
-                                      size_t count) {
+DispatchResult SplitCommands::send_unframed(const Command& command, wire::Route route,
+                                            uint32_t step, size_t count) {
   const auto first_key = static_cast<size_t>(end_of(command.arguments[0]) - command.raw.data());
   const wire::RespCursor cursor(command.raw.substr(first_key));
-  const Progress progress =
+  const DispatchResult progress =
       split(command, route, step, UnframedKeys{cursor, step, (count - 1) / step});
   base::release(owners_);
   return progress;

@@ -25,9 +25,10 @@ class SplitCommands {
         forwarder_(forwarder) {}
 
   /// `step` is the number of arguments for each key: 2 for MSET, otherwise 1.
-  Progress send(const Command& command, wire::Route route, uint32_t step);
+  DispatchResult send(const Command& command, wire::Route route, uint32_t step);
   /// Like send(), for a command of `count` arguments of which only the name is framed.
-  Progress send_unframed(const Command& command, wire::Route route, uint32_t step, size_t count);
+  DispatchResult send_unframed(const Command& command, wire::Route route, uint32_t step,
+                               size_t count);
 
  private:
   struct Part {
@@ -39,7 +40,7 @@ class SplitCommands {
 
   // `Keys` reads the command's keys in order; split_commands.cpp has its two forms.
   template <class Keys>
-  Progress split(const Command& command, wire::Route route, uint32_t step, const Keys& keys);
+  DispatchResult split(const Command& command, wire::Route route, uint32_t step, const Keys& keys);
   /// Fills parts_ and owners_.
   template <class Keys>
   void group_keys(PoolRuntime& pool, Keys keys);

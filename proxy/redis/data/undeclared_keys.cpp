@@ -9,7 +9,7 @@ namespace quorate::redis {
 
 namespace {
 
-constexpr size_t kMostExamined = 512;
+constexpr size_t kMaxExamined = 512;
 
 }  // namespace
 
@@ -52,13 +52,14 @@ const std::vector<ScriptKey>& UndeclaredKeys::keys_of(const Command& command) {
   if (known != scripts_.end() && known->second.missed_at.value_or(puts) == puts) {
     return known->second.keys;
   }
-  if (scripts_.size() >= kMostExamined) scripts_.clear();
+  if (scripts_.size() >= kMaxExamined) scripts_.clear();
   Script& script = scripts_[hash];
   script = {};
   if (!by_name) {
     script.keys = keys_in_script(word);
-  } else if (const auto text = relay_.facts.scripts.find(
-                 command.session.home, base::lower(word.substr(0, relay::kScriptNameSize)))) {
+  } else if (const auto text =
+                 relay_.facts.scripts.find(command.session.listener_pool,
+                                           base::lower(word.substr(0, relay::kScriptNameSize)))) {
     script.keys = keys_in_script(*text);
   } else {
     script.missed_at = puts;

@@ -28,7 +28,7 @@ class UndeclaredKeys {
  private:
   struct Script {
     std::vector<ScriptKey> keys;
-    std::optional<uint64_t> missed_at;  ///< ScriptShelf::puts() when the shelf lacked the script
+    std::optional<uint64_t> missed_at;  ///< ScriptCache::puts() when the shelf lacked the script
   };
 
   const std::vector<ScriptKey>& keys_of(const Command& command);

@@ -29,7 +29,7 @@ constexpr std::string_view kDrawNoCanary =
     "for _,key in ipairs(redis.call('KEYS','*')) do if shows(key) then return key end end end "
     "return false";
 /// A walk over so many keys stops a server for some milliseconds.
-constexpr std::string_view kMostKeysToWalk = "50000";
+constexpr std::string_view kMaxKeysToWalk = "50000";
 
 bool take_other_keys(std::string_view reply, std::vector<std::string_view>& keys) {
   wire::RespCursor cursor(reply);
@@ -89,7 +89,7 @@ std::string script_to_hide_canaries(const Core& relay, const link::Backend& back
   const bool has_view_key = !relay.pools[backend.pool()].plan->shards.empty();
   const std::string database = std::to_string(relay.backends.plan_of(backend.number()).database);
   std::vector<std::string_view> words = {"EVAL", kCountCanaries, "0", cluster::kCanaryPrefix,
-                                         kMostKeysToWalk};
+                                         kMaxKeysToWalk};
   if (id == RedisCommand::kInfo) words.push_back(database);
   if (id == RedisCommand::kRandomkey) {
     words[1] = kDrawNoCanary;

@@ -22,9 +22,9 @@ bool has_open_feed(link::Backend& backend) {
 }  // namespace
 
 void FeedMoves::begin(link::Backend& former, bool is_planned) {
-  link::Backend& successor = relay_.leads.lead_of(former);
+  link::Backend& new_primary = relay_.primaries.primary_of(former);
   // The lead has moved again before the feed has arrived.
-  const auto earlier = std::ranges::find(moves_, &former, &Move::successor);
+  const auto earlier = std::ranges::find(moves_, &former, &Move::new_primary);
   if (earlier != moves_.end()) {
     Move overtaken = std::move(*earlier);
     moves_.erase(earlier);
@@ -32,18 +32,18 @@ void FeedMoves::begin(link::Backend& former, bool is_planned) {
     end(overtaken);
   }
   if (!has_open_feed(former)) return;
-  if (is_planned) subscriptions_.revive(successor);
-  if (!is_planned || !has_open_feed(successor)) {
+  if (is_planned) subscriptions_.revive(new_primary);
+  if (!is_planned || !has_open_feed(new_primary)) {
     relay_.losses.give_up(former.feed());
     return subscriptions_.close_affected_subscribers(former);
   }
-  Move move{
-      .former = &former,
-      .successor = &successor,
-      .channel = std::string(cluster::kEchoPrefix) + "m" + std::to_string(relay_.random.next()),
-      .deadline = relay_.turn.now() + kLongestFeedMove};
+  Move move{.former = &former,
+            .new_primary = &new_primary,
+            .channel = std::string(cluster::kAckChannelPrefix) + "m" +
+                       std::to_string(relay_.random.next()),
+            .deadline = relay_.turn.now() + kLongestFeedMove};
   subscriptions_.send_own(former, "SUBSCRIBE", move.channel);
-  subscriptions_.send_own(successor, "SUBSCRIBE", move.channel);
+  subscriptions_.send_own(new_primary, "SUBSCRIBE", move.channel);
   relay_.turn.wake_at(move.deadline);
   moves_.push_back(std::move(move));
 }
@@ -56,10 +56,10 @@ bool FeedMoves::any_in(uint32_t pool) const {
 void FeedMoves::on_answered() {
   for (Move& move : moves_) {
     if (move.is_published || !subscriptions_.is_confirmed(*move.former) ||
-        !subscriptions_.is_confirmed(*move.successor)) {
+        !subscriptions_.is_confirmed(*move.new_primary)) {
       continue;
     }
-    link::Link* link = relay_.links.for_question(*move.successor);
+    link::Link* link = relay_.links.for_question(*move.new_primary);
     if (link == nullptr) continue;
     move.is_published = true;
     std::string bytes;
@@ -70,26 +70,27 @@ void FeedMoves::on_answered() {
 }
 
 bool FeedMoves::judge(const link::Backend& backend, std::string_view topic) {
-  const auto move = std::ranges::find_if(
-      moves_, [&](const Move& one) { return one.former == &backend || one.successor == &backend; });
+  const auto move = std::ranges::find_if(moves_, [&](const Move& one) {
+    return one.former == &backend || one.new_primary == &backend;
+  });
   if (move == moves_.end()) return false;
   const bool is_former = move->former == &backend;
   if (topic != move->channel) return is_former ? move->former_has_mark : !move->is_complete();
-  (is_former ? move->former_has_mark : move->successor_has_mark) = true;
+  (is_former ? move->former_has_mark : move->new_primary_has_mark) = true;
   if (move->is_complete()) {
     move->deadline = relay_.turn.now();  // a link cannot be closed while it is being read
     relay_.turn.wake_at(move->deadline);
   } else if (!is_former) {
     move->is_paused = true;
-    move->successor->feed().wants_reading = false;
-    relay_.turn.attend(move->successor->feed());
+    move->new_primary->feed().wants_reading = false;
+    relay_.turn.attend(move->new_primary->feed());
   }
   return true;
 }
 
 void FeedMoves::on_feed_lost(const link::Backend& backend) {
   for (Move& move : moves_) {
-    if (move.successor != &backend && (move.former != &backend || move.former_has_mark)) continue;
+    if (move.new_primary != &backend && (move.former != &backend || move.former_has_mark)) continue;
     move.deadline = relay_.turn.now();
     relay_.turn.wake_at(move.deadline);
   }
@@ -109,9 +110,9 @@ void FeedMoves::on_time() {
 void FeedMoves::end(const Move& move) {
   relay_.losses.give_up(move.former->feed());
   if (!move.is_complete()) subscriptions_.close_affected_subscribers(*move.former);
-  if (!has_open_feed(*move.successor)) return;
-  subscriptions_.send_own(*move.successor, "UNSUBSCRIBE", move.channel);
-  link::Link& feed = move.successor->feed();
+  if (!has_open_feed(*move.new_primary)) return;
+  subscriptions_.send_own(*move.new_primary, "UNSUBSCRIBE", move.channel);
+  link::Link& feed = move.new_primary->feed();
   if (!move.is_paused) return;
   feed.wants_reading = true;
   relay_.turn.attend(feed);

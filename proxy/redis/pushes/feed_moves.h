@@ -43,15 +43,15 @@ class FeedMoves {
  private:
   struct Move {
     link::Backend* former;
-    link::Backend* successor;
+    link::Backend* new_primary;
     std::string channel;
     base::Instant deadline;
     bool is_published = false;
     bool former_has_mark = false;
-    bool successor_has_mark = false;
+    bool new_primary_has_mark = false;
     bool is_paused = false;  ///< the successor's feed is not read, because its mark came first
 
-    bool is_complete() const { return former_has_mark && successor_has_mark; }
+    bool is_complete() const { return former_has_mark && new_primary_has_mark; }
   };
 
   bool judge(const link::Backend& backend, std::string_view topic);

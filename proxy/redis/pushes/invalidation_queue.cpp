@@ -85,9 +85,9 @@ void InvalidationQueue::send(Session& session, std::string_view keys) {
     bytes_.assign(kInvalidate).append(keys.empty() ? "_\r\n" : keys);
     relay_.output.push_now(session, bytes_);
   } else if (options.target.worker != relay_.worker) {
-    relay_.turn.notices.push_back({.to = options.target,
-                                   .from = {.worker = relay_.worker, .session = session.id},
-                                   .keys = std::string(keys)});
+    relay_.turn.invalidations.push_back({.to = options.target,
+                                         .from = {.worker = relay_.worker, .session = session.id},
+                                         .keys = std::string(keys)});
   } else if (!send_to_target(options.target, keys)) {
     on_target_lost(session);
   }
@@ -119,16 +119,16 @@ void InvalidationQueue::on_target_lost(Session& session) {
   relay_.output.push(session.id, bytes_);
 }
 
-void InvalidationQueue::on_notice(const relay::Notice& notice) {
-  if (!notice.target_is_gone) {
-    if (send_to_target(notice.to, notice.keys)) return;
-    relay_.turn.notices.push_back(
-        {.to = notice.from, .from = notice.to, .keys = {}, .target_is_gone = true});
+void InvalidationQueue::on_remote(const relay::RemoteInvalidation& remote) {
+  if (!remote.target_is_gone) {
+    if (send_to_target(remote.to, remote.keys)) return;
+    relay_.turn.invalidations.push_back(
+        {.to = remote.from, .from = remote.to, .keys = {}, .target_is_gone = true});
     return;
   }
-  Session* session = relay_.clients.find(notice.to.session);
+  Session* session = relay_.clients.find(remote.to.session);
   if (session == nullptr || session->dead || session->tracking == nullptr) return;
-  if (session->tracking->options.target == notice.from) on_target_lost(*session);
+  if (session->tracking->options.target == remote.from) on_target_lost(*session);
 }
 
 }  // namespace quorate::redis

@@ -17,7 +17,7 @@
 
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/tracked_keys.h"
-#include "proxy/relay/shared/notice.h"
+#include "proxy/relay/shared/remote_invalidation.h"
 
 namespace quorate::redis {
 
@@ -40,7 +40,7 @@ class InvalidationQueue final : public Receiver {
   void add_read(TrackedKeys::Read read, std::string_view key);
 
   /// Takes an invalidation from another worker.
-  void on_notice(const relay::Notice& notice);
+  void on_remote(const relay::RemoteInvalidation& remote);
   /// Returns true if invalidations still wait. Sends the invalidations whose replies have left.
   bool after_event() override;
 

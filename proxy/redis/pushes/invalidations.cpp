@@ -27,7 +27,7 @@ std::string_view text_of_line(std::string_view reply) {
 }
 
 /// Returns true if the session's RESP3 connections track. Otherwise its RESP2 connections track.
-bool tracks_in_resp3(const Session& session) { return is_resp3(session) || session.versioned(); }
+bool tracks_in_resp3(const Session& session) { return is_resp3(session) || session.is_quorum(); }
 
 }  // namespace
 
@@ -45,12 +45,12 @@ OrWait<Invalidations::Verdict> Invalidations::turn_on(Session& session, Tracking
         Tracking::Change{.options = std::move(options), .prefixes = prefixes});
     ++tracking.version;
   }
-  const bool needs_links = !session.versioned() || tracking.change->options.broadcasts;
+  const bool needs_links = !session.is_quorum() || tracking.change->options.broadcasts;
   bool is_any_ready = !needs_links;
   Wait wait = Wait::kNone;
-  for (const cluster::BackendId member : relay_.pools[session.pool].plan->members) {
+  for (const cluster::BackendId node : relay_.pools[session.pool].plan->nodes) {
     if (!needs_links) break;
-    Backend& backend = relay_.backends[member];
+    Backend& backend = relay_.backends[node];
     Source& source = source_of(session, backend);
     // After a refusal, only wait for the requests that are in flight already.
     if (!tracking.refusal.empty() && !source.is_asked()) continue;
@@ -176,7 +176,7 @@ void Invalidations::ask_to_track(Session& session, Source& source, Connection& c
   const TrackingOptions& options =
       tracking.change != nullptr ? tracking.change->options : tracking.options;
   std::vector<std::string> prefixes = adds ? tracking.change->prefixes : options.prefixes;
-  if (session.versioned()) {
+  if (session.is_quorum()) {
     for (std::string& prefix : prefixes) prefix = ReplicaBroadcasts::servers_prefix(prefix);
   }
   const bool is_all = !adds && std::ranges::find(prefixes, "") != prefixes.end();
@@ -222,7 +222,7 @@ void Invalidations::finish_question(Session& session, const Backend& backend,
   } else if (!answer.empty() && (tracking.change != nullptr || session.has_steps() ||
                                  session.wait == session::Wait::kQuestion)) {
     tracking.refusal = text_of_line(answer);
-    if (session.versioned()) tracking.refusal = ReplicaBroadcasts::clients_error(tracking.refusal);
+    if (session.is_quorum()) tracking.refusal = ReplicaBroadcasts::clients_error(tracking.refusal);
   }
   if (session.has_steps()) relay_.clients.schedule(session);
 }
@@ -350,7 +350,7 @@ void Invalidations::on_invalidation(Link& link, const link::ReplyPiece& piece) {
     if (visible.empty()) return;
     message = visible;
   }
-  if (names_keys && session->versioned()) return broadcasts_.on_reported(*session, link, message);
+  if (names_keys && session->is_quorum()) return broadcasts_.on_reported(*session, link, message);
   queue_.add(*session, slot_behind(*source), names_keys ? message : std::string_view{});
 }
 
@@ -383,8 +383,8 @@ void Invalidations::on_keys_moved(uint32_t pool) {
              relay_.backends[source.backend].removed();
     });
     queue_.add_all(session);
-    for (const cluster::BackendId member : relay_.pools[pool].plan->members) {
-      Source& source = source_of(session, relay_.backends[member]);
+    for (const cluster::BackendId node : relay_.pools[pool].plan->nodes) {
+      Source& source = source_of(session, relay_.backends[node]);
       if (source.resp3.link == nullptr) mark_untracked(session, source);
     }
   });
@@ -407,7 +407,7 @@ void Invalidations::revive() {
     const Backend& backend = relay_.backends[entry.second];
     if (session == nullptr || session->dead || session->tracking == nullptr) return true;
     if (!session->tracking->options.broadcasts || backend.removed()) return true;
-    if (relay_.leads.is_led(backend)) return true;
+    if (relay_.primaries.has_other_primary(backend)) return true;
     if (!backend.available()) return false;  // revive() runs again when the backend is ready
     is_any_available = true;
     if (session->tracking->change != nullptr) return false;

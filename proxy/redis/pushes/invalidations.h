@@ -15,7 +15,7 @@
 // keys move to other backends. With BCAST, a lost connection is reopened at once, and all keys are
 // invalidated again when it is ready.
 //
-// In a replicated pool, only BCAST takes connections, and they carry no commands
+// In a quorum pool, only BCAST takes connections, and they carry no commands
 // (replica_broadcasts.h). The reads are tracked by redis/quorum/replica_tracking.h.
 //
 // pinned_connections limits the connections.

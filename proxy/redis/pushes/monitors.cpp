@@ -16,7 +16,7 @@ namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
 /// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks), rounds (relay::EchoLedger) and the group's looks at shards (shard_look.h).
+/// (WriteMarks), rounds (relay::AckTracker) and the group's looks at shards (shard_poll.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -69,7 +69,7 @@ OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
     session.monitor = std::make_unique<Monitor>();
     session.note_lent();
     sessions_.push_back(session.id);
-    ++relay_.facts.pool_monitors[session.home];
+    ++relay_.facts.pool_monitors[session.listener_pool];
   }
   Monitor& monitor = *session.monitor;
   refusal_ = std::exchange(monitor.refusal, {});
@@ -87,8 +87,8 @@ OrWait<Monitors::Verdict> Monitors::begin(Session& session) {
 Wait Monitors::listen_to_all(Session& session) {
   Monitor& monitor = *session.monitor;
   Wait wait = Wait::kNone;
-  for (const cluster::BackendId member : relay_.pools[session.home].plan->members) {
-    Backend& backend = relay_.backends[member];
+  for (const cluster::BackendId node : relay_.pools[session.listener_pool].plan->nodes) {
+    Backend& backend = relay_.backends[node];
     if (const Feed* feed = feed_of(session, backend)) {
       if (!feed->is_confirmed) wait = Wait::kQuestion;
       continue;
@@ -118,7 +118,7 @@ void Monitors::end(Session& session) {
   const auto monitor = std::move(session.monitor);
   session.note_lent();
   std::erase(sessions_, session.id);
-  --relay_.facts.pool_monitors[session.home];
+  --relay_.facts.pool_monitors[session.listener_pool];
   for (const Feed& feed : monitor->feeds) relay_.losses.give_up(*feed.link);
 }
 
@@ -164,7 +164,8 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   feeds.erase(feed);
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
-  if (relay_.leads.is_led(backend) && backend.available()) return;  // a hand-over: see revive()
+  if (relay_.primaries.has_other_primary(backend) && backend.available())
+    return;  // a hand-over: see revive()
   relay_.output.close_subscriber(session.id);
 }
 

@@ -1,4 +1,4 @@
-// ReplicaBroadcasts: CLIENT TRACKING with BCAST in a replicated pool. The session listens to every
+// ReplicaBroadcasts: CLIENT TRACKING with BCAST in a quorum pool. The session listens to every
 // server on a connection of its own (invalidations.h). This class translates between the client's
 // keys and the servers' keys: every new version of a key changes the key's meta, so the servers
 // watch the metas, and no other key is passed on.

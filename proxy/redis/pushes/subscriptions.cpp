@@ -138,7 +138,7 @@ bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
   if (topic.kind == Kind::kChannel && topic.name == "__redis__:invalidate") return false;
   PoolRuntime& pool = relay_.pools[topic.pool];
   if (!comes_from_everywhere(topic)) return &relay_.backends.for_key(pool, topic.name) == &backend;
-  return std::ranges::find(pool.plan->members, backend.number()) != pool.plan->members.end();
+  return std::ranges::find(pool.plan->nodes, backend.number()) != pool.plan->nodes.end();
 }
 
 bool Subscriptions::is_used(uint32_t pool) const {
@@ -169,14 +169,14 @@ void Subscriptions::drop_if_unused(const Topic& topic, Subscriber& last) {
 Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
                                               std::span<const std::string_view> names) {
   Subscriber& subscriber = session.own_subscriber();
-  PoolRuntime& pool = relay_.pools[session.home];
+  PoolRuntime& pool = relay_.pools[session.listener_pool];
   if (subscriber.wanted.empty()) {
     if (await_room(session)) return Verdict::kFull;
     size_t work = 0;
     for (const std::string_view name : names) work += work_of(name);
     remove_orphans(2 * work);
     for (const std::string_view name : names) {
-      const Topic& topic = find_or_add(session.home, kind, name);
+      const Topic& topic = find_or_add(session.listener_pool, kind, name);
       // The command may repeat a name.
       if (!topic.candidates.empty() && &topic.candidates.back() == &subscriber) continue;
       topic.candidates.push_back(subscriber);
@@ -184,9 +184,9 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       subscriber.wanted.push_back(topic.number);
     }
   }
-  if (moves_.any_in(session.home)) {
-    relay_.leads.resume_soon();
-    return Verdict::kNoLead;
+  if (moves_.any_in(session.listener_pool)) {
+    relay_.primaries.resume_soon();
+    return Verdict::kNoPrimary;
   }
   const auto refuse = [&](std::string_view error) {
     refusal_ = error;
@@ -194,19 +194,19 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
     return Verdict::kRefused;
   };
   // In a quorum pool, PUBLISH avoids a server that is down. So a majority of the feeds is enough.
-  const auto opens = [this](auto member) { return open_feed(relay_.backends[member]); };
-  const bool has_enough = pool.plan->versioned() && 2 * static_cast<size_t>(std::ranges::count_if(
-                                                            pool.plan->members, opens)) >
-                                                        pool.plan->members.size();
-  for (const cluster::BackendId member : pool.plan->members) {
-    Backend& backend = relay_.backends[member];
+  const auto opens = [this](auto node) { return open_feed(relay_.backends[node]); };
+  const bool has_enough = pool.plan->is_quorum() &&
+                          2 * static_cast<size_t>(std::ranges::count_if(pool.plan->nodes, opens)) >
+                              pool.plan->nodes.size();
+  for (const cluster::BackendId node : pool.plan->nodes) {
+    Backend& backend = relay_.backends[node];
     const bool is_open = open_feed(backend);
     Feed& feed = feed_of(backend);
     for (const uint32_t number : subscriber.wanted) {
       const Topic& topic = *by_number_[number];
       if (!is_open) {
         if (has_enough || !has_home(topic, backend)) continue;
-        if (relay_.leads.waits_after_failure(backend)) return Verdict::kNoLead;
+        if (relay_.primaries.waits_after_failure(backend)) return Verdict::kNoPrimary;
         release_wanted(subscriber);
         return Verdict::kLost;
       }
@@ -216,9 +216,9 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
       if (error != feed.errors.end()) return refuse(std::string(error->second));
     }
   }
-  for (const cluster::BackendId member : pool.plan->members) {
+  for (const cluster::BackendId node : pool.plan->nodes) {
     for (const uint32_t number : subscriber.wanted) {
-      if (await_confirmation(session, relay_.backends[member], *by_number_[number])) {
+      if (await_confirmation(session, relay_.backends[node], *by_number_[number])) {
         return Verdict::kWait;
       }
     }
@@ -227,8 +227,8 @@ Subscriptions::Verdict Subscriptions::prepare(Session& session, Kind kind,
 }
 
 bool Subscriptions::await_room(Session& session) {
-  return std::ranges::any_of(relay_.pools[session.home].plan->members, [&](auto member) {
-    link::Link& feed = relay_.backends[member].feed();
+  return std::ranges::any_of(relay_.pools[session.listener_pool].plan->nodes, [&](auto node) {
+    link::Link& feed = relay_.backends[node].feed();
     return feed.state() != LinkState::kClosed && relay_.links.waits_for(session, feed);
   });
 }
@@ -255,7 +255,7 @@ void Subscriptions::release_wanted(Subscriber& subscriber) {
 }
 
 bool Subscriptions::add(Session& session, Kind kind, std::string_view name) {
-  const Topic& topic = find_or_add(session.home, kind, name);
+  const Topic& topic = find_or_add(session.listener_pool, kind, name);
   Subscriber& subscriber = *session.subscriber;
   const bool is_new =
       subscriber.topics[index_of(kind)].try_emplace(topic.number, topic.subscribers.size()).second;
@@ -283,8 +283,8 @@ bool Subscriptions::has_received_all(Session& session) {
   if (session.subscriber == nullptr || !session.subscriber->any()) return true;
   Subscriber& subscriber = *session.subscriber;
   if (!std::exchange(subscriber.has_pinged, true)) {
-    for (const cluster::BackendId member : relay_.pools[session.home].plan->members) {
-      Backend& backend = relay_.backends[member];
+    for (const cluster::BackendId node : relay_.pools[session.listener_pool].plan->nodes) {
+      Backend& backend = relay_.backends[node];
       if (backend.feed().state() == LinkState::kClosed) continue;
       Feed& feed = feed_of(backend);
       send(backend, feed, {"PING"});
@@ -297,7 +297,7 @@ bool Subscriptions::has_received_all(Session& session) {
 }
 
 bool Subscriptions::remove(Session& session, Kind kind, std::string_view name) {
-  const Topic* topic = find(session.home, kind, name);
+  const Topic* topic = find(session.listener_pool, kind, name);
   if (topic == nullptr || session.subscriber == nullptr) return false;
   if (!session.subscriber->topics[index_of(kind)].contains(topic->number)) return false;
   remove(*session.subscriber, *topic);
@@ -320,10 +320,10 @@ void Subscriptions::remove(Subscriber& subscriber, const Topic& topic) {
   drop_if_unused(topic, subscriber);
 }
 
-size_t Subscriptions::remove_some(Subscriber& subscriber, size_t most) {
+size_t Subscriptions::remove_some(Subscriber& subscriber, size_t max) {
   size_t removed = 0;
   for (const auto& topics : subscriber.topics) {
-    while (removed < most && !topics.empty()) {
+    while (removed < max && !topics.empty()) {
       const Topic& topic = *by_number_[topics.begin()->first];
       removed += work_of(topic.name);
       remove(subscriber, topic);
@@ -348,11 +348,11 @@ bool Subscriptions::await_removals(Session& session) {
 }
 
 std::vector<std::string_view> Subscriptions::names(const Session& session, Kind kind,
-                                                   size_t most) const {
+                                                   size_t max) const {
   std::vector<std::string_view> names;
   if (session.subscriber == nullptr) return names;
   for (const auto& [number, place] : session.subscriber->topics[index_of(kind)]) {
-    if (names.size() == most) break;
+    if (names.size() == max) break;
     names.push_back(by_number_[number]->name);
   }
   std::ranges::sort(names);
@@ -365,30 +365,30 @@ void Subscriptions::forget(Session& session) {
   subscriber->session = {};
   subscriber->rest.reset();
   release_wanted(*subscriber);
-  if (have_room_for_removals(session.home)) remove_some(*subscriber, kFewTopics);
+  if (have_room_for_removals(session.listener_pool)) remove_some(*subscriber, kFewTopics);
   if (!subscriber->any()) return;
   Orphan& orphan = orphans_.emplace_back(
-      Orphan{.pool = session.home, .subscriber = std::move(subscriber), .leaving = {}});
+      Orphan{.pool = session.listener_pool, .subscriber = std::move(subscriber), .leaving = {}});
   orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
   relay_.turn.wake_in(kBetweenSteps);
 }
 
 bool Subscriptions::have_room_for_removals(uint32_t pool) const {
   // Removals have room of their own, so that new subscriptions cannot keep them from their turn.
-  return std::ranges::all_of(relay_.pools[pool].plan->members, [this](auto member) {
-    return relay_.backends[member].feed().is_within(3);
+  return std::ranges::all_of(relay_.pools[pool].plan->nodes, [this](auto node) {
+    return relay_.backends[node].feed().is_within(3);
   });
 }
 
-bool Subscriptions::remove_orphans(size_t most) {
-  for (size_t done = 0; done < most && !orphans_.empty();) {
+bool Subscriptions::remove_orphans(size_t max) {
+  for (size_t done = 0; done < max && !orphans_.empty();) {
     Orphan& orphan = orphans_.front();
     if (!have_room_for_removals(orphan.pool)) {
       orphans_.push_back(std::move(orphan));  // another pool's feeds may have room
       orphans_.pop_front();
       return false;
     }
-    done += remove_some(*orphan.subscriber, std::min(most - done, kFewTopics));
+    done += remove_some(*orphan.subscriber, std::min(max - done, kFewTopics));
     orphan.leaving.resize(relay_.facts.memory.leaving, orphan.subscriber->topic_bytes);
     if (orphan.subscriber->any()) continue;
     orphans_.pop_front();
@@ -428,8 +428,8 @@ bool Subscriptions::open_feed(Backend& backend) {
 
 void Subscriptions::revive(Backend& backend) {
   if (!is_used(backend.pool())) return;
-  const auto& members = relay_.pools[backend.pool()].plan->members;
-  if (std::ranges::find(members, backend.number()) == members.end()) return;
+  const auto& nodes = relay_.pools[backend.pool()].plan->nodes;
+  if (std::ranges::find(nodes, backend.number()) == nodes.end()) return;
   const bool was_open = backend.feed().state() != LinkState::kClosed;
   if (!open_feed(backend) || !was_open) return;
   Feed& feed = feed_of(backend);
@@ -521,7 +521,7 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
   feed.lost_at = relay_.turn.now();
   for (const auto& [number, id] : waiters) relay_.clients.on_answer(id);
   moves_.on_feed_lost(backend);
-  if (misses && !relay_.leads.is_led(backend)) close_affected_subscribers(backend);
+  if (misses && !relay_.primaries.has_other_primary(backend)) close_affected_subscribers(backend);
   if (!backend.available()) return;
   constexpr base::Duration kSoon = std::chrono::milliseconds(1);
   relay_.turn.wake_in(std::max(backend.feed().times.not_before - relay_.turn.now(), kSoon));
@@ -529,7 +529,7 @@ void Subscriptions::on_feed_lost(Backend& backend, bool misses) {
 
 void Subscriptions::close_affected_subscribers(const Backend& backend) {
   for_each_topic(backend.pool(), [&](const Topic& topic) {
-    if (topic.subscribers.empty() || !has_home(topic, relay_.leads.lead_of(backend))) return;
+    if (topic.subscribers.empty() || !has_home(topic, relay_.primaries.primary_of(backend))) return;
     for (uint32_t place = 0; place < topic.subscribers.size(); ++place) {
       relay_.output.close_subscriber(topic.subscribers[place].session);
     }
@@ -595,7 +595,7 @@ void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view
         is_event_of_view_key(*relay_.pools[backend.pool()].plan, channel, reader.next())) {
       return;
     }
-    if (relay_.pools[backend.pool()].plan->is_echo_channel(channel)) return;
+    if (relay_.pools[backend.pool()].plan->is_ack_channel(channel)) return;
   }
   if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
 }

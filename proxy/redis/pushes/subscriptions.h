@@ -54,12 +54,12 @@ class Subscriptions final : public Receiver {
   explicit Subscriptions(Core& relay) : Receiver(relay.receivers), relay_(relay) {}
 
   enum class Verdict : uint8_t {
-    kReady,    ///< the backends send messages of all topics
-    kWait,     ///< the command must return Wait::kQuestion
-    kFull,     ///< the command must return Wait::kBackend
-    kNoLead,   ///< the command must return Wait::kLead
-    kRefused,  ///< refusal() has the error, without its "-"
-    kLost,     ///< a backend is unavailable
+    kReady,      ///< the backends send messages of all topics
+    kWait,       ///< the command must return Wait::kQuestion
+    kFull,       ///< the command must return Wait::kBackend
+    kNoPrimary,  ///< the command must return Wait::kPrimary
+    kRefused,    ///< refusal() has the error, without its "-"
+    kLost,       ///< a backend is unavailable
   };
   /// Subscribes the feeds to `names`. Must return kReady before add() is called for these names.
   Verdict prepare(Session& session, Kind kind, std::span<const std::string_view> names);
@@ -85,7 +85,7 @@ class Subscriptions final : public Receiver {
   /// Returns up to `most` of the session's topics, sorted. A view is valid until the session loses
   /// that topic.
   std::vector<std::string_view> names(const Session& session, Kind kind,
-                                      size_t most = SIZE_MAX) const;
+                                      size_t max = SIZE_MAX) const;
   /// Removes all subscriptions of a session that has closed or sent RESET.
   void forget(Session& session);
 
@@ -108,7 +108,7 @@ class Subscriptions final : public Receiver {
   bool on_push(link::Link& link, const link::ReplyPiece& piece) override;
   void on_feed_lost(link::Backend& backend, bool misses) override;
   void on_backend_ready(link::Backend& backend, const link::Link& link) override;
-  void on_lead_moved(link::Backend& former, bool is_planned) override {
+  void on_primary_changed(link::Backend& former, bool is_planned) override {
     moves_.begin(former, is_planned);
   }
   void on_plan() override;
@@ -172,7 +172,7 @@ class Subscriptions final : public Receiver {
 
   const Topic* find(uint32_t pool, Kind kind, std::string_view name) const;
   const Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
-  /// Visits the pool's topics. `visit` must not add or remove a topic.
+  /// PrefixRouter the pool's topics. `visit` must not add or remove a topic.
   template <class Visit>
   void for_each_topic(uint32_t pool, Visit&& visit) const;
   /// Frees the tables that are indexed by topic number, as far as their ends are unused.
@@ -194,9 +194,9 @@ class Subscriptions final : public Receiver {
   void remove(Subscriber& subscriber, const Topic& topic);
   /// Returns the work that was done. Removes topics of the subscriber until the work reaches
   /// `most`. A topic counts 1, and 1 more for each KiB of its name.
-  size_t remove_some(Subscriber& subscriber, size_t most);
+  size_t remove_some(Subscriber& subscriber, size_t max);
   /// Returns false if a feed had no room. Does about `most` work, counted as in remove_some().
-  bool remove_orphans(size_t most);
+  bool remove_orphans(size_t max);
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);
   void on_answered(Feed& feed, std::string_view error);

@@ -73,8 +73,8 @@ void TrackedKeys::invalidate(Keys::iterator key) {
   }
 }
 
-bool TrackedKeys::catch_up(int64_t now_ms, size_t most) {
-  for (size_t done = 0; done < most; ++done) {
+bool TrackedKeys::catch_up(int64_t now_ms, size_t max) {
+  for (size_t done = 0; done < max; ++done) {
     if (!expiries_.empty() && expiries_.begin()->first <= now_ms) {
       const auto key = keys_.find(expiries_.begin()->second);
       done += key->second.readings.size() - 1;

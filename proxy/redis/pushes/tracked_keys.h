@@ -1,4 +1,4 @@
-// TrackedKeys: the keys of replicated pools that one worker's clients have cached. A reader gets
+// TrackedKeys: the keys of quorum pools that one worker's clients have cached. A reader gets
 // one invalidation for a key; then the table forgets that the reader had the key.
 //
 // The table decides nothing about replicas (redis/quorum/replica_tracking.h). It is bounded for
@@ -59,7 +59,7 @@ class TrackedKeys {
   void invalidate(uint32_t pool, std::string_view key);
   /// Returns true if work is left. Invalidates up to `most` keys that expire at `now_ms` or
   /// earlier, or else frees keys of forgotten readers.
-  bool catch_up(int64_t now_ms, size_t most);
+  bool catch_up(int64_t now_ms, size_t max);
   std::optional<int64_t> next_expiry() const;
 
   /// Returns the slot of the session's last read of the key, if the session had the key. Forgets

@@ -25,7 +25,7 @@ bool ClientOperations::has_room(Session& session, size_t weight) {
   return false;
 }
 
-size_t ClientOperations::weight_of_steps(const ReplicatedCommand& command) {
+size_t ClientOperations::weight_of_steps(const QuorumCommand& command) {
   constexpr size_t kWeightOfKey = 400;
   size_t weight = kWeightOfKey * command.keys().size();
   for (const WatchedKey& key : command.watched_keys()) weight += kWeightOfKey + key.name.size();
@@ -42,7 +42,7 @@ size_t ClientOperations::weight_of_steps(const ReplicatedCommand& command) {
   return operation;
 }
 
-Progress ClientOperations::submit(Session& session, const ReplicatedCommand& command) {
+DispatchResult ClientOperations::submit(Session& session, const QuorumCommand& command) {
   const bool runs_alone = command.has_several_keys();
   if (runs_alone && session.slots.in_flight() != 0) return Wait::kAnswered;
   const size_t weight = weight_of(session, command);
@@ -55,7 +55,7 @@ Progress ClientOperations::submit(Session& session, const ReplicatedCommand& com
   return kDone;
 }
 
-Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScript> script) {
+DispatchResult ClientOperations::submit(Session& session, std::unique_ptr<LatchedScript> script) {
   const size_t weight = weight_of(session, script->command());
   if (!has_room(session, weight)) return Wait::kBackend;
   ClientOperation& operation = open(session, Kind::kCommand, weight);
@@ -66,7 +66,7 @@ Progress ClientOperations::submit(Session& session, std::unique_ptr<LatchedScrip
   return kDone;
 }
 
-bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& command) {
+bool ClientOperations::try_to_pop(Session& session, const QuorumCommand& command) {
   const size_t weight = weight_of(session, command);
   if (pools_.is_full(session.pool) || operations_.size() >= room_.capacity() ||
       !room_.admits(weight))
@@ -77,18 +77,18 @@ bool ClientOperations::try_to_pop(Session& session, const ReplicatedCommand& com
 }
 
 bool ClientOperations::check_key(cluster::PoolId pool, base::SlabId check,
-                                 const ReplicatedCommand& read) {
+                                 const QuorumCommand& read) {
   return operations_.size() < room_.capacity() / 2 &&
          begin_read(pool, Kind::kCheck, check, 0, read);
 }
 
 bool ClientOperations::read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
-                                        const ReplicatedCommand& read) {
+                                        const QuorumCommand& read) {
   return begin_read(pool, Kind::kListed, listing, tag, read);
 }
 
 bool ClientOperations::begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
-                                  const ReplicatedCommand& read) {
+                                  const QuorumCommand& read) {
   if (pools_.is_full(pool) || operations_.size() >= room_.capacity()) return false;
   ClientOperation& operation = operations_.emplace(pool, kind);
   operation.owner = owner;
@@ -101,7 +101,7 @@ bool ClientOperations::begin_read(cluster::PoolId pool, Kind kind, base::SlabId 
 void ClientOperations::submit_part(cluster::PoolId pool, base::SlabId client, size_t weight,
                                    base::SlabId join, uint32_t part, bool resp3,
                                    const std::optional<TrackedCommands::Origin>& tracked,
-                                   const ReplicatedCommand& command) {
+                                   const QuorumCommand& command) {
   ClientOperation& operation = operations_.emplace(pool, Kind::kPart);
   operation.owner = join;
   operation.client = client;
@@ -126,23 +126,22 @@ void ClientOperations::submit_next_steps() {
 }
 
 void ClientOperations::track(const Session& session, ClientOperation& operation,
-                             const ReplicatedCommand& command) {
-  if (session.is_visiting()) return;  // Visits invalidates the keys of other pools
+                             const QuorumCommand& command) {
+  if (session.uses_other_pool()) return;  // PrefixRouter invalidates the keys of other pools
   operation.tracked = tracked_.begin(TrackedCommands::origin_of(session, operation.slot), command);
 }
 
-void ClientOperations::begin(ClientOperation& operation, const ReplicatedCommand& command) {
+void ClientOperations::begin(ClientOperation& operation, const QuorumCommand& command) {
   operation.shape = command.reply_shape();
   if (!operation.resp3) operation.queued_shapes = command.queued_shapes();
   if (!key_waiters_.empty() && !command.is_read()) note_waited_keys(operation, command);
   const base::SlabId id = operation.id;
-  ReplicatedPool* pool = pools_.find(operation.pool);
+  QuorumPool* pool = pools_.find(operation.pool);
   if (pool == nullptr) return finish(id, quorum::End::kFailed, kUnknownPoolError, std::nullopt);
   pools_.coordinator_of(*pool).submit(quorum::OperationId{number_of(id)}, command, pools_.now());
 }
 
-void ClientOperations::note_waited_keys(ClientOperation& operation,
-                                        const ReplicatedCommand& command) {
+void ClientOperations::note_waited_keys(ClientOperation& operation, const QuorumCommand& command) {
   const auto note = [&](std::string_view key) {
     if (key_waiters_.contains(operation.pool, key)) operation.wakes.emplace_back(key);
   };

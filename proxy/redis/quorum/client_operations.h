@@ -1,9 +1,9 @@
-// ClientOperations: the clients' commands in replicated pools, from their submission to a
+// ClientOperations: the clients' commands in quorum pools, from their submission to a
 // coordinator until their reply.
 //
 // Invariants: a session's commands are submitted in order, and each operation delivers one reply. A
 // command of several keys runs alone: no other command of its session is in flight.
-// OperationRoom bounds the number and the size of the operations.
+// OperationBudget bounds the number and the size of the operations.
 #pragma once
 
 #include <functional>
@@ -15,13 +15,13 @@
 #include <vector>
 
 #include "backends/redis/quorum/latched_script.h"
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/wire/resp_downgrade.h"
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/key_waiters.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/quorum/operation_room.h"
-#include "proxy/redis/quorum/replicated_pools.h"
+#include "proxy/redis/quorum/operation_budget.h"
+#include "proxy/redis/quorum/quorum_pools.h"
 #include "proxy/redis/quorum/tracked_commands.h"
 
 namespace quorate::redis {
@@ -35,7 +35,7 @@ class ClientOperations {
   /// Receives the reply of read_for_listing().
   using OnListed = std::function<void(base::SlabId listing, uint32_t tag, std::string_view reply)>;
 
-  ClientOperations(Core& relay, ReplicatedPools& pools, KeyWaiters& key_waiters,
+  ClientOperations(Core& relay, QuorumPools& pools, KeyWaiters& key_waiters,
                    TrackedCommands& tracked, OnTried on_tried, OnChecked on_checked,
                    OnListed on_listed)
       : relay_(relay),
@@ -46,12 +46,12 @@ class ClientOperations {
         on_checked_(std::move(on_checked)),
         on_listed_(std::move(on_listed)) {}
 
-  OperationRoom& room() { return room_; }
-  size_t weight_of(const Session& session, const ReplicatedCommand& command) const {
+  OperationBudget& room() { return room_; }
+  size_t weight_of(const Session& session, const QuorumCommand& command) const {
     const size_t steps = command.has_several_keys() ? weight_of_steps(command) : 0;
     return room_.weight_of(session, command.size() + steps, command.is_read());
   }
-  /// Returns true if the session may submit an operation of this weight (operation_room.h).
+  /// Returns true if the session may submit an operation of this weight (operation_budget.h).
   /// Otherwise queues the session for wake_waiters().
   bool has_room(Session& session, size_t weight);
   /// Queues the session for wake_waiters().
@@ -61,20 +61,20 @@ class ClientOperations {
 
   /// Returns Wait::kBackend if there is no room, and Wait::kAnswered if the command must run alone.
   /// The reply fills the session's next slot.
-  Progress submit(Session& session, const ReplicatedCommand& command);
+  DispatchResult submit(Session& session, const QuorumCommand& command);
   /// Like the other submit(). The session's next command waits until the script has ended.
-  Progress submit(Session& session, std::unique_ptr<LatchedScript> script);
+  DispatchResult submit(Session& session, std::unique_ptr<LatchedScript> script);
   /// Returns false if there is no room; the session does not wait. The result goes to OnTried.
-  bool try_to_pop(Session& session, const ReplicatedCommand& command);
+  bool try_to_pop(Session& session, const QuorumCommand& command);
   /// Returns false if half of the room is in use. The reply to `read` goes to OnChecked.
-  bool check_key(cluster::PoolId pool, base::SlabId check, const ReplicatedCommand& read);
+  bool check_key(cluster::PoolId pool, base::SlabId check, const QuorumCommand& read);
   /// Returns false if there is no room. The reply to `read` goes to OnListed.
   bool read_for_listing(cluster::PoolId pool, base::SlabId listing, uint32_t tag,
-                        const ReplicatedCommand& read);
+                        const QuorumCommand& read);
   /// Submits a command whose reply is the fragment `part` of `join`. REQUIRES: there is room.
   void submit_part(cluster::PoolId pool, base::SlabId client, size_t weight, base::SlabId join,
                    uint32_t part, bool resp3, const std::optional<TrackedCommands::Origin>& tracked,
-                   const ReplicatedCommand& command);
+                   const QuorumCommand& command);
 
   /// Delivers the coordinator's reply, which is in RESP3.
   void finish(base::SlabId id, quorum::End end, std::string_view reply,
@@ -115,18 +115,18 @@ class ClientOperations {
   };
 
   /// Returns the weight of a command of several keys, beside that of its arguments.
-  static size_t weight_of_steps(const ReplicatedCommand& command);
+  static size_t weight_of_steps(const QuorumCommand& command);
   ClientOperation& open(Session& session, Kind kind, size_t weight);
-  void track(const Session& session, ClientOperation& operation, const ReplicatedCommand& command);
-  void begin(ClientOperation& operation, const ReplicatedCommand& command);
+  void track(const Session& session, ClientOperation& operation, const QuorumCommand& command);
+  void begin(ClientOperation& operation, const QuorumCommand& command);
   /// Returns false if there is no room. Otherwise begins a read of the proxy's own.
   bool begin_read(cluster::PoolId pool, Kind kind, base::SlabId owner, uint32_t tag,
-                  const ReplicatedCommand& read);
+                  const QuorumCommand& read);
   /// Notes the keys that the command may write, if a blocked command waits for them.
-  void note_waited_keys(ClientOperation& operation, const ReplicatedCommand& command);
+  void note_waited_keys(ClientOperation& operation, const QuorumCommand& command);
 
   Core& relay_;
-  ReplicatedPools& pools_;
+  QuorumPools& pools_;
   KeyWaiters& key_waiters_;
   TrackedCommands& tracked_;
   const OnTried on_tried_;
@@ -134,7 +134,7 @@ class ClientOperations {
   const OnListed on_listed_;
   base::Slab<ClientOperation> operations_;
   size_t running_parts_ = 0;
-  OperationRoom room_{relay_};
+  OperationBudget room_{relay_};
   std::vector<base::SlabId> next_steps_;  // operations whose LatchedScript has a next command
   std::string reply_;
 };

@@ -41,7 +41,7 @@ std::string Forwards::without_reply(std::string_view outcome) {
                         "-INDETERMINATE executed, but the reply has no room within max_memory\r\n");
 }
 
-void Forwards::send(const ReplicatedPool& pool, const quorum::Output::Forwarded& forwarded) {
+void Forwards::send(const QuorumPool& pool, const quorum::Output::Forwarded& forwarded) {
   relay::Forward forward;
   forward.header = {.from = relay_.pools.plan().session,
                     .worker = relay_.worker,
@@ -56,8 +56,8 @@ void Forwards::send(const ReplicatedPool& pool, const quorum::Output::Forwarded&
 }
 
 void Forwards::on_forward(const relay::Forward& forward) {
-  ReplicatedPool* pool = nullptr;
-  pools_.for_each([&](ReplicatedPool& one) {
+  QuorumPool* pool = nullptr;
+  pools_.for_each([&](QuorumPool& one) {
     if (one.table->pool() == forward.header.pool) pool = &one;
   });
   if (forward.is_reply) {
@@ -70,60 +70,59 @@ void Forwards::on_forward(const relay::Forward& forward) {
     if (forward.room != nullptr) pools_.carry_out(*pool);  // while the copies have their room
     return;
   }
-  Guest& guest = guests_.emplace(forward);
-  const base::SlabId id = guest.id;
+  ForwardedCommand& forwarded_command = forwarded_commands_.emplace(forward);
+  const base::SlabId id = forwarded_command.id;
   // A local command has had its reservation. The sender repeats a refused command.
   const bool has_room =
       pool == nullptr || forward.is_local || has_room_for(*pool, forward.bytes.size());
-  const bool is_crowded = guests_.size() > limits::kReplicatedOperations;
+  const bool is_crowded = forwarded_commands_.size() > limits::kQuorumOperations;
   // Commands that wait for a lock may hold all the room. So a small step that frees their key needs
   // none; the coordinator bounds such steps.
   const bool is_urgent = (!has_room || is_crowded) &&
                          forward.bytes.size() <= quorum::limits::kSmallValueBytes &&
                          command_.decode(forward.bytes) && command_.step().frees_keys();
-  if (!has_room && !is_urgent) return answer_guest(id, End::kNotDelivered, kNoRoom);
+  if (!has_room && !is_urgent) return answer_forwarded(id, End::kNotDelivered, kNoRoom);
   if (pool == nullptr || (is_crowded && !is_urgent) ||
       forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
-    return answer_guest(id, End::kNotOwner, "0:0");
+    return answer_forwarded(id, End::kNotOwner, "0:0");
   }
   if (forward.is_restricted && !command_.is_allowed_to_clients()) {
-    return answer_guest(id, End::kFailed, "-NOPERM an observer may not forward this command\r\n");
+    return answer_forwarded(id, End::kFailed,
+                            "-NOPERM an observer may not forward this command\r\n");
   }
-  pools_.coordinator_of(*pool).on_forward(quorum::GuestId{number_of(id)}, command_,
+  pools_.coordinator_of(*pool).on_forward(quorum::ForwardedCommandId{number_of(id)}, command_,
                                           forward.header.seen, pools_.now());
   if (command_.size() > quorum::limits::kWarmBytes) base::release(command_);
 }
 
-bool Forwards::has_room_for(const ReplicatedPool& pool, size_t bytes) const {
+bool Forwards::has_room_for(const QuorumPool& pool, size_t bytes) const {
   // The pieces and the joined command are resident already. If they counted twice, the owner would
   // refuse for ever a command that the sender has room for.
   const size_t copies = copies_of_command(*relay_.pools[pool.id].plan) - 2;
   return !relay_.facts.memory.is_full() && relay_.memory.fits(bytes * copies);
 }
 
-void Forwards::answer_guest(base::SlabId id, End end, std::string_view reply) {
-  const Guest* guest = guests_.find(id);
-  if (guest == nullptr) return;
+void Forwards::answer_forwarded(base::SlabId id, End end, std::string_view reply) {
+  const ForwardedCommand* forwarded_command = forwarded_commands_.find(id);
+  if (forwarded_command == nullptr) return;
   relay::Forward forward;
-  forward.header = guest->header;
+  forward.header = forwarded_command->header;
   forward.bytes = encode_outcome(end, reply);
-  forward.way_back = guest->way_back;
+  forward.reply_to = forwarded_command->reply_to;
   forward.is_reply = true;
-  forward.is_local = guest->is_local;
+  forward.is_local = forwarded_command->is_local;
   relay_.turn.forwards.push_back(std::move(forward));
-  guests_.erase(id);
+  forwarded_commands_.erase(id);
 }
 
 void Forwards::on_peer_lost(cluster::SessionId session) {
-  pools_.for_each([&](ReplicatedPool& pool) {
-    pools_.coordinator_of(pool).on_peer_lost(session, pools_.now());
-  });
+  pools_.for_each(
+      [&](QuorumPool& pool) { pools_.coordinator_of(pool).on_peer_lost(session, pools_.now()); });
 }
 
 void Forwards::on_peer_absent(cluster::SessionId session) {
-  pools_.for_each([&](ReplicatedPool& pool) {
-    pools_.coordinator_of(pool).on_peer_absent(session, pools_.now());
-  });
+  pools_.for_each(
+      [&](QuorumPool& pool) { pools_.coordinator_of(pool).on_peer_absent(session, pools_.now()); });
 }
 
 }  // namespace quorate::redis

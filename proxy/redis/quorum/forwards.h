@@ -6,24 +6,24 @@
 #include <string>
 #include <string_view>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/slab.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/quorum/replicated_pools.h"
+#include "proxy/redis/quorum/quorum_pools.h"
 #include "proxy/relay/shared/forward.h"
 
 namespace quorate::redis {
 
 class Forwards {
  public:
-  Forwards(Core& relay, ReplicatedPools& pools) : relay_(relay), pools_(pools) {}
+  Forwards(Core& relay, QuorumPools& pools) : relay_(relay), pools_(pools) {}
 
   /// Sends a command to the owner that the coordinator has chosen.
-  void send(const ReplicatedPool& pool, const quorum::Output::Forwarded& forwarded);
+  void send(const QuorumPool& pool, const quorum::Output::Forwarded& forwarded);
   /// Handles a guest, or the outcome of a command that this worker has forwarded.
   void on_forward(const relay::Forward& forward);
   /// Sends a guest's outcome back to its worker.
-  void answer_guest(base::SlabId id, quorum::End end, std::string_view reply);
+  void answer_forwarded(base::SlabId id, quorum::End end, std::string_view reply);
   /// Notifies all coordinators: see Coordinator::on_peer_lost().
   void on_peer_lost(cluster::SessionId session);
   /// Notifies all coordinators: see Coordinator::on_peer_absent().
@@ -41,25 +41,25 @@ class Forwards {
   static std::string without_reply(std::string_view outcome);
 
  private:
-  struct Guest {
-    Guest(base::SlabId guest, const relay::Forward& forward)
-        : id(guest),
+  struct ForwardedCommand {
+    ForwardedCommand(base::SlabId forwarded_command, const relay::Forward& forward)
+        : id(forwarded_command),
           header(forward.header),
-          way_back(forward.way_back),
+          reply_to(forward.reply_to),
           is_local(forward.is_local) {}
     const base::SlabId id;
     const relay::ForwardHeader header;
-    const uint64_t way_back;
+    const uint64_t reply_to;
     const bool is_local;
   };
 
   /// Returns true if max_memory has room for a command of another proxy.
-  bool has_room_for(const ReplicatedPool& pool, size_t bytes) const;
+  bool has_room_for(const QuorumPool& pool, size_t bytes) const;
 
   Core& relay_;
-  ReplicatedPools& pools_;
-  base::Slab<Guest> guests_;
-  ReplicatedCommand command_;
+  QuorumPools& pools_;
+  base::Slab<ForwardedCommand> forwarded_commands_;
+  QuorumCommand command_;
 };
 
 }  // namespace quorate::redis

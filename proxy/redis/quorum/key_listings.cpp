@@ -8,7 +8,7 @@
 
 namespace quorate::redis {
 
-Progress KeyListings::begin(Session& session, quorum::Listing::Wanted wanted) {
+DispatchResult KeyListings::begin(Session& session, quorum::Listing::Wanted wanted) {
   if (!has_room(session, 1)) return Wait::kBackend;
   bool is_silent = false;
   const uint32_t slot = relay_.output.open_slot(session, is_silent);
@@ -42,7 +42,7 @@ void KeyListings::begin_part(const Session& session, cluster::PoolId pool,
 
 KeyListings::RunningListing& KeyListings::open(const Session& session, cluster::PoolId id,
                                                quorum::Listing::Wanted wanted) {
-  ReplicatedPool& pool = pools_[id];
+  QuorumPool& pool = pools_[id];
   const auto is_reachable = [&](cluster::BackendSerial serial) {
     return pools_.link_to(pool, serial) != nullptr;
   };
@@ -67,7 +67,7 @@ void KeyListings::read_locked_keys() {
     const LockedKey& next = locked_keys_.front();
     if (const RunningListing* listing = listings_.find(next.listing)) {
       const std::array<std::string_view, 2> words{"TYPE", next.locked.key};
-      ReplicatedCommand read;
+      QuorumCommand read;
       const auto refusal = read.assign(*wire::look_up_command(words).spec, words, {});
       ASSERT(!refusal);
       if (!operations_.read_for_listing(listing->pool, next.listing, next.locked.tag, read)) return;
@@ -93,14 +93,14 @@ void KeyListings::advance(RunningListing& listing) {
       !relay_.memory.reserve(listing.reservation, kCopies * listing.keys->held_bytes())) {
     listing.keys->give_up();
   }
-  ReplicatedPool& pool = pools_[listing.pool];
+  QuorumPool& pool = pools_[listing.pool];
   for (const quorum::Listing::Asked& one : listing.keys->take_asked()) {
     requests_.add(pool, one.backend, one.request, {}, id, one.tag);
   }
   for (quorum::Listing::Locked& one : listing.keys->take_locked()) {
     locked_keys_.push_back({id, std::move(one)});
   }
-  pools_.touch(pool);  // pump() sends the requests and wakes the waiting sessions
+  pools_.mark_pending(pool);  // pump() sends the requests and wakes the waiting sessions
   if (!listing.keys->is_done()) return;
   std::string reply;
   if (!listing.is_silent) {

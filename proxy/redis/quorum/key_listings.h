@@ -1,4 +1,4 @@
-// KeyListings: the running SCAN, KEYS and similar commands in replicated pools. A
+// KeyListings: the running SCAN, KEYS and similar commands in quorum pools. A
 // quorum::Listing decides which replicas to ask and merges their keys; this class sends its
 // requests and delivers its reply. limits::kListings bounds the number of listings.
 #pragma once
@@ -18,12 +18,12 @@ namespace quorate::redis {
 
 class KeyListings {
  public:
-  KeyListings(Core& relay, ReplicatedPools& pools, ReplicaRequests& requests,
+  KeyListings(Core& relay, QuorumPools& pools, ReplicaRequests& requests,
               ClientOperations& operations)
       : relay_(relay), pools_(pools), requests_(requests), operations_(operations) {}
 
   /// Returns Wait::kBackend if there is no room. The reply fills the session's next slot.
-  Progress begin(Session& session, quorum::Listing::Wanted wanted);
+  DispatchResult begin(Session& session, quorum::Listing::Wanted wanted);
   /// Returns true if `count` more listings may begin. Otherwise queues the session.
   bool has_room(Session& session, size_t count);
   /// Begins a listing of `pool`, whose reply fills a fragment of `join`. REQUIRES: has_room().
@@ -63,7 +63,7 @@ class KeyListings {
   void advance(RunningListing& listing);
 
   Core& relay_;
-  ReplicatedPools& pools_;
+  QuorumPools& pools_;
   ReplicaRequests& requests_;
   ClientOperations& operations_;
   base::Slab<RunningListing> listings_;

@@ -28,7 +28,7 @@ void MultiKeyOperations::submit_each(Session& session, const Join& join,
               .resp3 = session.flavor == link::Flavor::kResp3,
               .spec = &spec,
               .first = first};
-  if (session.tracking != nullptr && !session.is_visiting()) [[unlikely]]
+  if (session.tracking != nullptr && !session.uses_other_pool()) [[unlikely]]
     parts.tracked = TrackedCommands::origin_of(session, join.slot);
   // A long command leaves half of the room to other commands.
   const size_t room = operations_.room().capacity() / (keys.size() > limits::kPartsAtOnce ? 2 : 1);

@@ -1,4 +1,4 @@
-// MultiKeyOperations: commands such as MGET and DEL in a replicated pool. Each key becomes one
+// MultiKeyOperations: commands such as MGET and DEL in a quorum pool. Each key becomes one
 // operation (a part), and a join combines the replies.
 //
 // A command with more than limits::kPartsAtOnce keys is *long*. Long commands take turns submitting
@@ -18,7 +18,7 @@ namespace quorate::redis {
 
 class MultiKeyOperations {
  public:
-  MultiKeyOperations(Core& relay, ReplicatedPools& pools, ClientOperations& operations)
+  MultiKeyOperations(Core& relay, QuorumPools& pools, ClientOperations& operations)
       : relay_(relay), pools_(pools), operations_(operations) {}
 
   /// Returns true if a command with this many keys and bytes may start. Otherwise queues the
@@ -58,11 +58,11 @@ class MultiKeyOperations {
   size_t room_for_parts() const;
 
   Core& relay_;
-  ReplicatedPools& pools_;
+  QuorumPools& pools_;
   ClientOperations& operations_;
   std::deque<Parts> waiting_parts_;  // at most one entry per session and pool
   RoomQueue waiters_;
-  ReplicatedCommand command_;
+  QuorumCommand command_;
 };
 
 }  // namespace quorate::redis

@@ -4,12 +4,12 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/quorum/versioned_links.h"
+#include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {
 
 void Publications::add(const std::string& messages) {
-  if (bytes_ >= kMostBytes) return;
+  if (bytes_ >= kMaxBytes) return;
   bytes_ += messages.size();
   waiting_.push_back(messages);
 }
@@ -22,7 +22,8 @@ void Publications::send(const Receiver& receiver) {
       if (link == nullptr) return relay_.turn.wake_in(quorum::limits::kRetryDelay);
       std::string command;
       wire::append_command(command, {message->command, message->channel, message->payload});
-      send_versioned(relay_, receiver, *link, command, {}, 1);  // no owner: the reply is dropped
+      send_on_quorum_link(relay_, receiver, *link, command, {},
+                          1);  // no owner: the reply is dropped
       sent_of_front_ = waiting_.front().size() - rest.size();
     }
     bytes_ -= waiting_.front().size();
@@ -33,12 +34,12 @@ void Publications::send(const Receiver& receiver) {
 
 link::Link* Publications::link_for(std::string_view channel) {
   const auto ready = [this](link::Backend& backend) {
-    link::Link* link = versioned_link(relay_, backend);
+    link::Link* link = quorum_link(relay_, backend);
     return link != nullptr && link->state() == link::LinkState::kReady ? link : nullptr;
   };
   PoolRuntime& pool = relay_.pools[pool_];
   if (link::Link* link = ready(relay_.backends.for_key(pool, channel))) return link;
-  for (const cluster::BackendId backend : pool.plan->members) {
+  for (const cluster::BackendId backend : pool.plan->nodes) {
     if (link::Link* link = ready(relay_.backends[backend])) return link;
   }
   return nullptr;

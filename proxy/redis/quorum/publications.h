@@ -1,4 +1,4 @@
-// Publications: the messages of scripts and transactions of replicated pools, from the moment their
+// Publications: the messages of scripts and transactions of quorum pools, from the moment their
 // change is chosen until they are sent to a server.
 //
 // A message goes to the channel's home. If the home has no connection, any other server will do,
@@ -29,7 +29,7 @@ class Publications {
   void send(const Receiver& receiver);
 
  private:
-  static constexpr size_t kMostBytes = size_t{64} << 20;
+  static constexpr size_t kMaxBytes = size_t{64} << 20;
 
   /// Returns nullptr if no server can take a message now.
   link::Link* link_for(std::string_view channel);

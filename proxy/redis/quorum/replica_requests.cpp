@@ -8,7 +8,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"
-#include "proxy/redis/quorum/versioned_links.h"
+#include "proxy/redis/quorum/quorum_links.h"
 
 namespace quorate::redis {
 
@@ -37,7 +37,7 @@ bool has_unknown_form(const acceptor::Request& request) {
 
 /// Returns true if the next request to a replica that a drill makes flaky is one that fails.
 [[gnu::noinline]] bool fails_by_drill(Core& relay, link::Backend& replica) {
-  const link::ImitatedFault& fault = replica.request_fault();
+  const link::InjectedFault& fault = replica.request_fault();
   const bool fails = fault.clients == 1 && fault.fails(relay.random.next());
   if (fails) ++replica.counters.unavailable;
   return fails;
@@ -61,7 +61,7 @@ void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) 
 
 }  // namespace
 
-void ReplicaRequests::adopt(const ReplicatedPool& pool) {
+void ReplicaRequests::adopt(const QuorumPool& pool) {
   if (batches_.size() <= pool.id) batches_.resize(pool.id + 1);
   std::erase_if(batches_[pool.id], [&](const Batch& batch) {
     const bool is_empty = batch.requests.empty() && batch.writes.size() == 0;
@@ -80,7 +80,7 @@ void ReplicaRequests::forget(cluster::PoolId pool) {
 
 void ReplicaRequests::renew_broken_links() {
   for (const auto& [backend, opening] : std::exchange(broken_, {})) {
-    renew_versioned(relay_, backend, opening);
+    renew_quorum_link(relay_, backend, opening);
   }
 }
 
@@ -89,7 +89,7 @@ void ReplicaRequests::report_unsent() {
   for (const auto& [id, refusal] : std::exchange(stopped_, {})) {
     const AcceptorRequest* open = open_.find(id);
     if (open == nullptr) continue;
-    ReplicatedPool& pool = pools_[open->pool];
+    QuorumPool& pool = pools_[open->pool];
     const quorum::RequestId request = open->request;
     open_.erase(id);
     acceptor::Answer answer;
@@ -100,19 +100,19 @@ void ReplicaRequests::report_unsent() {
   }
 }
 
-bool ReplicaRequests::admits_script(const ReplicatedPool& pool, link::Link& link,
+bool ReplicaRequests::admits_script(const QuorumPool& pool, link::Link& link,
                                     const BatchedRequest& request) {
-  relay::Admission admission =
+  relay::SendDecision decision =
       gate_.admit(*relay_.pools[pool.id].plan, {&*request.script, 1}, &link);
-  if (admission.passes()) {
+  if (decision.passes()) {
     gate_.note_next(link, {&*request.script, 1});
     return true;
   }
-  stopped_.emplace_back(request.id, std::move(admission.refusal));
+  stopped_.emplace_back(request.id, std::move(decision.refusal));
   return false;
 }
 
-ReplicaRequests::Batch& ReplicaRequests::batch_for(ReplicatedPool& pool,
+ReplicaRequests::Batch& ReplicaRequests::batch_for(QuorumPool& pool,
                                                    cluster::BackendSerial backend) {
   std::vector<Batch>& batches = batches_[pool.id];
   const auto known = std::ranges::find(batches, backend, &Batch::backend);
@@ -122,7 +122,7 @@ ReplicaRequests::Batch& ReplicaRequests::batch_for(ReplicatedPool& pool,
   return batches.back();
 }
 
-void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
+void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,
                           const acceptor::Request& request, quorum::RequestId id,
                           base::SlabId listing, uint32_t tag) {
   Batch& batch = batch_for(pool, backend);
@@ -153,7 +153,7 @@ void ReplicaRequests::add(ReplicatedPool& pool, cluster::BackendSerial backend,
                             has_unknown_form(request), gate_.call_of(request)});
 }
 
-void ReplicaRequests::close_writes(ReplicatedPool& pool, Batch& batch) {
+void ReplicaRequests::close_writes(QuorumPool& pool, Batch& batch) {
   if (batch.writes.size() == 0) return;
   const size_t begin = batch.bytes.size();
   batch.writes.encode(batch.bytes);
@@ -163,7 +163,7 @@ void ReplicaRequests::close_writes(ReplicatedPool& pool, Batch& batch) {
   batch.requests.push_back({open.id, 1, batch.bytes.size() - begin});
 }
 
-void ReplicaRequests::send(ReplicatedPool& pool) {
+void ReplicaRequests::send(QuorumPool& pool) {
   for (Batch& batch : batches_[pool.id]) {
     close_writes(pool, batch);
     batch.has_room.reset();
@@ -185,8 +185,8 @@ void ReplicaRequests::send(ReplicatedPool& pool) {
           continue;
         }
         if (request.is_alone) add_fence();
-        send_versioned(relay_, *this, *link, rest.substr(0, request.size), request.id,
-                       request.replies);
+        send_on_quorum_link(relay_, *this, *link, rest.substr(0, request.size), request.id,
+                            request.replies);
         if (request.is_alone || ++since_fence == kRequestsPerFence) add_fence();
       } else {
         unsent_.push_back(request.id);
@@ -222,7 +222,7 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   const std::string kept = std::move(open->replies);
   const base::Reservation reservation = std::move(open->reservation);
   const std::string_view replies = is_only_piece ? piece.view() : std::string_view(kept);
-  ReplicatedPool& pool = pools_[open->pool];
+  QuorumPool& pool = pools_[open->pool];
   if (!open->writes.empty()) return on_writes_answered(link, *open, replies);
   const auto answer = acceptor::decode(open->expected, replies);
   const quorum::RequestId request = open->request;
@@ -238,7 +238,7 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
 
 void ReplicaRequests::on_writes_answered(link::Link& link, AcceptorRequest& open,
                                          std::string_view reply) {
-  ReplicatedPool& pool = pools_[open.pool];
+  QuorumPool& pool = pools_[open.pool];
   auto requests = std::move(open.writes);
   acceptor::WriteAnswers answers(reply, requests.size());
   open_.erase(open.id);
@@ -258,7 +258,7 @@ void ReplicaRequests::on_lost(base::SlabId id, bool certainly_not_sent) {
   if (open == nullptr) return;
   // A request with several replies was sent if its first reply has arrived.
   const bool is_unsent = certainly_not_sent && open->replies.empty();
-  ReplicatedPool& pool = pools_[open->pool];
+  QuorumPool& pool = pools_[open->pool];
   const quorum::RequestId request = open->request;
   const base::SlabId listing = open->listing;
   const uint32_t tag = open->tag;

@@ -19,7 +19,7 @@
 #include "consensus/base/slab.h"
 #include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/quorum/replicated_pools.h"
+#include "proxy/redis/quorum/quorum_pools.h"
 
 namespace quorate::redis {
 
@@ -28,7 +28,7 @@ class ReplicaRequests final : public Receiver {
   /// Receives the answer to a listing's request, or nullptr if the request was lost.
   using OnListed = std::function<void(base::SlabId listing, uint32_t tag, const acceptor::Answer*)>;
 
-  ReplicaRequests(Core& relay, ReplicatedPools& pools, ScriptGate& gate, OnListed on_listed)
+  ReplicaRequests(Core& relay, QuorumPools& pools, ScriptGate& gate, OnListed on_listed)
       : Receiver(relay.receivers),
         relay_(relay),
         pools_(pools),
@@ -36,15 +36,15 @@ class ReplicaRequests final : public Receiver {
         on_listed_(std::move(on_listed)) {}
 
   /// Prepares the batches of a new pool, or drops the empty batches of its removed backends.
-  void adopt(const ReplicatedPool& pool);
+  void adopt(const QuorumPool& pool);
   /// Adds a request to the backend's batch. If `listing` is set, the answer goes to OnListed with
   /// `tag`. Otherwise it goes to the pool's coordinator with `id`.
-  void add(ReplicatedPool& pool, cluster::BackendSerial backend, const acceptor::Request& request,
+  void add(QuorumPool& pool, cluster::BackendSerial backend, const acceptor::Request& request,
            quorum::RequestId id, base::SlabId listing = {}, uint32_t tag = 0);
   /// Closes the links that gave an unusable answer. Call this before send().
   void renew_broken_links();
   /// Queues the pool's batches on their links.
-  void send(ReplicatedPool& pool);
+  void send(QuorumPool& pool);
   /// Reports the requests that no link could take as lost, and answers the scripts that were
   /// stopped.
   void report_unsent();
@@ -89,19 +89,19 @@ class ReplicaRequests final : public Receiver {
     std::vector<quorum::RequestId> write_requests;  ///< the id of each write
   };
 
-  Batch& batch_for(ReplicatedPool& pool, cluster::BackendSerial backend);
+  Batch& batch_for(QuorumPool& pool, cluster::BackendSerial backend);
   /// Encodes the batch's collected writes as one request.
-  void close_writes(ReplicatedPool& pool, Batch& batch);
+  void close_writes(QuorumPool& pool, Batch& batch);
   void on_writes_answered(link::Link& link, AcceptorRequest& open, std::string_view reply);
   /// Returns false if the script must not be sent. report_unsent() then answers in the server's
   /// place.
-  bool admits_script(const ReplicatedPool& pool, link::Link& link, const BatchedRequest& request);
+  bool admits_script(const QuorumPool& pool, link::Link& link, const BatchedRequest& request);
   void on_lost(base::SlabId id, bool certainly_not_sent);
   std::vector<quorum::RequestId> take_list();
   void recycle_list(std::vector<quorum::RequestId> list);
 
   Core& relay_;
-  ReplicatedPools& pools_;
+  QuorumPools& pools_;
   ScriptGate& gate_;
   const OnListed on_listed_;
   std::vector<std::vector<Batch>> batches_;  // by PoolId

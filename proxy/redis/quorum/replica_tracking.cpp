@@ -17,7 +17,7 @@ constexpr std::chrono::milliseconds kTestLinksEvery{1000};
 constexpr size_t kKeysAtOnce = 256;
 
 /// Returns true if the reply to the GET of a meta shows no state that is newer than `found`.
-bool is_witness(std::string_view reply, const quorum::FoundState& found) {
+bool will_report(std::string_view reply, const quorum::FoundState& found) {
   wire::RespElement element;
   if (!wire::RespCursor(reply).read(element)) return false;
   // A replica without the meta may have forgotten a newer tombstone.
@@ -41,12 +41,12 @@ int64_t milliseconds_of(quorum::Now now) {
 
 }  // namespace
 
-// --- finding witnesses ---
+// --- finding notifiers ---
 
 void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view key,
                             const quorum::FoundState& found) {
   if (key.size() > limits::kTrackedKeyBytes) return queue_.add_key(session, slot, key);
-  const ReplicatedPool& pool = pools_[session.pool];
+  const QuorumPool& pool = pools_[session.pool];
   if (active_.empty()) next_test_ = relay_.turn.now() + kTestLinksEvery;
   const cluster::ReplicaTable& table = *pool.table;
   active_.try_emplace(pool.id, pool.table);
@@ -100,7 +100,7 @@ void ReplicaTracking::on_reply(link::Link& link, link::Pending& pending,
     if (piece.view() == "+OK\r\n") confirmed = link.opening();
   } else if (Check* check = checks_.find(pending.owner)) {
     count_answer(*check, confirmed == link.opening() && piece.whole() &&
-                             is_witness(piece.view(), check->found));
+                             will_report(piece.view(), check->found));
   }
 }
 
@@ -108,9 +108,9 @@ void ReplicaTracking::on_no_reply(link::Backend&, const link::Pending& pending, 
   if (Check* check = checks_.find(pending.owner)) count_answer(*check, false);
 }
 
-void ReplicaTracking::count_answer(Check& check, bool is_witness) {
+void ReplicaTracking::count_answer(Check& check, bool will_report) {
   --check.open;
-  if (is_witness) --check.missing;
+  if (will_report) --check.missing;
   judge(check);
 }
 
@@ -180,7 +180,7 @@ void ReplicaTracking::on_time() {
 
 bool ReplicaTracking::keep_links(cluster::PoolId pool) {
   const bool is_used = relay_.facts.pool_tracking[pool] != 0;
-  if (!relay_.facts.in_touch) invalidate_all(pool);
+  if (!relay_.facts.has_leader) invalidate_all(pool);
   for (const auto& [serial, id] : pools_[pool].backends) {
     link::Link& link = relay_.backends[id].tracking_link();
     if (!is_used) {

@@ -1,21 +1,21 @@
-// ReplicaTracking: learns when a key changes that a client of a replicated pool has cached. The
+// ReplicaTracking: learns when a key changes that a client of a quorum pool has cached. The
 // replicas report the changes themselves, so it does not matter which proxy writes.
 //
 //   direct read finds version v ──► the reply leaves; TrackedKeys has the key
 //                               └─► GET of the key's meta, on the tracking link of each replica
 //
 // A replica reports the next change of a meta that was read on its tracking link. A replica whose
-// meta is not newer than v is a *witness*: it reports every later version that it accepts. A write
+// meta is not newer than v is a *notifier*: it reports every later version that it accepts. A write
 // is chosen when a majority has accepted it, and two majorities overlap. So with a majority of
-// witnesses no write is missed, in whatever order the replicas get it. Without such a majority, the
+// notifiers no write is missed, in whatever order the replicas get it. Without such a majority, the
 // key is invalidated at once.
 //
 // A replica that is ahead of the others causes an early invalidation, and the client may read v
-// again. That read is checked in the same way: the replica is no witness now, and the other
+// again. That read is checked in the same way: the replica is no notifier now, and the other
 // replicas report the write when they get it.
 //
 // An expiry changes no replica until the owner deletes the key, so a timer invalidates the key. All
-// keys of the pool are invalidated when witnesses may be gone: a tracking link is lost or silent, a
+// keys of the pool are invalidated when notifiers may be gone: a tracking link is lost or silent, a
 // server is flushed, a slot gets other replicas, or this proxy cannot hear of such a change.
 #pragma once
 
@@ -29,13 +29,13 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/tracked_keys.h"
-#include "proxy/redis/quorum/replicated_pools.h"
+#include "proxy/redis/quorum/quorum_pools.h"
 
 namespace quorate::redis {
 
 class ReplicaTracking final : public Receiver {
  public:
-  ReplicaTracking(Core& relay, ReplicatedPools& pools, InvalidationQueue& queue, TrackedKeys& keys)
+  ReplicaTracking(Core& relay, QuorumPools& pools, InvalidationQueue& queue, TrackedKeys& keys)
       : Receiver(relay.receivers), relay_(relay), pools_(pools), queue_(queue), keys_(keys) {}
 
   /// Tracks the key whose state `found` is in the reply `slot` of the session.
@@ -50,7 +50,7 @@ class ReplicaTracking final : public Receiver {
   void on_time() override;
 
  private:
-  /// The search for the witnesses of one key.
+  /// The search for the notifiers of one key.
   struct Check {
     explicit Check(base::SlabId own_id) : id(own_id) {}
 
@@ -58,7 +58,7 @@ class ReplicaTracking final : public Receiver {
     cluster::PoolId pool{};
     std::string key;
     quorum::FoundState found;
-    uint32_t missing = 0;  ///< the witnesses that a majority still needs
+    uint32_t missing = 0;  ///< the notifiers that a majority still needs
     uint32_t open = 0;     ///< the replicas that have not answered
   };
 
@@ -66,7 +66,7 @@ class ReplicaTracking final : public Receiver {
   link::Link* link_to(link::Backend& backend);
   /// Sends CLIENT TRACKING ON. On a link that tracks already, the reply shows that the link works.
   void ask_to_track(link::Link& link);
-  void count_answer(Check& check, bool is_witness);
+  void count_answer(Check& check, bool will_report);
   /// Ends the check if its outcome is certain.
   void judge(Check& check);
   void invalidate_all(cluster::PoolId pool);
@@ -75,10 +75,10 @@ class ReplicaTracking final : public Receiver {
   void arm_timer();
 
   Core& relay_;
-  ReplicatedPools& pools_;
+  QuorumPools& pools_;
   InvalidationQueue& queue_;
   TrackedKeys& keys_;
-  // The pools whose tracking links are in use, and the table that names their keys' witnesses.
+  // The pools whose tracking links are in use, and the table that names their keys' notifiers.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> active_;
   // The Link::opening() on which each backend has last confirmed CLIENT TRACKING ON.
   std::map<cluster::BackendId, uint64_t> confirmed_;

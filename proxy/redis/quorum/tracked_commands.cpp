@@ -18,12 +18,12 @@ bool is_readonly(RedisCommand id) {
              wire::CommandFlag::kReadonly);
 }
 
-bool contains_read(const ReplicatedCommand& command) {
+bool contains_read(const QuorumCommand& command) {
   switch (command.kind()) {
-    case ReplicatedCommand::Kind::kCommand: return is_readonly(command.id());
-    case ReplicatedCommand::Kind::kScript: return true;
-    case ReplicatedCommand::Kind::kStep: return false;
-    case ReplicatedCommand::Kind::kTransaction: break;
+    case QuorumCommand::Kind::kCommand: return is_readonly(command.id());
+    case QuorumCommand::Kind::kScript: return true;
+    case QuorumCommand::Kind::kStep: return false;
+    case QuorumCommand::Kind::kTransaction: break;
   }
   for (size_t at = 0; at < command.argument_count();) {
     if (is_readonly(command.next_queued(at).id)) return true;
@@ -41,8 +41,8 @@ bool covers(const session::TrackingOptions& options, bool is_after_caching, std:
 }
 
 /// Returns the value of a command that sets a whole string whatever the key held, else nothing.
-std::optional<std::string_view> value_set_by(const ReplicatedCommand& command) {
-  if (command.replication() != ReplicationClass::kBlind) return std::nullopt;
+std::optional<std::string_view> value_set_by(const QuorumCommand& command) {
+  if (command.quorum_class() != QuorumClass::kBlind) return std::nullopt;
   if (command.id() == RedisCommand::kSet) return command.part(2);
   const bool has_time =
       command.id() == RedisCommand::kSetex || command.id() == RedisCommand::kPsetex;
@@ -91,7 +91,7 @@ bool has_changed_key(RedisCommand id, std::string_view reply) {
 }  // namespace
 
 std::vector<TrackedCommands::Running> TrackedCommands::begin(const Origin& origin,
-                                                             const ReplicatedCommand& command) {
+                                                             const QuorumCommand& command) {
   std::vector<Running> all;
   Session* session = relay_.clients.find_live(origin.session);
   if (session == nullptr) return all;
@@ -105,7 +105,7 @@ std::vector<TrackedCommands::Running> TrackedCommands::begin(const Origin& origi
 
 std::optional<TrackedCommands::Running> TrackedCommands::begin_key(Session& session,
                                                                    const Origin& origin,
-                                                                   const ReplicatedCommand& command,
+                                                                   const QuorumCommand& command,
                                                                    std::string_view key,
                                                                    bool reads) {
   // A script without a key has a reserved name in its place.

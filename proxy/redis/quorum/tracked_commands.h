@@ -1,4 +1,4 @@
-// TrackedCommands: what CLIENT TRACKING means for one command in a replicated pool.
+// TrackedCommands: what CLIENT TRACKING means for one command in a quorum pool.
 //
 //   a direct read     The key is tracked (replica_tracking.h).
 //   any other read    The reply does not say which version it shows, so the key is invalidated
@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/tracked_keys.h"
@@ -50,15 +50,14 @@ class TrackedCommands {
     return {.session = session.id, .slot = slot, .is_after_caching = session.tracking->caching};
   }
   /// Returns the command's keys that need finish().
-  std::vector<Running> begin(const Origin& origin, const ReplicatedCommand& command);
+  std::vector<Running> begin(const Origin& origin, const QuorumCommand& command);
   /// Takes the reply, in RESP3, before that reply fills its slot.
   void finish(const Running& running, std::string_view reply,
               const std::optional<quorum::FoundState>& found);
 
  private:
   std::optional<Running> begin_key(Session& session, const Origin& origin,
-                                   const ReplicatedCommand& command, std::string_view key,
-                                   bool reads);
+                                   const QuorumCommand& command, std::string_view key, bool reads);
   void finish_write(Session& session, const Running& running, std::string_view reply);
 
   Core& relay_;

@@ -62,27 +62,27 @@ void Backends::limit_queues(size_t bytes) {
 }
 
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
-  const PoolPlan& home = *pools_[session.home].plan;
-  if (home.reserves_keys()) {
-    const bool is_of_drill = home.is_drilled && cluster::is_canary_key(key);
-    const bool is_mark =
-        !is_of_drill && !home.shards.empty() && key.starts_with(cluster::kReservedKeyPrefix);
-    if (is_mark || is_of_drill != session.is_canary) return *table_[home.key_refuser];
+  const PoolPlan& listener_pool = *pools_[session.listener_pool].plan;
+  if (listener_pool.reserves_keys()) {
+    const bool is_of_drill = listener_pool.is_drilled && cluster::is_canary_key(key);
+    const bool is_mark = !is_of_drill && !listener_pool.shards.empty() &&
+                         key.starts_with(cluster::kReservedKeyPrefix);
+    if (is_mark || is_of_drill != session.is_canary) return *table_[listener_pool.key_refuser];
   }
-  const PrefixPlan* rule = cluster::rule_for(home.prefixes, key);
+  const PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
   if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
-  return for_only_key(pools_[rule != nullptr ? rule->holder : session.home], key);
+  return for_only_key(pools_[rule != nullptr ? rule->holder : session.listener_pool], key);
 }
 
 Backend& Backends::any(PoolRuntime& pool, const Session& session) {
-  const auto& members = pool.plan->members;
-  const size_t count = members.size();
+  const auto& nodes = pool.plan->nodes;
+  const size_t count = nodes.size();
   ASSERT(count > 0);
   for (size_t i = 0; i < count; ++i) {
-    Backend& candidate = *table_[members[(session.id.place + i) % count]];
+    Backend& candidate = *table_[nodes[(session.id.place + i) % count]];
     if (candidate.available()) return candidate;
   }
-  return *table_[members[session.id.place % count]];
+  return *table_[nodes[session.id.place % count]];
 }
 
 Backend* Backends::at_address(const PoolPlan& plan, std::string_view host, uint16_t port) {
@@ -90,8 +90,8 @@ Backend* Backends::at_address(const PoolPlan& plan, std::string_view host, uint1
     const BackendPlan& server = *plans_[id];
     return server.port == port && server.host == host;
   };
-  for (const cluster::BackendId member : plan.members) {
-    if (is_it(member)) return table_[member].get();
+  for (const cluster::BackendId node : plan.nodes) {
+    if (is_it(node)) return table_[node].get();
   }
   for (const auto& replicas : plan.replicas) {
     for (const cluster::BackendId replica : replicas) {
@@ -112,15 +112,15 @@ void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
   if (!link.is_lent()) link.limit_queue(queue_bytes_);
   link.redis.follows_redirects = pool_of(link).plan->follows_servers;
-  link.redis.awaits_echoes = pool_of(link).plan->may_hold_replies();
+  link.redis.awaits_acks = pool_of(link).plan->may_hold_replies();
   turn_.links_to_open.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
   turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);
 }
 
 void Backends::preconnect(PoolRuntime& pool) {
-  for (const cluster::BackendId member : pool.plan->members) {
-    Backend& backend = *table_[member];
+  for (const cluster::BackendId node : pool.plan->nodes) {
+    Backend& backend = *table_[node];
     if (!backend.available()) continue;
     for (uint32_t place = 0; place < pool.plan->limits.connections; ++place) {
       Link& link = backend.main_link(first_flavor(backend), place);
@@ -143,7 +143,7 @@ Link* Backends::find_opening(cluster::BackendId server, uint64_t opening) {
 }
 
 base::Instant Backends::deadline_of(const Pending& pending, const Link& link) const {
-  const base::Duration patience = std::chrono::seconds(limits::kSlowReaderSeconds);
+  const base::Duration timeout = std::chrono::seconds(limits::kSlowReaderSeconds);
   const link::PoolLimits& rules = of(link).limits();
   base::Duration limit = rules.wait_limit();
   // Without a request_timeout a command waits as long as its connection brings replies.
@@ -152,9 +152,9 @@ base::Instant Backends::deadline_of(const Pending& pending, const Link& link) co
     return std::max(pending.arrival, link.times.last_received) + limit;
   }
   if (!link.is_lent()) {
-    return std::clamp(link.times.progress, pending.arrival, pending.arrival + patience) + limit;
+    return std::clamp(link.times.progress, pending.arrival, pending.arrival + timeout) + limit;
   }
-  if (!link.wants_reading) limit = std::max(limit, patience);
+  if (!link.wants_reading) limit = std::max(limit, timeout);
   // The command may block without a limit, so only the progress of its reply counts.
   if (pending.arrival == base::kNever) return link.times.progress + limit;
   return std::max(pending.arrival, link.times.progress) + limit;
@@ -171,7 +171,7 @@ void Backends::report(uint32_t backend, LinkEvent::Kind kind, LinkLoss loss) {
 link::Flavor Backends::first_flavor(const Backend& backend) const {
   const PoolPlan& plan = *pools_.plan().pools[backend.pool()];
   if (plan.protocol == cluster::Protocol::kRedis) {
-    return plan.versioned() ? link::Flavor::kResp3 : link::Flavor::kResp2;
+    return plan.is_quorum() ? link::Flavor::kResp3 : link::Flavor::kResp2;
   }
   const bool wants_login = !plans_[backend.number()]->password.empty();
   return wants_login && backend.counters.failures_in_a_row % 2 == 1 ? link::Flavor::kMemcachedBinary

@@ -57,12 +57,12 @@ class Backends {
   /// Returns the backend that owns `key`.
   [[gnu::always_inline]] link::Backend& for_key(PoolRuntime& pool, std::string_view key) {
     const PoolPlan& plan = *pool.plan;
-    return *table_[plan.members[plan.placement.owner(key, random_)]];
+    return *table_[plan.nodes[plan.placement.owner(key, random_)]];
   }
   /// Returns the backend that owns a command's only key. A pool of one backend hashes nothing.
   [[gnu::always_inline]] link::Backend& for_only_key(PoolRuntime& pool, std::string_view key) {
-    const auto& members = pool.plan->members;
-    return members.size() == 1 ? *table_[members.front()] : for_key(pool, key);
+    const auto& nodes = pool.plan->nodes;
+    return nodes.size() == 1 ? *table_[nodes.front()] : for_key(pool, key);
   }
   /// Returns the backend that owns a key of this client, also if a rule puts it in another pool.
   [[gnu::always_inline]] link::Backend& for_client_key(const Session& session,

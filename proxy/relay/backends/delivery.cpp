@@ -37,8 +37,8 @@ void Delivery::retry_postponed(Session& session) {
   if (!session.slots.is_head(reads.first_slot())) return;
   for (uint32_t left = session.pacing.window(); left > 0 && !reads.empty(); --left) {
     session::PostponedReads::Read read = reads.take_first();
-    Backend& from = leads_.lead_of(backends_[read.backend]);
-    if (leads_.holds_commands(from)) {
+    Backend& from = primaries_.primary_of(backends_[read.backend]);
+    if (primaries_.holds_commands(from)) {
       held_.hold_unexecuted(from, read.pending, read.request);
       continue;
     }
@@ -94,9 +94,9 @@ bool Delivery::is_hidden(Session& session, Pending& pending, const ReplyPiece& p
 }
 
 bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
-  const size_t most =
+  const size_t max =
       session.pacing.high_water() + pools_[session.pool].plan->limits.max_client_output / 4;
-  if (session.output.size() + session.slots.held_bytes() + session.joined_bytes <= most)
+  if (session.output.size() + session.slots.held_bytes() + session.joined_bytes <= max)
     return false;
   if (pending.is_write || pending.is_retry || session.has_write_after(pending.slot)) return false;
   if (session.is_blocked() || session.wait == Wait::kQuestion || session.wait == Wait::kLogin) {

@@ -19,7 +19,7 @@
 #include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/receiver.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -28,7 +28,7 @@ class Delivery {
  public:
   Delivery(Dialects& dialects, Receivers& receivers, Turn& turn, Pools& pools, Meter& meter,
            Backends& backends, Clients& clients, Output& output, Requests& requests, Links& links,
-           Losses& losses, LentLinks& lent, Leads& leads, HeldRequests& held)
+           Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held)
       : dialects_(dialects),
         receivers_(receivers),
         turn_(turn),
@@ -41,7 +41,7 @@ class Delivery {
         links_(links),
         losses_(losses),
         lent_(lent),
-        leads_(leads),
+        primaries_(primaries),
         held_(held) {}
 
   /// Delivers a piece of the reply to the link's oldest request. The last piece finishes the
@@ -90,7 +90,7 @@ class Delivery {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
-  Leads& leads_;
+  Primaries& primaries_;
   HeldRequests& held_;
 };
 

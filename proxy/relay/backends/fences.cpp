@@ -49,7 +49,7 @@ Fence& Fences::queue(Link& link, FencePurpose purpose, FenceForm form) {
 
 void Fences::on_given_back(Link& lent) {
   if (!has_unfenced_requests(lent)) return;
-  Fence& fence = queue(lent, FencePurpose::kHandover, form_for(lent, FencePurpose::kHandover));
+  Fence& fence = queue(lent, FencePurpose::kReuse, form_for(lent, FencePurpose::kReuse));
   fence.client = lent.owner;
   fence.follows_unknown = std::exchange(lent.fences.ran_unknown, false);
   if (fence.follows_unknown) return turn_.attend(lent);
@@ -66,7 +66,7 @@ FenceForm Fences::form_for(const Link& link, FencePurpose purpose) const {
   if (link.speaks_resp()) {
     const Backend& backend = backends_.of(link);
     // A refused handover fence closes the link, which may have its next client by then.
-    const bool is_at_risk = purpose == FencePurpose::kHandover && link.fences.ran_unknown &&
+    const bool is_at_risk = purpose == FencePurpose::kReuse && link.fences.ran_unknown &&
                             turn_.now() < backend.may_refuse_echo_until;
     return backend.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;
   }

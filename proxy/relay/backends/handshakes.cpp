@@ -1,9 +1,9 @@
 #include "proxy/relay/backends/handshakes.h"
 
 #include "backends/memcached/own_requests.h"
-#include "backends/redis/fencing.h"
+#include "backends/redis/connection_names.h"
 #include "backends/redis/handshake.h"
-#include "backends/redis/shard_look.h"
+#include "backends/redis/shard_poll.h"
 
 namespace quorate::relay {
 
@@ -24,7 +24,7 @@ void Handshakes::begin(Link& link) {
   if (check && !link.speaks_resp()) {
     const bool is_binary = link.flavor() == link::Flavor::kMemcachedBinary;
     memcached::append_get(greeting.bytes,
-                          is_binary ? memcached::Speech::kBinary : memcached::Speech::kText,
+                          is_binary ? memcached::CommandSet::kBinary : memcached::CommandSet::kText,
                           memcached::kOriginMark);
     greeting.mark_reply = ++greeting.replies;
   }
@@ -44,7 +44,7 @@ std::string Handshakes::judge_mark(Backend& backend, const Link& link, std::stri
       check.judge(link.speaks_resp() ? redis::mark_in(reply)
                                      : cluster::parse_mark(memcached::value_in(reply).value_or("")),
                   backend.known_fence);
-  if (verdict.may_pass) leads_.expect_plan(backend);
+  if (verdict.may_pass) primaries_.expect_plan(backend);
   return std::move(verdict.refusal);
 }
 
@@ -92,7 +92,7 @@ void Handshakes::on_ready(Backend& backend, Link& link) {
     backend.retire(link);  // the link serves only the requests that are already queued
   const bool was_down = backend.down();
   backend.on_ready();
-  leads_.on_ready(backend);
+  primaries_.on_ready(backend);
   if (was_down) backends_.report(link.backend(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);
   ++backend.counters.connects;
   ++backend.counters.connected;

@@ -12,7 +12,7 @@
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/receiver.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -20,8 +20,8 @@ namespace quorate::relay {
 class Handshakes {
  public:
   Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
-             Backends& backends, Clients& clients, Links& links, Losses& losses, Leads& leads,
-             Requests& requests, uint64_t worker_id)
+             Backends& backends, Clients& clients, Links& links, Losses& losses,
+             Primaries& primaries, Requests& requests, uint64_t worker_id)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -30,7 +30,7 @@ class Handshakes {
         clients_(clients),
         links_(links),
         losses_(losses),
-        leads_(leads),
+        primaries_(primaries),
         requests_(requests),
         worker_id_(worker_id) {}
 
@@ -55,7 +55,7 @@ class Handshakes {
   Clients& clients_;
   Links& links_;
   Losses& losses_;
-  Leads& leads_;
+  Primaries& primaries_;
   Requests& requests_;
   const uint64_t worker_id_;  // random
 };

@@ -52,12 +52,12 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
   const uint16_t tick = tick_of(turn_.now());
   if (held.pending.opcode == 0) held.pending.opcode = tick;  // the first hold
   const base::Duration waited = kTick * static_cast<uint16_t>(tick - held.pending.opcode);
-  const size_t most_bytes = std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
+  const size_t max_bytes = std::min(limits::kHeldRequestBytes, memory_.share(kHeldDivisor));
   if (waited >= std::min(limit, kLongestHold) || session.deferred == UINT16_MAX ||
-      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > most_bytes) {
+      queue_.size() >= limits::kHeldRequests || held_bytes_ + size > max_bytes) {
     return give_up(held);
   }
-  if (leads_.is_in_shard(backends_[held.backend])) {
+  if (primaries_.is_in_shard(backends_[held.backend])) {
     held.key_slot = kWholeShard;
     session.keeps_order = true;  // a retry may use another link than the session's next command
   } else if (!held.key_slot) {
@@ -98,10 +98,10 @@ void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
   hold(*session, std::move(held));
 }
 
-bool HeldRequests::stand_in(const Pending& pending) {
+bool HeldRequests::substitute_reply(const Pending& pending) {
   const Session* session = joins_.session_of(pending);
   if (session == nullptr) return false;
-  const std::string_view reply = dialects_.of(*session).stand_in(*session, pending);
+  const std::string_view reply = dialects_.of(*session).substitute_reply(*session, pending);
   if (!reply.empty()) answer(pending, reply);
   return !reply.empty();
 }
@@ -171,17 +171,17 @@ void HeldRequests::retry(bool all) {
       continue;
     }
     --session->deferred;
-    if (!awaits_lead(*session, held, askers) && retry_now(*session, held)) continue;
+    if (!awaits_primary(*session, held, askers) && retry_now(*session, held)) continue;
     behind.insert(session->client_id);
     held.retry_at = turn_.now() + kPause;
     hold(*session, std::move(held));
   }
 }
 
-bool HeldRequests::awaits_lead(const Session& session, const HeldRequest& held, Askers& askers) {
+bool HeldRequests::awaits_primary(const Session& session, const HeldRequest& held, Askers& askers) {
   Backend& from = backends_[held.backend];
-  if (!leads_.is_in_shard(from)) return false;
-  if (leads_.holds_commands(leads_.lead_of(from))) return true;
+  if (!primaries_.is_in_shard(from)) return false;
+  if (primaries_.holds_commands(primaries_.primary_of(from))) return true;
   const auto [entry, is_new] = askers.try_emplace(held.backend);
   std::set<uint64_t>& clients = entry->second;
   if (is_new) {
@@ -201,21 +201,23 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   const auto key = dialects_.of(session).first_key_of(text);
   Backend& from = backends_[held.backend];
   PoolRuntime& pool = pools_[from.pool()];
-  if (const Admission admission = dialects_.of(session).admit_retry(*pool.plan, text);
-      !admission.passes()) {
-    if (admission.refusal.empty()) return false;
+  if (const SendDecision decision = dialects_.of(session).admit_retry(*pool.plan, text);
+      !decision.passes()) {
+    if (decision.refusal.empty()) return false;
     held.bytes.clear(chunks_);
-    answer(held.pending, "-" + admission.refusal + "\r\n");
+    answer(held.pending, "-" + decision.refusal + "\r\n");
     return true;
   }
   // Sentinels name one primary, which also takes the requests without a key.
   const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
-  Backend& home = has_one_primary ? backends_[pool.plan->members.front()]
-                  : key           ? backends_.for_key(pool, *key)
-                                  : leads_.lead_of(from);
-  if (!leads_.is_in_shard(home)) return send_again(session, home, held.pending, held.bytes, false);
-  if (leads_.holds_commands(home)) return false;
-  if (home.available()) return send_again(session, home, held.pending, held.bytes, false);
+  Backend& destination = has_one_primary ? backends_[pool.plan->nodes.front()]
+                         : key           ? backends_.for_key(pool, *key)
+                                         : primaries_.primary_of(from);
+  if (!primaries_.is_in_shard(destination))
+    return send_again(session, destination, held.pending, held.bytes, false);
+  if (primaries_.holds_commands(destination)) return false;
+  if (destination.available())
+    return send_again(session, destination, held.pending, held.bytes, false);
   give_up(held);  // no successor will come
   return true;
 }
@@ -264,7 +266,7 @@ std::optional<HeldRequests::Answered> HeldRequests::find_overtaking(Link& link) 
     return std::nullopt;
   }
   uint16_t key_slot = kWholeShard;
-  if (!leads_.is_in_shard(backends_.of(link))) {
+  if (!primaries_.is_in_shard(backends_.of(link))) {
     std::string text;
     requests_.copy_front(link, pending, text);
     key_slot = key_slot_in(*session, text);

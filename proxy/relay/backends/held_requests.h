@@ -4,8 +4,9 @@
 // A held request is retried until the pool's wait limit; then its client gets the server's last
 // reply. The session's later commands wait meanwhile, so commands on one key keep their order.
 //
-// In a shard (leads.h), all requests of a client keep their order, whatever their keys: a request
-// is retried only when the server that refused it has answered the client's later requests too.
+// In a shard (primaries.h), all requests of a client keep their order, whatever their keys: a
+// request is retried only when the server that refused it has answered the client's later requests
+// too.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +28,7 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/pools.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -48,7 +49,7 @@ class HeldRequests {
  public:
   HeldRequests(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools,
                Backends& backends, Clients& clients, Memory& memory, Output& output, Fences& fences,
-               Requests& requests, Joins& joins, Links& links, Leads& leads)
+               Requests& requests, Joins& joins, Links& links, Primaries& primaries)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -61,7 +62,7 @@ class HeldRequests {
         requests_(requests),
         joins_(joins),
         links_(links),
-        leads_(leads) {}
+        primaries_(primaries) {}
   ~HeldRequests();
   HeldRequests(const HeldRequests&) = delete;
   HeldRequests& operator=(const HeldRequests&) = delete;
@@ -82,8 +83,8 @@ class HeldRequests {
     return link.kind() == link::LinkKind::kPinned && !pending.is_blocking && pending.opcode != 0;
   }
   /// Returns false if the client must get an error. Otherwise answers a bound request that was not
-  /// executed, with Dialect::stand_in().
-  bool stand_in(const link::Pending& pending);
+  /// executed, with Dialect::substitute_reply().
+  bool substitute_reply(const link::Pending& pending);
   /// Returns false if `backend` cannot take the request now; the caller then keeps `bytes`. With
   /// `asking`, ASKING is sent before the request.
   bool send_again(Session& session, link::Backend& backend, link::Pending pending,
@@ -112,7 +113,7 @@ class HeldRequests {
   using Askers = std::map<uint32_t, std::set<uint64_t>>;
 
   /// Returns true if a request of a shard cannot be retried yet.
-  bool awaits_lead(const Session& session, const HeldRequest& held, Askers& askers);
+  bool awaits_primary(const Session& session, const HeldRequest& held, Askers& askers);
   /// Returns false if the request must be held again. Otherwise sends or answers the request.
   bool retry_now(Session& session, HeldRequest& held);
   void answer(const link::Pending& pending, std::string_view reply);
@@ -136,7 +137,7 @@ class HeldRequests {
   Requests& requests_;
   Joins& joins_;
   Links& links_;
-  Leads& leads_;
+  Primaries& primaries_;
   std::deque<HeldRequest> queue_;
   size_t held_bytes_ = 0;
 };

@@ -113,7 +113,7 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
   if (!is_needed && stalled < kStallWhenNotNeeded) return false;
   const bool cannot_fit =
       lent.framer.in_large_reply() && lent.framer.announced() != SIZE_MAX &&
-      lent.framer.announced() > pools_[holder.home].plan->limits.max_client_output;
+      lent.framer.announced() > pools_[holder.listener_pool].plan->limits.max_client_output;
   if (is_unread && !holder.buffers_lent && !cannot_fit) {
     holder.buffers_lent = true;
     output_.update_flow(holder, lent);
@@ -122,8 +122,8 @@ bool LentLinks::reclaim(Session& holder, Link& lent, bool is_needed) {
   const bool is_clients_fault = is_unread
                                     ? !holder.output.empty()
                                     : holder.wait == Wait::kNone && lent.requests().unsent() == 0;
-  const base::Duration patience = is_needed ? kStallWhenNeeded : 2 * kStallWhenNotNeeded;
-  if (!is_clients_fault || stalled < patience) return false;
+  const base::Duration timeout = is_needed ? kStallWhenNeeded : 2 * kStallWhenNotNeeded;
+  if (!is_clients_fault || stalled < timeout) return false;
   clients_.report_limit(
       holder,
       lent.kind() == link::LinkKind::kSide ? link::ClientLimit::kSideConnections

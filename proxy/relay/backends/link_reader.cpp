@@ -20,7 +20,7 @@ void LinkReader::read(Link& link, const char* begin, const char* end) {
       static_cast<size_t>(end - begin) - link.carry.size();
   link.times.last_received = turn_.now();
   if (link.is_lent()) [[unlikely]]
-    link.redis.is_carry_echoed = false;
+    link.redis.is_carry_acked = false;
   turn_.allow_borrowing(true);
   read_replies(link, begin, end);
   turn_.allow_borrowing(false);
@@ -48,7 +48,7 @@ void LinkReader::resume(Link& link) {
   if (link.redis.follows_redirects && !held_.empty() && hold_if_overtaking(link, piece))
       [[unlikely]]
     return;
-  if (link.redis.awaits_echoes && echoes_.takes(link, piece)) [[unlikely]]
+  if (link.redis.awaits_acks && acks_.takes(link, piece)) [[unlikely]]
     return;
   if (!piece.is_plain || link.pendings().front().kind != PendingKind::kClient) [[unlikely]]
     return delivery_.deliver(link, piece);
@@ -103,15 +103,15 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
     return look_for_kill(link, piece);
   }
   if (*piece.bytes != '*' || !piece.last || !link.speaks_resp()) return;
-  // A replica of a versioned pool gives its own refusals as the whole reply.
-  const bool is_versioned = backends_.pool_of(link).plan->versioned();
-  if (!link.is_lent() && !link.redis.follows_redirects && !is_versioned) return;
+  // A replica of a quorum pool gives its own refusals as the whole reply.
+  const bool is_quorum_link = backends_.pool_of(link).plan->is_quorum();
+  if (!link.is_lent() && !link.redis.follows_redirects && !is_quorum_link) return;
   // judge() may add a request to the link, which moves the others.
   const auto pending = [&]() -> link::Pending& { return link.pendings().front(); };
   const bool runs_script = pending().runs_script;
   bool has_refusal = false;
   for (const link::ErrorCode code : link::inner_errors(piece.view())) {
-    if (is_versioned) {
+    if (is_quorum_link) {
       backends_.of(link).counters.count_error(is_about_server(code) ? link::ErrorCode::kOther
                                                                     : code);
       continue;
@@ -122,7 +122,7 @@ void LinkReader::judge_errors(Link& link, const ReplyPiece& piece) {
   }
   pending().runs_script = runs_script && !has_refusal;
   if (runs_script) look_for_kill(link, piece);
-  if (has_refusal) failover_.look_for_readonly(link, piece.view());
+  if (has_refusal) recovery_.look_for_readonly(link, piece.view());
 }
 
 void LinkReader::look_for_kill(const Link& link, const ReplyPiece& piece) {
@@ -134,10 +134,10 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
     losses_.give_up(link);
     return true;
   }
-  const bool may_retry = link.redis.follows_redirects || leads_.is_in_shard(backends_.of(link));
+  const bool may_retry = link.redis.follows_redirects || primaries_.is_in_shard(backends_.of(link));
   if (may_retry && dialects_.of(link.flavor()).redirect(link, piece)) return true;
   if (piece.whole() && !link.pendings().front().runs_script)
-    failover_.look_for_readonly(link, piece.view());
+    recovery_.look_for_readonly(link, piece.view());
   return false;
 }
 
@@ -146,7 +146,7 @@ bool LinkReader::hold_if_overtaking(Link& link, const ReplyPiece& piece) {
   const auto later = held_.find_overtaking(link);
   if (!later) return false;
   const Pending pending = link.pendings().front();
-  if (!pending.is_write && leads_.is_in_shard(backends_.of(link))) {
+  if (!pending.is_write && primaries_.is_in_shard(backends_.of(link))) {
     if (HeldRequests::is_bound(link, pending)) return false;
     link.pendings().front().kind = PendingKind::kDiscard;
     held_.hold_for_primary(link, pending, link.front_begin());

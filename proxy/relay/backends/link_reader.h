@@ -1,21 +1,22 @@
 // LinkReader: splits a backend's bytes into replies, has each reply checked, and passes it on: to
-// the handshake, to a receiver of pushes, to the dialect's redirections, to Echoes, or to Delivery.
+// the handshake, to a receiver of pushes, to the dialect's redirections, to ReplicaAcks, or to
+// Delivery.
 #pragma once
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/backends/delivery.h"
-#include "proxy/relay/backends/failover.h"
 #include "proxy/relay/backends/handshakes.h"
 #include "proxy/relay/backends/held_requests.h"
+#include "proxy/relay/backends/link_recovery.h"
 #include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/reply_guard.h"
 #include "proxy/relay/backends/script_errors.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/receiver.h"
-#include "proxy/relay/shards/echoes.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
+#include "proxy/relay/shards/replica_acks.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -24,8 +25,8 @@ class LinkReader {
  public:
   LinkReader(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
              Backends& backends, Clients& clients, HeldRequests& held, Losses& losses,
-             Delivery& delivery, Failover& failover, Handshakes& handshakes, ReplyGuard& guard,
-             Echoes& echoes, Leads& leads, ScriptErrors& script_errors)
+             Delivery& delivery, LinkRecovery& recovery, Handshakes& handshakes, ReplyGuard& guard,
+             ReplicaAcks& acks, Primaries& primaries, ScriptErrors& script_errors)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -35,11 +36,11 @@ class LinkReader {
         held_(held),
         losses_(losses),
         delivery_(delivery),
-        failover_(failover),
+        recovery_(recovery),
         handshakes_(handshakes),
         guard_(guard),
-        echoes_(echoes),
-        leads_(leads),
+        acks_(acks),
+        primaries_(primaries),
         script_errors_(script_errors) {}
 
   /// Reads new bytes. `begin` points to the link's carry, and the new bytes follow it.
@@ -75,11 +76,11 @@ class LinkReader {
   HeldRequests& held_;
   Losses& losses_;
   Delivery& delivery_;
-  Failover& failover_;
+  LinkRecovery& recovery_;
   Handshakes& handshakes_;
   ReplyGuard& guard_;
-  Echoes& echoes_;
-  Leads& leads_;
+  ReplicaAcks& acks_;
+  Primaries& primaries_;
   ScriptErrors& script_errors_;
 };
 

@@ -21,15 +21,15 @@ constexpr size_t kOwedReplyBytes = 16 * limits::kMiB;
 }  // namespace
 
 OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
-  if (leads_.is_in_shard(backend)) {
-    if (leads_.holds_commands(backend)) return Wait::kLead;
+  if (primaries_.is_in_shard(backend)) {
+    if (primaries_.holds_commands(backend)) return Wait::kPrimary;
     if (session.keeps_order && session.slots.in_flight() > own) return Wait::kAnswered;
   }
   if (backend.request_fault()) [[unlikely]] {
     const Pick passed = pass_request_fault(session, backend);
     if (passed == Pick::kUnavailable) return PinResult::kUnavailable;
-    if (passed == Pick::kWait && session.dump != nullptr) leads_.schedule_soon(session);
-    if (passed == Pick::kWait) return Wait::kLead;
+    if (passed == Pick::kWait && session.dump != nullptr) primaries_.schedule_soon(session);
+    if (passed == Pick::kWait) return Wait::kPrimary;
   }
   if (session.pin != nullptr) {
     if (session.pin->backend() == backend.number()) return PinResult::kPinned;
@@ -238,20 +238,20 @@ std::string Links::all_lent_error(const Backend& backend) {
          " by blocked clients, transactions, CLIENT TRACKING and MONITOR";
 }
 
-OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, Link*& link) {
+OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, Link*& link) {
   const bool large = use == Use::kModerate || use == Use::kLarge;
   const auto refuse = [&backend] {
     ++backend.counters.unavailable;
     return Pick::kUnavailable;
   };
-  if (leads_.holds_commands(backend)) [[unlikely]]
-    return Wait::kLead;
+  if (primaries_.holds_commands(backend)) [[unlikely]]
+    return Wait::kPrimary;
   if (!backend.available()) [[unlikely]]
     return refuse();
   if (backend.request_fault()) [[unlikely]] {
     const Pick passed = pass_request_fault(session, backend);
     if (passed == Pick::kUnavailable) return passed;
-    if (passed == Pick::kWait) return Wait::kLead;
+    if (passed == Pick::kWait) return Wait::kPrimary;
   }
   if (backend.is_backed_up()) [[unlikely]] {
     backend.waiters.for_queue.push_back(session.id);
@@ -262,8 +262,8 @@ OrWait<Pick> Links::pick_with_care(Session& session, Backend& backend, Use use, 
     if (session.slots.in_flight() != 0) return Wait::kAnswered;
     session.keeps_order = false;
   }
-  if (session.tracking != nullptr && !session.versioned() && backend.pool() == session.home)
-      [[unlikely]] {
+  if (session.tracking != nullptr && !session.is_quorum() &&
+      backend.pool() == session.listener_pool) [[unlikely]] {
     if (session.deferred != 0) return Wait::kAnswered;
     return dialects_.of(session).pick_tracked(session, backend, link);
   }
@@ -317,7 +317,7 @@ Pick Links::pass_request_fault(const Session& session, Backend& backend) {
   switch (fate.kind) {
     case RequestFate::Kind::kPasses: break;
     case RequestFate::Kind::kFails: ++backend.counters.unavailable; return Pick::kUnavailable;
-    case RequestFate::Kind::kWaits: leads_.resume_soon(fate.until); return Pick::kWait;
+    case RequestFate::Kind::kWaits: primaries_.resume_soon(fate.until); return Pick::kWait;
   }
   return Pick::kLink;
 }

@@ -24,7 +24,7 @@
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -32,7 +32,7 @@ namespace quorate::relay {
 class Links {
  public:
   Links(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Backends& backends,
-        Clients& clients, Memory& memory, Requests& requests, Leads& leads)
+        Clients& clients, Memory& memory, Requests& requests, Primaries& primaries)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -40,7 +40,7 @@ class Links {
         clients_(clients),
         memory_(memory),
         requests_(requests),
-        leads_(leads) {}
+        primaries_(primaries) {}
 
   /// Chooses the link for the session's next request to `backend`.
   OrWait<Pick> pick(Session& session, link::Backend& backend, Use use, link::Link*& link);
@@ -94,9 +94,9 @@ class Links {
  private:
   Session* find_waiter();
   /// Returns kLink if the backend's request_fault() lets the command pass. After kWait the session
-  /// must wait with Wait::kLead.
+  /// must wait with Wait::kPrimary.
   Pick pass_request_fault(const Session& session, link::Backend& backend);
-  OrWait<Pick> pick_with_care(Session& session, link::Backend& backend, Use use, link::Link*& link);
+  OrWait<Pick> pick_slow_path(Session& session, link::Backend& backend, Use use, link::Link*& link);
   /// Returns false if the command must be refused. Otherwise queues the session for a side link.
   bool queue_for_side(Session& session, link::Backend& backend);
 
@@ -107,21 +107,21 @@ class Links {
   Clients& clients_;
   Memory& memory_;
   Requests& requests_;
-  Leads& leads_;
+  Primaries& primaries_;
   std::vector<link::Link*> offering_;
   base::SlabId resumed_waiter_{};
 };
 
 [[gnu::always_inline]] inline OrWait<Pick> Links::pick(Session& session, link::Backend& backend,
                                                        Use use, link::Link*& link) {
-  if ((use == Use::kAny || use == Use::kShared) && !session.any_detour()) [[likely]] {
+  if ((use == Use::kAny || use == Use::kShared) && !session.needs_slow_path()) [[likely]] {
     link::Link* plain = backend.plain_link(session.flavor, session.id.place);
     if (plain != nullptr && plain->takes_commands()) [[likely]] {
       link = plain;
       return Pick::kLink;
     }
   }
-  return pick_with_care(session, backend, use, link);
+  return pick_slow_path(session, backend, use, link);
 }
 
 }  // namespace quorate::relay

@@ -41,14 +41,14 @@ void Losses::drop(Link& link, LinkLoss loss) {
     receivers_.notify(&Receiver::on_feed_lost, backend, served && loss != LinkLoss::kUnwanted);
   } else if (link.kind() == link::LinkKind::kTracking) {
     if (served) receivers_.notify(&Receiver::on_tracking_link_lost, backend);
-  } else if (link.kind() == link::LinkKind::kEchoes || link.is_for_busy_server()) {
+  } else if (link.kind() == link::LinkKind::kAcks || link.is_for_busy_server()) {
     // The next round or request opens the link again.
   } else if (state == LinkState::kRetiring) {
     // Backend::forget_closed() frees the link when the io layer is done with it.
   } else if (!again.empty()) {
     requeue(link, again, bytes);
-  } else if (backend.available() && backend.limits().preconnect && !leads_.is_led(backend) &&
-             turn_.now() >= link.times.not_before) {
+  } else if (backend.available() && backend.limits().preconnect &&
+             !primaries_.has_other_primary(backend) && turn_.now() >= link.times.not_before) {
     backends_.open(link);
   }
 
@@ -139,7 +139,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   cancel_partial_reply(link);
 
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
-  const bool moves = leads_.is_in_shard(backend) && (may_retry || waits_for_lead(backend));
+  const bool moves = primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend));
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -159,7 +159,7 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
     const RequestEnd end =
         sent && pending.is_write ? RequestEnd::kUnknown : RequestEnd::kNotExecuted;
     if (moves && HeldRequests::is_bound(link, pending)) {
-      if (end == RequestEnd::kUnknown || !held_.stand_in(pending))
+      if (end == RequestEnd::kUnknown || !held_.substitute_reply(pending))
         end_request(backend, pending, end);
     } else if (moves && repeatable) {
       Pending held = pending;
@@ -210,8 +210,8 @@ void Losses::lose_lent(Session& session, Link& lent) {
   if (session.wait != Wait::kNone && !session.dead) clients_.resume_if_possible(session);
 }
 
-bool Losses::waits_for_lead(const Backend& backend) {
-  return leads_.has_successor(backend) || leads_.waits_after_failure(backend);
+bool Losses::waits_for_primary(const Backend& backend) {
+  return primaries_.has_failover_target(backend) || primaries_.waits_after_failure(backend);
 }
 
 void Losses::refuse_waiters(Backend& backend) {
@@ -219,7 +219,7 @@ void Losses::refuse_waiters(Backend& backend) {
   backend.waiters.deferred.clear();
   for (link::DeferredAsk& ask : deferred) {
     if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
-    if (waits_for_lead(backend)) {
+    if (waits_for_primary(backend)) {
       held_.hold_unexecuted(backend, ask.pending, std::move(ask.bytes));
       continue;
     }

@@ -29,7 +29,7 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/receiver.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -39,7 +39,7 @@ class Losses {
   Losses(base::ChunkPool& chunks, base::Random& random, Dialects& dialects, Receivers& receivers,
          Turn& turn, Pools& pools, Backends& backends, Clients& clients, Output& output,
          Fences& fences, Requests& requests, Joins& joins, Links& links, HeldRequests& held,
-         Leads& leads)
+         Primaries& primaries)
       : chunks_(chunks),
         random_(random),
         dialects_(dialects),
@@ -54,7 +54,7 @@ class Losses {
         joins_(joins),
         links_(links),
         held_(held),
-        leads_(leads) {}
+        primaries_(primaries) {}
 
   /// Closes the link and ends or retries its requests. Does nothing if the link is closed.
   void drop(link::Link& link, LinkLoss loss);
@@ -82,7 +82,7 @@ class Losses {
   void requeue(link::Link& link, const std::vector<link::Pending>& again, base::ByteChain& bytes);
   void lose_lent(Session& session, link::Link& lent);
   /// Returns true if the requests of a shard's server wait for the shard's primary.
-  bool waits_for_lead(const link::Backend& backend);
+  bool waits_for_primary(const link::Backend& backend);
 
   base::ChunkPool& chunks_;
   base::Random& random_;
@@ -98,7 +98,7 @@ class Losses {
   Joins& joins_;
   Links& links_;
   HeldRequests& held_;
-  Leads& leads_;
+  Primaries& primaries_;
   uint32_t loss_number_ = 0;
   std::string scratch_;
 };

@@ -68,7 +68,7 @@ ReplyGuard::Outcome ReplyGuard::on_fence_reply(Link& link, const link::ReplyPiec
     link.pop_fence();  // a refusal proves nothing, so the answered clients stay recorded
     return Outcome::kGoOn;
   }
-  if (fence.purpose == FencePurpose::kHandover && !link.pendings().empty()) {
+  if (fence.purpose == FencePurpose::kReuse && !link.pendings().empty()) {
     // The link has its next client already, whose replies come behind the fence's.
     const base::SlabId client = std::exchange(fence.client, {});
     if (client != base::SlabId{})

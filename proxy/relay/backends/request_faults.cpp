@@ -20,7 +20,7 @@ uint64_t number_of_command(const session::Session& session, const link::Backend&
 }
 
 /// A waiting session is not read, so all commands of one read share one delay.
-base::Instant end_of_delay(const session::Session& session, const link::ImitatedFault& fault) {
+base::Instant end_of_delay(const session::Session& session, const link::InjectedFault& fault) {
   const base::Duration arrival = session.last_input.time_since_epoch();
   const base::Duration due =
       arrival + fault.delay_for(draw_for(session, static_cast<uint64_t>(arrival.count())));
@@ -32,8 +32,8 @@ base::Instant end_of_delay(const session::Session& session, const link::Imitated
 
 RequestFate fate_of_request(const session::Session& session, const link::Backend& backend,
                             base::Instant now) {
-  using Kind = link::ImitatedFault::Kind;
-  const link::ImitatedFault& fault = backend.request_fault();
+  using Kind = link::InjectedFault::Kind;
+  const link::InjectedFault& fault = backend.request_fault();
   // A transaction that has begun on the server must not lose one of its commands.
   if (!fault.hits_client(session.client_id) || session.holds_pin) return {};
   if (fault.resets() || fault.fails(draw_for(session, number_of_command(session, backend)))) {

@@ -123,7 +123,7 @@ class Requests {
     session.has_written = true;
   }
   uint8_t shape = traits.shape;
-  if (session.any_detour() && (session.replies_off || session.skip_next_reply)) [[unlikely]] {
+  if (session.needs_slow_path() && (session.replies_off || session.skip_next_reply)) [[unlikely]] {
     shape = kSilent;
     session.skip_next_reply = false;
   }
@@ -139,12 +139,12 @@ class Requests {
   pending.is_write = traits.is_write;
   pending.is_retry = pending.is_timed_out = pending.is_blocking = false;
   pending.is_upload = traits.is_upload;
-  pending.needs_fences = pending.needs_no_echo = false;
+  pending.needs_fences = pending.needs_no_acks = false;
   pending.runs_script = traits.runs_script;
   pending.wrong_types = traits.wrong_types;
   count_pending(link, turn_.now());
   ++backends_.of(link).counters.requests;
-  ++pools_[session.home].counters.commands;
+  ++pools_[session.listener_pool].counters.commands;
   return slot;
 }
 

@@ -53,7 +53,7 @@ bool ScriptErrors::is_from_server(const Link& link, ErrorCode code) const {
 }
 
 bool ScriptErrors::retries_refusals(const Link& link) const {
-  return link.redis.follows_redirects || leads_.is_in_shard(backends_.of(link));
+  return link.redis.follows_redirects || primaries_.is_in_shard(backends_.of(link));
 }
 
 void ScriptErrors::probe_after(Link& link, ErrorCode code) {

@@ -21,7 +21,7 @@
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/dialect.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -29,14 +29,14 @@ namespace quorate::relay {
 class ScriptErrors {
  public:
   ScriptErrors(Dialects& dialects, Turn& turn, Backends& backends, Clients& clients,
-               Requests& requests, Links& links, Leads& leads)
+               Requests& requests, Links& links, Primaries& primaries)
       : dialects_(dialects),
         turn_(turn),
         backends_(backends),
         clients_(clients),
         requests_(requests),
         links_(links),
-        leads_(leads) {}
+        primaries_(primaries) {}
 
   /// Takes the error with `code`, which answers the link's oldest request or is a part of that
   /// reply.
@@ -53,7 +53,7 @@ class ScriptErrors {
   Clients& clients_;
   Requests& requests_;
   Links& links_;
-  Leads& leads_;
+  Primaries& primaries_;
 };
 
 }  // namespace quorate::relay

@@ -67,7 +67,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       break;
     }
     if (!pending.is_retry && rules.request_timeout == base::Duration::zero() &&
-        leads_.has_successor(backend)) {
+        primaries_.has_failover_target(backend)) {
       // The group is about to replace a primary that is silent for so long: the reads move on.
       backend.on_timeout();
       return losses_.drop(link, LinkLoss::kStuck);

@@ -11,7 +11,7 @@
 #include "proxy/relay/backends/losses.h"
 #include "proxy/relay/clients/clients.h"
 #include "proxy/relay/receiver.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -19,7 +19,7 @@ namespace quorate::relay {
 class Timeouts {
  public:
   Timeouts(base::ChunkPool& chunks, Receivers& receivers, Turn& turn, Backends& backends,
-           Clients& clients, Links& links, Losses& losses, LentLinks& lent, Leads& leads)
+           Clients& clients, Links& links, Losses& losses, LentLinks& lent, Primaries& primaries)
       : chunks_(chunks),
         receivers_(receivers),
         turn_(turn),
@@ -28,7 +28,7 @@ class Timeouts {
         links_(links),
         losses_(losses),
         lent_(lent),
-        leads_(leads) {}
+        primaries_(primaries) {}
 
   /// Ends everything that is overdue at this backend, and requests the next timer event.
   void check(link::Backend& backend);
@@ -51,7 +51,7 @@ class Timeouts {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
-  Leads& leads_;
+  Primaries& primaries_;
   std::vector<link::Link*> open_links_;  // of the backend that is being checked
 };
 

@@ -14,7 +14,7 @@ void ClientReader::read(Session& session, const char* begin, const char* end) {
   turn_.allow_borrowing(true);
   if (session.wait != Wait::kNone || session.backlog != nullptr ||
       session.output.size() > limits::kOutputHighWater / 2) [[unlikely]] {
-    consume_with_care(session, begin, end, fresh);
+    consume_slow_path(session, begin, end, fresh);
   } else {
     meter_.on_arrival(session);
     consume(session, begin, end);
@@ -39,7 +39,7 @@ void ClientReader::consume(Session& session, const char* begin, const char* end)
   clients_.decide_on_reading(session);
 }
 
-void ClientReader::consume_with_care(Session& session, const char* begin, const char* end,
+void ClientReader::consume_slow_path(Session& session, const char* begin, const char* end,
                                      size_t fresh) {
   if (session.closing) {
     session.carry.release();
@@ -113,7 +113,7 @@ const char* ClientReader::dispatch_all(Session& session, const char* begin, cons
     }
   }
   Dialect& dialect = dialects_.of(session);
-  Sampler& sampler = pools_[session.home].sampler;
+  Sampler& sampler = pools_[session.listener_pool].sampler;
   const char* p = begin;
   const auto has_more = [&] {
     return p != end || (session.large != nullptr && session.large->complete);
@@ -189,7 +189,7 @@ void ClientReader::resume(Session& session) {
     consume(session, session.carry.data(), session.carry.data() + session.carry.size());
   }
   clients_.decide_on_reading(session);
-  if (session.input_ended && session.wait == Wait::kNone) departures_.end_input(session);
+  if (session.input_ended && session.wait == Wait::kNone) disconnects_.end_input(session);
   turn_.attend(session);
 }
 

@@ -5,7 +5,7 @@
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/delivery.h"
 #include "proxy/relay/clients/clients.h"
-#include "proxy/relay/clients/departures.h"
+#include "proxy/relay/clients/disconnects.h"
 #include "proxy/relay/clients/output.h"
 #include "proxy/relay/clients/pauses.h"
 #include "proxy/relay/clients/unfinished.h"
@@ -21,7 +21,7 @@ class ClientReader {
  public:
   ClientReader(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Meter& meter,
                Clients& clients, Memory& memory, Pauses& pauses, Output& output, Delivery& delivery,
-               Uploads& uploads, Unfinished& unfinished, Departures& departures)
+               Uploads& uploads, Unfinished& unfinished, Disconnects& disconnects)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -34,7 +34,7 @@ class ClientReader {
         delivery_(delivery),
         uploads_(uploads),
         unfinished_(unfinished),
-        departures_(departures) {}
+        disconnects_(disconnects) {}
 
   /// Dispatches new bytes. `begin` points to the session's carry, and the new bytes follow it.
   void read(Session& session, const char* begin, const char* end);
@@ -44,7 +44,7 @@ class ClientReader {
  private:
   void consume(Session& session, const char* begin, const char* end);
   /// Handles input of a session that waits or has unsent replies. The last `fresh` bytes are new.
-  void consume_with_care(Session& session, const char* begin, const char* end, size_t fresh);
+  void consume_slow_path(Session& session, const char* begin, const char* end, size_t fresh);
   /// Returns the first byte that was not used: the rest is incomplete, or has to wait.
   const char* dispatch_all(Session& session, const char* begin, const char* end);
   Consumed continue_upload(Session& session, const char* begin, const char* end);
@@ -70,7 +70,7 @@ class ClientReader {
   Delivery& delivery_;
   Uploads& uploads_;
   Unfinished& unfinished_;
-  Departures& departures_;
+  Disconnects& disconnects_;
   uint32_t first_windows_ = 0;  // in the period that ends at first_windows_until_
   base::Instant first_windows_until_{};
 };

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
-#include "proxy/session/holdings.h"
+#include "proxy/session/client_memory.h"
 
 namespace quorate::relay {
 
@@ -19,7 +19,7 @@ constexpr size_t kKeptLimitReports = 64;
 /// Returns true if the session's wait may last until its client reads, or leaves.
 bool waits_for_client(const Session& session) {
   if (session.wait == Wait::kBlocked || session.is_output_full()) return true;
-  return session.wait == Wait::kHandOver && session.slots.in_flight() == 0 && session.has_unsent();
+  return session.wait == Wait::kTransfer && session.slots.in_flight() == 0 && session.has_unsent();
 }
 
 }  // namespace
@@ -38,7 +38,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
   session.consistency = runtime.plan->consistency;
   session.routes_keys = runtime.plan->looks_at_keys();
   session.pacing.limit_window(runtime.plan->limits.max_pipeline);
-  if (session.versioned()) session.pacing.begin_carefully();
+  if (session.is_quorum()) session.pacing.begin_carefully();
   dialects_.of(session).begin(session);
   ++runtime.counters.clients;
   ++runtime.counters.clients_accepted;
@@ -89,11 +89,11 @@ void Clients::resume_if_possible(Session& session) {
     case Wait::kNone:
     case Wait::kSideLink:
     case Wait::kBackend:
-    case Wait::kLead:
+    case Wait::kPrimary:
     case Wait::kPaused:
     case Wait::kLogin:
     case Wait::kMemory:
-    case Wait::kHandOver:
+    case Wait::kTransfer:
     case Wait::kQuestion: break;
   }
   if (ready) resume(session);
@@ -118,18 +118,18 @@ void Clients::schedule(Session& session) {
 
 void Clients::on_keys_moved(cluster::PoolId id) {
   sessions_.for_each([id](Session& session) {
-    const bool may_use_pool = session.home == id || session.routes_keys;
+    const bool may_use_pool = session.listener_pool == id || session.routes_keys;
     if (may_use_pool && session.slots.in_flight() != 0) session.keeps_order = true;
   });
 }
 
 void Clients::on_prefixes_changed(const PoolPlan& pool) {
   sessions_.for_each([&pool](Session& session) {
-    if (session.home != pool.id) return;
+    if (session.listener_pool != pool.id) return;
     // A transaction ends in the pool where it began, even if the last rule is gone.
     session::Transaction* transaction = session.transaction.get();
     if (transaction != nullptr && !session.routes_keys) transaction->pool = pool.id;
-    if (transaction != nullptr) transaction->needs_echo = true;
+    if (transaction != nullptr) transaction->needs_acks = true;
     session.routes_keys = session.routes_keys || pool.looks_at_keys();
     if (pool.protocol == cluster::Protocol::kRedis) session.restrict_commands();
   });
@@ -138,7 +138,7 @@ void Clients::on_prefixes_changed(const PoolPlan& pool) {
 std::vector<Session*> Clients::on_drill_changed() {
   std::vector<Session*> canaries;
   sessions_.for_each([&](Session& session) {
-    const PoolPlan& pool = *pools_[session.home].plan;
+    const PoolPlan& pool = *pools_[session.listener_pool].plan;
     if (pool.protocol == cluster::Protocol::kMemcached) session.routes_keys = pool.looks_at_keys();
     if (session.is_canary && !session.dead) canaries.push_back(&session);
   });
@@ -148,7 +148,7 @@ std::vector<Session*> Clients::on_drill_changed() {
 void Clients::count_blocked(Session& session, bool is_blocked) {
   if (session.counts_as_blocked == is_blocked) return;
   session.counts_as_blocked = is_blocked;
-  auto& blocked = pools_[session.home].counters.blocked;
+  auto& blocked = pools_[session.listener_pool].counters.blocked;
   is_blocked ? ++blocked : --blocked;
   ++blocked_changes_;
 }
@@ -162,7 +162,7 @@ void Clients::decide_on_reading(Session& session) {
     wants = session.backlog_bytes() <= limits::kOutputHighWater;
   } else if (!wants && waits_for_client(session)) {
     const bool is_near_bound =
-        session.held_bytes() > pools_[session.home].plan->limits.max_client_output / 2;
+        session.held_bytes() > pools_[session.listener_pool].plan->limits.max_client_output / 2;
     wants = !is_near_bound || session.backlog == nullptr || !session.pacing.pauses(turn_.now());
     if (!wants) {
       next_pause_check_ = std::min(next_pause_check_, turn_.now() + kStallCheck);
@@ -192,7 +192,7 @@ void Clients::drop_backlog(Session& session) {
 
 void Clients::report_limit(const Session& session, link::ClientLimit limit,
                            std::string_view effect) {
-  PoolRuntime& runtime = pools_[session.home];
+  PoolRuntime& runtime = pools_[session.listener_pool];
   const auto index = static_cast<size_t>(limit);
   ++runtime.counters.limits_reached[index];
   if (turn_.limit_reports.size() >= kKeptLimitReports) return;
@@ -200,7 +200,7 @@ void Clients::report_limit(const Session& session, link::ClientLimit limit,
                                  .client = session.peer.text(session.local_address()),
                                  .limit = link::kClientLimitKeys[index],
                                  .effect = effect,
-                                 .held_bytes = session::holdings_of(session).total()});
+                                 .held_bytes = session::memory_of(session).total()});
   turn_.wake_at(turn_.now());
 }
 
@@ -218,9 +218,9 @@ void Clients::kill(Session& session) {
 
 void Clients::cut_off(Session& session) {
   if (session.dead) return;
-  ++pools_[session.home].counters.clients_cut_off;
+  ++pools_[session.listener_pool].counters.clients_cut_off;
   if (session.held_bytes() + session.joined_bytes >
-      pools_[session.home].plan->limits.max_client_output) {
+      pools_[session.listener_pool].plan->limits.max_client_output) {
     report_limit(session, link::ClientLimit::kMaxClientOutput,
                  "the client was closed: its buffered commands and replies were too large");
   }
@@ -229,12 +229,12 @@ void Clients::cut_off(Session& session) {
 
 void Clients::break_off(Session& session) {
   if (session.dead) return;
-  ++pools_[session.home].counters.clients_cut_off;
+  ++pools_[session.listener_pool].counters.clients_cut_off;
   end_unanswered(session);
 }
 
 bool Clients::hang_up(Session& session, bool is_last) {
-  if (!pools_[session.home].plan->closes_on_failure) return false;
+  if (!pools_[session.listener_pool].plan->closes_on_failure) return false;
   session.closing = true;
   if (!is_last && !session.dead) end_unanswered(session);
   return true;
@@ -260,7 +260,7 @@ void Clients::close_idle() {
   // One sweep replaces a timer for each client. The timeout is up to an eighth late.
   base::Instant next = base::kNever;
   sessions_.for_each([&](Session& session) {
-    const base::Duration timeout = pools_[session.home].plan->limits.client_idle_timeout;
+    const base::Duration timeout = pools_[session.listener_pool].plan->limits.client_idle_timeout;
     if (timeout == base::Duration::zero() || session.slots.in_flight() != 0) return;
     // A subscriber or monitor sends nothing, and is still not idle.
     if (session.is_subscribed() || session.monitor != nullptr) return;

@@ -5,7 +5,8 @@
 // waits for its own client is read, because the client may be blocked in a write. A blocked or
 // paused session is read too, so that the proxy notices when its client leaves.
 //
-// Closing only marks a session as dead. Departures (departures.h) frees it when its socket is gone.
+// Closing only marks a session as dead. Disconnects (disconnects.h) frees it when its socket is
+// gone.
 #pragma once
 
 #include <cstdint>

@@ -221,7 +221,7 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
     case JoinKind::kValues:
     case JoinKind::kParts:
     case JoinKind::kWatched:
-    case JoinKind::kAcross:
+    case JoinKind::kCrossPool:
     case JoinKind::kListing:
     case JoinKind::kExec:
     case JoinKind::kSettings:

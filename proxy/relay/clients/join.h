@@ -26,10 +26,10 @@ enum class JoinKind : uint8_t {
   kReceivers,     ///< PUBLISH: an integer; the dialect adds the receivers that the server missed
   kFirstSuccess,  ///< SCRIPT KILL: an error only if all replies are errors
   kScan,          ///< SCAN on one backend: the dialect encodes the backend in the cursor
-  kValues,        ///< MGET in a replicated pool: the dialect makes fragment i element i
-  kParts,         ///< DEL in a replicated pool: the dialect adds up one integer per key
-  kWatched,       ///< WATCH in a replicated pool: the dialect stores the state of each key
-  kAcross,        ///< MGET, DEL, MSET in several pools: the dialect combines the replies
+  kValues,        ///< MGET in a quorum pool: the dialect makes fragment i element i
+  kParts,         ///< DEL in a quorum pool: the dialect adds up one integer per key
+  kWatched,       ///< WATCH in a quorum pool: the dialect stores the state of each key
+  kCrossPool,     ///< MGET, DEL, MSET in several pools: the dialect combines the replies
   kListing,       ///< KEYS, SCAN in several pools: the dialect keeps the keys that each pool holds
   kExec,          ///< EXEC: the dialect completes the reply
   kSettings,      ///< CONFIG GET of one backend: the dialect masks the passwords

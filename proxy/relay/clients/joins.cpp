@@ -33,7 +33,7 @@ Join& Joins::open(Session& session, JoinKind kind, uint32_t fragments, bool is_s
   join.memory.fragments.resize(fragments);
   join.is_silent = is_silent || session.replies_off || session.skip_next_reply;
   session.skip_next_reply = false;
-  ++pools_[session.home].counters.commands;
+  ++pools_[session.listener_pool].counters.commands;
   return join;
 }
 
@@ -118,7 +118,7 @@ void Joins::on_reply(Link& link, Pending& pending, const ReplyPiece& piece) {
 void Joins::hold(Session* session, Join& join, Fragment& fragment, std::string_view bytes) {
   const size_t size = join.held_bytes + bytes.size();
   const bool is_wanted = session != nullptr && !join.lacks_memory &&
-                         size <= pools_[session->home].plan->limits.max_split;
+                         size <= pools_[session->listener_pool].plan->limits.max_split;
   if (is_wanted && size > limits::kBulkReadBytes && join.may_drop_replies() &&
       !memory_.reserve(join.reservation, size * kCopiesOfJoinedReply)) [[unlikely]] {
     drop_replies(*session, join);
@@ -190,9 +190,9 @@ void Joins::finish(Join& join) {
   Session* session = clients_.find_live(join.session);
   if (session != nullptr) session->joined_bytes -= join.held_bytes + join.key_bytes;
   // INFO tolerates missing backends, and the dialect reports a failed EXEC itself.
-  const bool may_hang_up = session != nullptr && pools_[session->home].plan->closes_on_failure &&
-                           !join.is_silent && join.kind != JoinKind::kInfo &&
-                           join.kind != JoinKind::kExec;
+  const bool may_hang_up =
+      session != nullptr && pools_[session->listener_pool].plan->closes_on_failure &&
+      !join.is_silent && join.kind != JoinKind::kInfo && join.kind != JoinKind::kExec;
   if (may_hang_up && join.first_without_reply() != nullptr) {
     clients_.hang_up(*session);
   } else if (session != nullptr) {
@@ -207,15 +207,15 @@ void Joins::finish(Join& join) {
 
 [[gnu::always_inline]] inline void Joins::recycle(JoinMemory& memory) {
   const size_t kept = free_join_memory_.size();
-  const size_t most = kept < kKeptLargeJoins ? kKeptLargeBytes : kKeptSmallBytes;
-  if (kept >= kKeptJoinMemory || memory.fragments.capacity() * sizeof(Fragment) > most ||
-      memory.order.capacity() + memory.keys.capacity() > most / 2) {
+  const size_t max = kept < kKeptLargeJoins ? kKeptLargeBytes : kKeptSmallBytes;
+  if (kept >= kKeptJoinMemory || memory.fragments.capacity() * sizeof(Fragment) > max ||
+      memory.order.capacity() + memory.keys.capacity() > max / 2) {
     return;
   }
   const size_t count = memory.fragments.size();
   for (Fragment& fragment : memory.fragments) {
     fragment.end = FragmentEnd::kOpen;
-    if (fragment.reply.capacity() * count > most) base::release(fragment.reply);
+    if (fragment.reply.capacity() * count > max) base::release(fragment.reply);
     fragment.reply.clear();
   }
   memory.order.clear();

@@ -11,24 +11,24 @@ using link::Pending;
 using link::PendingKind;
 
 void Output::reply(Session& session, std::string_view bytes) {
-  ++pools_[session.home].counters.commands;
+  ++pools_[session.listener_pool].counters.commands;
   const bool is_silent = std::exchange(session.skip_next_reply, false) || session.replies_off;
   answer(session, session.slots.open(), bytes, is_silent);
 }
 
 void Output::reply_always(Session& session, std::string_view bytes) {
-  ++pools_[session.home].counters.commands;
+  ++pools_[session.listener_pool].counters.commands;
   session.skip_next_reply = false;
   answer(session, session.slots.open(), bytes);
 }
 
 void Output::reply_own_error(Session& session, std::string_view bytes) {
-  ++pools_[session.home].counters.own_errors;
+  ++pools_[session.listener_pool].counters.own_errors;
   reply(session, bytes);
 }
 
 uint32_t Output::open_slot(Session& session, bool& is_silent) {
-  ++pools_[session.home].counters.commands;
+  ++pools_[session.listener_pool].counters.commands;
   is_silent = session.replies_off || std::exchange(session.skip_next_reply, false);
   return session.slots.open();
 }
@@ -95,7 +95,7 @@ void Output::push_now(Session& session, std::string_view message) {
 void Output::end_session(base::SlabId id, std::string_view error) {
   Session* session = clients_.find_live(id);
   if (session == nullptr || session->closing) return;
-  ++pools_[session->home].counters.own_errors;
+  ++pools_[session->listener_pool].counters.own_errors;
   session->closing = true;
   clients_.decide_on_reading(*session);
   meter_.on_resumed(*session);  // the error answers no command, so nobody has waited for it
@@ -105,7 +105,7 @@ void Output::end_session(base::SlabId id, std::string_view error) {
 void Output::close_subscriber(base::SlabId id) {
   Session* session = clients_.find_live(id);
   if (session == nullptr || session->closing) return;
-  ++pools_[session->home].counters.own_errors;
+  ++pools_[session->listener_pool].counters.own_errors;
   session->closing = true;
   clients_.decide_on_reading(*session);
   turn_.attend(*session);
@@ -120,7 +120,7 @@ void Output::close_blocked(Session& session, uint32_t slot, std::string_view err
 void Output::pace(Session& session) {
   // A paused client is exempt: its socket is not read beyond a much lower limit.
   if (session.wait != Wait::kPaused &&
-      session.held_bytes() > pools_[session.home].plan->limits.max_client_output) {
+      session.held_bytes() > pools_[session.listener_pool].plan->limits.max_client_output) {
     clients_.cut_off(session);
   }
   if (session.dead) return;
@@ -137,14 +137,14 @@ void Output::cut_off_subscriber(base::SlabId id) {
 }
 
 void Output::note_large_value(Session& session, uint64_t size) {
-  const PoolPlan& plan = *pools_[session.home].plan;
+  const PoolPlan& plan = *pools_[session.listener_pool].plan;
   session.pacing.on_value(size, plan.limits.max_client_output, plan.limits.max_pipeline);
 }
 
 void Output::update_flow(Session& session, Link& lent) {
   if (lent.is_gated) return;
-  const size_t most = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
-  bool wants = session.output.size() <= most;
+  const size_t max = lent.wants_reading ? session.pacing.high_water() : session.pacing.low_water();
+  bool wants = session.output.size() <= max;
   const bool in_reply = lent.framer.in_large_reply() && !lent.pendings().empty();
   // A tracking link is read between replies, so that invalidations do not pile up on the server.
   if (!in_reply && session.tracking != nullptr) wants = true;
@@ -155,7 +155,7 @@ void Output::update_flow(Session& session, Link& lent) {
   }
   if (!wants && session.buffers_lent) {
     wants = session.held_bytes() + 2 * limits::kBulkReadBytes <=
-            pools_[session.home].plan->limits.max_client_output;
+            pools_[session.listener_pool].plan->limits.max_client_output;
   }
   if (wants == lent.wants_reading) return;
   lent.times.progress = turn_.now();
@@ -175,17 +175,17 @@ void Output::update_flow(Session& session, Link& lent) {
 }
 
 void Output::after_fill_of_waiting(Session& session, size_t count, bool last) {
-  const PoolPlan& plan = *pools_[session.home].plan;
+  const PoolPlan& plan = *pools_[session.listener_pool].plan;
   session.pacing.on_piece(count, last, plan.limits.max_client_output, plan.limits.max_pipeline);
   pace(session);
 }
 
 void Output::check_subscriber_output(Session& session) {
   const size_t unsent = session.output.size() + session.slots.held_bytes();
-  const size_t most_for_any = pools_[session.home].plan->limits.max_client_output;
+  const size_t max_for_any = pools_[session.listener_pool].plan->limits.max_client_output;
   // The output of a tracking client is mostly replies, so the subscriber limits do not apply.
   if (!session.is_subscribed() && session.monitor == nullptr) {
-    if (unsent > most_for_any) clients_.cut_off(session);
+    if (unsent > max_for_any) clients_.cut_off(session);
     return;
   }
   base::Instant& slow_since = session.own_subscriber().slow_since;
@@ -194,10 +194,10 @@ void Output::check_subscriber_output(Session& session) {
     return;
   }
   if (slow_since == base::kNever) slow_since = turn_.now();
-  const size_t most = std::min<size_t>(limits::kSubscriberOutput, most_for_any);
+  const size_t max = std::min<size_t>(limits::kSubscriberOutput, max_for_any);
   const bool for_long =
       turn_.now() - slow_since > std::chrono::seconds(limits::kSubscriberLongSeconds);
-  if (unsent > most || for_long) clients_.cut_off(session);
+  if (unsent > max || for_long) clients_.cut_off(session);
 }
 
 char Output::type_of_push(const Session& session, std::string_view message) {
@@ -217,7 +217,7 @@ void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply
 
 void Output::check_joined(Session& session, size_t exempt) {
   const size_t held = session.joined_bytes + session.output.size() + session.slots.held_bytes();
-  if (held - exempt > pools_[session.home].plan->limits.max_client_output)
+  if (held - exempt > pools_[session.listener_pool].plan->limits.max_client_output)
     clients_.cut_off(session);
 }
 

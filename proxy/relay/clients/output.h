@@ -114,7 +114,7 @@ class Output {
   if (session.wait != Wait::kNone) [[unlikely]]
     after_fill_of_waiting(session, count, last);
   if (session.output.size() + session.slots.held_bytes() >
-      pools_[session.home].plan->limits.max_client_output) [[unlikely]] {
+      pools_[session.listener_pool].plan->limits.max_client_output) [[unlikely]] {
     clients_.cut_off(session);
   }
 }

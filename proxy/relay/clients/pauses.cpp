@@ -27,8 +27,8 @@ void Pauses::set_gate(Gate* gate) {
 }
 
 Wait Pauses::wait_of(Session& session) const {
-  if (gate_ != nullptr && gate_->holds(session)) return Wait::kHandOver;
-  const Pause* pause = find(session.home);
+  if (gate_ != nullptr && gate_->holds(session)) return Wait::kTransfer;
+  const Pause* pause = find(session.listener_pool);
   return pause != nullptr && !pause->writes_only ? Wait::kPaused : Wait::kNone;
 }
 
@@ -47,7 +47,7 @@ void Pauses::on_time() {
   any_ = gate_ != nullptr || !by_pool_.empty();
   for (const auto& [pool, pause] : by_pool_) turn_.wake_at(pause.until);
   clients_.for_each([this](Session& session) {
-    if (session.wait != Wait::kPaused || holds_writes(session.home)) return;
+    if (session.wait != Wait::kPaused || holds_writes(session.listener_pool)) return;
     clients_.count_blocked(session, false);
     clients_.resume(session);
   });

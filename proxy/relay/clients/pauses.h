@@ -1,6 +1,7 @@
 // Pauses: CLIENT PAUSE in one worker. The proxy holds the commands; the backends are not paused.
 //
-// An upgrade holds commands too (emigration.h). Both share any(), so the data path has one check.
+// An upgrade holds commands too (session_transfer.h). Both share any(), so the data path has one
+// check.
 #pragma once
 
 #include <map>
@@ -16,7 +17,7 @@ class Pauses {
   class Gate {
    public:
     virtual ~Gate() = default;
-    /// Returns true if the session's next command must wait, with Wait::kHandOver.
+    /// Returns true if the session's next command must wait, with Wait::kTransfer.
     virtual bool holds(Session& session) = 0;
   };
 

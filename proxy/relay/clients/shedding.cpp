@@ -88,23 +88,23 @@ std::vector<Shedding::Candidate> Shedding::find_candidates(size_t fair_share) {
   std::vector<Candidate> candidates;
   core_.clients.for_each([&](Session& session) {
     if (session.dead && session.wants_close) return;
-    const session::Holdings holdings = session::holdings_of(session);
-    if (holdings.total() <= fair_share + sizeof(Session)) return;
-    candidates.push_back({rank_of(session, holdings), holdings.total(), &session});
+    const session::ClientMemory client_memory = session::memory_of(session);
+    if (client_memory.total() <= fair_share + sizeof(Session)) return;
+    candidates.push_back({rank_of(session, client_memory), client_memory.total(), &session});
   });
   std::make_heap(candidates.begin(), candidates.end());
   return candidates;
 }
 
-size_t Shedding::rank_of(const Session& session, const session::Holdings& holdings) const {
-  const size_t passing = holdings.commands + holdings.replies;
+size_t Shedding::rank_of(const Session& session, const session::ClientMemory& client_memory) const {
+  const size_t passing = client_memory.commands + client_memory.replies;
   const size_t usual =
       std::min(session.pacing.largest_value() * kUsualCopies, budget_.limit / kLargestUsualDivisor);
   // The backlog of an incomplete command is the rest of that command, which waits for the worker.
   const bool has_more_commands =
       session.backlog != nullptr && (session.large == nullptr || session.large->complete);
   const bool is_usual = passing <= usual && !has_more_commands;
-  return holdings.total() - passing + (is_usual ? passing / kUsualDiscount : passing);
+  return client_memory.total() - passing + (is_usual ? passing / kUsualDiscount : passing);
 }
 
 bool Shedding::waits_for_others() {
@@ -125,7 +125,7 @@ void Shedding::publish_survey(const std::vector<Candidate>& candidates) {
 }
 
 size_t Shedding::shed(Session& session) {
-  const session::Holdings before = session::holdings_of(session);
+  const session::ClientMemory before = session::memory_of(session);
   const size_t half = before.total() / 2;
   if (!session.dead && !session.closing) {
     if (before.commands >= half && core_.uploads.can_refuse(session)) {
@@ -135,7 +135,7 @@ size_t Shedding::shed(Session& session) {
     } else if (session.joined_bytes >= half && !session.is_output_full()) {
       core_.joins.drop_replies(session);
     }
-    const size_t left = session::holdings_of(session).total();
+    const size_t left = session::memory_of(session).total();
     if (left <= half) return before.total() - left;
   }
   close(session);
@@ -148,13 +148,14 @@ void Shedding::close(Session& session) {
   const bool can_be_told = session.slots.in_flight() == 0 && session.output.empty() &&
                            session.large == nullptr && !session.closing;
   if (!session.closing) {
-    ++core_.pools[session.home].counters.clients_cut_off;
+    ++core_.pools[session.listener_pool].counters.clients_cut_off;
     core_.clients.report_limit(session, link::ClientLimit::kMaxMemory,
                                "the client was closed: it was among those that held most");
   }
   if (can_be_told) {
     const Dialect& dialect = core_.dialects.of(session);
-    return core_.output.end_session(session.id, dialect.last_words(link::ClientLimit::kMaxMemory));
+    return core_.output.end_session(session.id,
+                                    dialect.closing_error(link::ClientLimit::kMaxMemory));
   }
   core_.clients.kill(session);
   core_.joins.drop_replies(session);

@@ -11,9 +11,9 @@
 // - Clients of a low rank are not shed if they hold little even together. The memory is elsewhere
 //   then, and closing them would not help.
 //
-// The *rank* is what a client holds (session/holdings.h). An ordinary client with large values may
-// hold more for a moment than each of a thousand hoarders. So commands and replies of a size that
-// the client has used before count less.
+// The *rank* is what a client holds (session/client_memory.h). An ordinary client with large values
+// may hold more for a moment than each of a thousand hoarders. So commands and replies of a size
+// that the client has used before count less.
 #pragma once
 
 #include <cstddef>
@@ -21,7 +21,7 @@
 #include <vector>
 
 #include "proxy/relay/core.h"
-#include "proxy/session/holdings.h"
+#include "proxy/session/client_memory.h"
 
 namespace quorate::relay {
 
@@ -50,7 +50,7 @@ class Shedding {
   Others read_other_surveys() const;
   /// Returns the sessions that hold more than `fair_share` bytes, as a heap.
   std::vector<Candidate> find_candidates(size_t fair_share);
-  size_t rank_of(const Session& session, const session::Holdings& holdings) const;
+  size_t rank_of(const Session& session, const session::ClientMemory& client_memory) const;
   /// Returns false if the other workers have had their time. Otherwise makes this worker wait.
   bool waits_for_others();
   void publish_survey(const std::vector<Candidate>& candidates);

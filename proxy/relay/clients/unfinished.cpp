@@ -31,7 +31,7 @@ void Unfinished::on_time() {
       clients_.report_limit(session, kLimit,
                             "the client was closed: it did not send the rest of a command");
       const bool has_reply = session.large != nullptr && session.large->has_reply();
-      uploads_.give_up(session, has_reply ? "" : dialect.last_words(kLimit));
+      uploads_.give_up(session, has_reply ? "" : dialect.closing_error(kLimit));
     } else if (is_overdue(session, transaction_of(session), transactions, transactions_)) {
       dialect.abort_transaction(session, kLimit);
     }

@@ -34,7 +34,7 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
                      .runs_script = traits.runs_script};
     return;
   }
-  session.large->is_kept = leads_.has_successor(backends_.of(link));
+  session.large->is_kept = primaries_.has_failover_target(backends_.of(link));
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
   if (!session.large->is_kept) link.requests().release_sent(chunks_);
   requests_.append(link, bytes);
@@ -78,7 +78,7 @@ Consumed Uploads::consume(Session& session, const char* begin, const char* end) 
   using Sink = session::LargeInput::Sink;
   session::LargeInput& large = *session.large;
   if (large.may_stream && large.held.size() > limits::kModerateCommandBytes) {
-    const Progress progress = dialects_.of(session).step_held(session);
+    const DispatchResult progress = dialects_.of(session).step_held(session);
     if (!progress.is_done()) return {progress.wait(), 0};
   }
   if (large.sink == Sink::kLink && large.link->requests().unsent() > limits::kOutputHighWater) {
@@ -185,7 +185,7 @@ void Uploads::finish(Session& session) {
       }
       session.large.reset();
       // A former primary must not get the last bytes: by now it may take writes again.
-      if (leads_.is_led(backends_.of(link))) return losses_.give_up(link);
+      if (primaries_.has_other_primary(backends_.of(link))) return losses_.give_up(link);
       lent_.release_if_idle(session, link);
       return;
     }

@@ -16,7 +16,7 @@
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/pools.h"
-#include "proxy/relay/shards/leads.h"
+#include "proxy/relay/shards/primaries.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
@@ -25,7 +25,7 @@ class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
           Clients& clients, Memory& memory, Output& output, Fences& fences, Requests& requests,
-          Links& links, Losses& losses, LentLinks& lent, Leads& leads)
+          Links& links, Losses& losses, LentLinks& lent, Primaries& primaries)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -39,7 +39,7 @@ class Uploads {
         links_(links),
         losses_(losses),
         lent_(lent),
-        leads_(leads) {}
+        primaries_(primaries) {}
 
   /// Sends the beginning of a large command on a lent link. consume() sends the rest. A main link
   /// cannot wait for one client, so a memcached command for such a link is gathered first.
@@ -77,7 +77,7 @@ class Uploads {
   Links& links_;
   Losses& losses_;
   LentLinks& lent_;
-  Leads& leads_;
+  Primaries& primaries_;
 };
 
 }  // namespace quorate::relay

@@ -1,4 +1,4 @@
-// Planted faults of the replies that wait for followers (consensus/base/mutation.h). The numbers
+// Planted faults of the replies that wait for replicas (consensus/base/mutation.h). The numbers
 // continue after the faults of replication.
 #pragma once
 
@@ -8,13 +8,13 @@ namespace quorate::relay {
 
 enum class Mutation : uint8_t {
   kNone = static_cast<uint8_t>(quorum::Mutation::kEnd),
-  kReplyBeforeEcho,   // M1
-  kReadsDoNotWait,    // M2
-  kIgnoreView,        // M4
-  kIgnoreReign,       // M5
-  kSkipLostFollower,  // M6
-  kOneEchoIsEnough,   // M11
-  kEchoOfAnyRound,
+  kReplyBeforeAck,     // M1
+  kReadsDoNotWait,     // M2
+  kIgnoreView,         // M4
+  kIgnorePrimaryTerm,  // M5
+  kSkipLostReplica,    // M6
+  kOneAckIsEnough,     // M11
+  kAckOfAnyRound,
   kEnd,
 };
 

@@ -19,9 +19,9 @@ constexpr uint32_t kKeptWaitingEntries = 4096;
 
 }  // namespace
 
-void WaitingReplies::set_primary(link::Backend& primary, size_t most_bytes) {
+void WaitingReplies::set_primary(link::Backend& primary, size_t max_bytes) {
   primary_ = &primary;
-  most_bytes_ = most_bytes;
+  max_bytes_ = max_bytes;
   update_back_pressure();
 }
 
@@ -42,7 +42,7 @@ void WaitingReplies::hold(Link& link, Session& session, const ReplyPiece& piece,
     hold_from_main(link, session, piece, round);
     if (link.state() != link::LinkState::kClosed) core_.delivery.finish_request(link);
   }
-  if (cost_ > most_bytes_) [[unlikely]]
+  if (cost_ > max_bytes_) [[unlikely]]
     update_back_pressure();
 }
 
@@ -103,13 +103,13 @@ WaitingReplies::Entry& WaitingReplies::add(Link& link, const ReplyPiece& piece,
 bool WaitingReplies::overflows(size_t size) const {
   // The commands that were in flight at the bound still bring their replies. The window of each
   // client limits the small ones.
-  if (cost_ <= most_bytes_ || size <= limits::kKiB) return false;
+  if (cost_ <= max_bytes_ || size <= limits::kKiB) return false;
   return cost_ > 2 * limits::kWaitingReplyBytes || core_.memory.is_tight();
 }
 
 void WaitingReplies::update_back_pressure() {
   const bool was_backed_up = primary_->is_backed_up();
-  const bool is_backed_up = cost_ > (was_backed_up ? most_bytes_ / 2 : most_bytes_);
+  const bool is_backed_up = cost_ > (was_backed_up ? max_bytes_ / 2 : max_bytes_);
   primary_->set_backed_up(is_backed_up);
   if (was_backed_up && !is_backed_up) core_.links.wake_queue_waiters(*primary_);
 }
@@ -162,7 +162,7 @@ void WaitingReplies::open_gate(const Entry& entry, std::string_view reply) {
   if (link.opening() != entry.opening || !link.is_gated) return;  // its loss has ended the request
   link.is_gated = false;
   link.wants_reading = true;
-  link.redis.is_carry_echoed = true;
+  link.redis.is_carry_acked = true;
   link.times.last_received = link.times.progress = core_.turn.now();
   core_.turn.attend(link);
   core_.delivery.deliver(link, {.bytes = reply.data(),

@@ -1,5 +1,5 @@
 // WaitingReplies: the replies of one shard that have arrived and wait for their round
-// (echo_ledger.h). They leave in the order of their arrival.
+// (ack_tracker.h). They leave in the order of their arrival.
 //
 //   main link   The request leaves the link, because other clients' replies come behind it. The
 //               queue keeps the reply, and the request of a read, which may have to be asked again.
@@ -19,13 +19,13 @@
 #include "consensus/base/byte_chain.h"
 #include "consensus/base/ring_buffer.h"
 #include "proxy/relay/core.h"
-#include "proxy/relay/shards/echo_ledger.h"
+#include "proxy/relay/shards/ack_tracker.h"
 
 namespace quorate::relay {
 
 class WaitingReplies {
  public:
-  using Round = EchoLedger::Round;
+  using Round = AckTracker::Round;
 
   explicit WaitingReplies(Core& core) : core_(core) {}
   ~WaitingReplies() { bytes_.clear(core_.chunks); }
@@ -34,7 +34,7 @@ class WaitingReplies {
 
   /// Sets the server whose replies wait, and the queue's bound. REQUIRES: the queue is empty if the
   /// server changes.
-  void set_primary(link::Backend& primary, size_t most_bytes);
+  void set_primary(link::Backend& primary, size_t max_bytes);
 
   /// Takes the last piece of the reply to the link's oldest request, whose client is `session`.
   void hold(link::Link& link, Session& session, const link::ReplyPiece& piece, Round round);
@@ -86,7 +86,7 @@ class WaitingReplies {
 
   Core& core_;
   link::Backend* primary_ = nullptr;
-  size_t most_bytes_ = 0;
+  size_t max_bytes_ = 0;
   size_t cost_ = 0;  // the memory of all entries, also of the fragments in joins
   base::RingBuffer<Entry> entries_;
   base::ByteChain bytes_;

@@ -1,4 +1,4 @@
-// Forward: a command of a replicated pool that is sent to the worker that owns its slot, or the
+// Forward: a command of a quorum pool that is sent to the worker that owns its slot, or the
 // reply to such a command. The owner may be in this process or in another.
 //
 //   worker ─► outbox ─► (other worker of the process: its mailbox, once a turn)
@@ -41,7 +41,7 @@ struct Forward {
   ForwardHeader header;
   std::string bytes;                ///< the command or its outcome
   std::vector<std::string> more{};  ///< the remaining pieces, after cut()
-  uint64_t way_back = 0;  ///< the connection on which a forward from another process arrived
+  uint64_t reply_to = 0;  ///< the connection on which a forward from another process arrived
   /// A large reply: the room for the copies that its worker will make.
   std::shared_ptr<const base::Reservation> room{};
   bool is_reply = false;

@@ -1,5 +1,5 @@
-// ProcessFacts: the state that all workers share: the process-wide figures for INFO and HELLO, and
-// the scripts that clients have loaded. The control thread writes the figures; workers add to the
+// ProcessFacts: the state that all workers share: the process-wide stats for INFO and HELLO, and
+// the scripts that clients have loaded. The control thread writes the stats; workers add to the
 // counters with relaxed atomics.
 #pragma once
 
@@ -15,7 +15,7 @@
 #include "proxy/relay/shared/busy_script_list.h"
 #include "proxy/relay/shared/login_failures.h"
 #include "proxy/relay/shared/memory_budget.h"
-#include "proxy/relay/shared/script_shelf.h"
+#include "proxy/relay/shared/script_cache.h"
 #include "proxy/relay/shared/shard_facts.h"
 #include "proxy/relay/shared/subscriber_counts.h"
 
@@ -30,7 +30,7 @@ struct GroupFacts {
   uint64_t term = 0;
   uint64_t applied = 0;
   uint64_t behind = 0;
-  bool in_touch = true;
+  bool has_leader = true;
   std::map<std::string, std::string> incidents{};  ///< the worst of each pool that has one
 
   bool operator==(const GroupFacts&) const = default;
@@ -48,7 +48,7 @@ struct ProcessFacts {
 
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
-  std::atomic<bool> in_touch{true};  ///< a copy of group->in_touch that is cheap to read
+  std::atomic<bool> has_leader{true};  ///< a copy of group->in_touch that is cheap to read
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const ShardFacts>> shards{std::make_shared<const ShardFacts>()};
 
@@ -74,7 +74,7 @@ struct ProcessFacts {
   mutable SubscriberCounts subscriber_counts;  ///< for all workers; has its own lock
 
   MemoryBudget memory;
-  ScriptShelf scripts{memory};
+  ScriptCache scripts{memory};
   BusyScriptList busy_scripts;
   LoginFailures login_failures;
 

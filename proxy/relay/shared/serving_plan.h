@@ -18,11 +18,11 @@
 #include "backends/tls/choice.h"
 #include "backends/wire/acl.h"
 #include "consensus/base/time.h"
+#include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/mark_check.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/replica_table.h"
-#include "consensus/cluster/rules.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/ring/placement.h"
@@ -49,26 +49,26 @@ struct BackendPlan {
   std::string run_id;
   cluster::MarkCheck mark_check{};  ///< only in a cluster
 
-  bool is_nobody() const { return serial == cluster::BackendSerial{}; }
+  bool is_placeholder() const { return serial == cluster::BackendSerial{}; }
 };
 
-/// One member of the ring of a pool with followers. See consensus/cluster/shard.h.
+/// One member of the ring of a pool with replicas. See consensus/cluster/shard.h.
 struct ShardPlan {
   std::string name;
   cluster::BackendId primary{};
-  uint32_t view = 0;                          ///< 0 until the shard is open
-  uint32_t since = 0;                         ///< names the primary's reign
-  std::vector<cluster::BackendId> followers;  ///< all of them, also those that still join
-  std::vector<cluster::BackendId> awaited;    ///< the followers that are awaited or count
-  bool has_successor = false;                 ///< a follower takes the lead if the primary fails
-  bool hands_over = false;                    ///< the lead is moving by plan; commands wait
+  uint32_t view = 0;                         ///< 0 until the shard is open
+  uint32_t since = 0;                        ///< names the primary's primary term
+  std::vector<cluster::BackendId> replicas;  ///< all of them, also those that still join
+  std::vector<cluster::BackendId> awaited;   ///< the replicas that are awaited or count
+  bool has_failover_target = false;          ///< a replica is promoted if the primary fails
+  bool is_switching_over = false;            ///< the lead is moving by plan; commands wait
 
   bool operator==(const ShardPlan&) const = default;
 };
 
 /// A rule by prefix, with its pool looked up.
 struct PrefixPlan : cluster::PrefixRule {
-  cluster::PoolId holder{};  ///< the pool that has the keys; the rule's own pool for a promise
+  cluster::PoolId holder{};  ///< the pool that has the keys; the rule's own pool for a consistency
   /// Set if this proxy cannot serve the named pool: a placeholder that refuses every request.
   std::optional<cluster::BackendId> refuser{};
 
@@ -93,7 +93,7 @@ struct PoolPlan {
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   ring::Placement placement;
   /// The backend that serves each member of `placement`. The backend may be a spare.
-  std::vector<cluster::BackendId> members;
+  std::vector<cluster::BackendId> nodes;
   /// The backends that own keys now. An ejected backend whose keys have moved is not included.
   std::set<cluster::BackendId> holders;
 
@@ -107,22 +107,22 @@ struct PoolPlan {
   bool follows_servers = false;
   /// The servers are a Redis Cluster, so all keys of a command must be in one slot.
   bool by_slot = false;
-  /// new nodes without slots, listed last in `members`
+  /// new nodes without slots, listed last in `nodes`
   std::vector<cluster::BackendId> without_slots;
   bool reads_from_replicas = false;
-  bool reads_early = false;  ///< the replies to reads do not wait for followers
+  bool reads_early = false;  ///< the replies to reads do not wait for replicas
   bool fails_over = false;   ///< another server takes the keys of a server that does not answer
   bool emulates_cluster = false;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
-  /// The replicas of each of `members` that may serve reads: those that discovery has found, or the
-  /// followers that count.
+  /// The replicas of each of `nodes` that may serve reads: those that discovery has found, or the
+  /// replicas that are in sync.
   std::vector<std::vector<cluster::BackendId>> replicas;
-  /// The shard of each of `members`. Empty unless the pool has shards.
+  /// The shard of each of `nodes`. Empty unless the pool has shards.
   std::vector<ShardPlan> shards;
   std::vector<PrefixPlan> prefixes;
-  bool routes_keys = false;        ///< one of `prefixes` names another pool
-  bool has_other_promise = false;  ///< one of `prefixes` has another consistency than the pool
-  bool is_drilled = false;         ///< a drill is running, so the canaries' keys are reserved
+  bool routes_keys = false;            ///< one of `prefixes` names another pool
+  bool has_other_consistency = false;  ///< one of `prefixes` has another consistency than the pool
+  bool is_drilled = false;             ///< a drill is running, so the canaries' keys are reserved
   /// With reserves_keys(): a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
 
@@ -136,17 +136,19 @@ struct PoolPlan {
   bool reserves_keys() const {
     return protocol == cluster::Protocol::kMemcached && (is_drilled || !shards.empty());
   }
-  bool versioned() const { return cluster::versioned(consistency); }
-  /// Returns true if a follower may take the lead of a shard.
-  bool has_followers() const { return !shards.empty() && cluster::has_followers(consistency); }
+  bool is_quorum() const { return cluster::is_quorum(consistency); }
+  /// Returns true if a replica may take the lead of a shard.
+  bool has_shard_replicas() const {
+    return !shards.empty() && cluster::has_shard_replicas(consistency);
+  }
   /// Returns true if some key of the pool has consistency "all", so that replies wait for
-  /// followers.
+  /// replicas.
   bool may_hold_replies() const {
     return !shards.empty() && (consistency == cluster::Consistency::kAll || holds_by_key());
   }
   /// Returns true if the keys of the pool differ in whether their replies wait.
-  bool holds_by_key() const { return has_other_promise; }
-  /// Returns true if the replies about `key` wait for followers.
+  bool holds_by_key() const { return has_other_consistency; }
+  /// Returns true if the replies about `key` wait for replicas.
   bool holds_reply_for(std::string_view key) const {
     const PrefixPlan* rule = cluster::rule_for(prefixes, key);
     const bool is_ruled = rule != nullptr && rule->pool.empty();
@@ -156,17 +158,18 @@ struct PoolPlan {
   /// Adds a rule; the caller looks up a pool that it names. REQUIRES: id and consistency are set.
   PrefixPlan& add_prefix(const cluster::PrefixRule& rule) {
     routes_keys = routes_keys || !rule.pool.empty();
-    has_other_promise = has_other_promise || (rule.pool.empty() && rule.consistency != consistency);
+    has_other_consistency =
+        has_other_consistency || (rule.pool.empty() && rule.consistency != consistency);
     return prefixes.emplace_back(PrefixPlan{rule, id, std::nullopt});
   }
   /// Returns true if the channel belongs to the proxies. Clients neither see nor publish its
   /// messages.
-  bool is_echo_channel(std::string_view channel) const {
-    return !shards.empty() && channel.starts_with(cluster::kEchoPrefix);
+  bool is_ack_channel(std::string_view channel) const {
+    return !shards.empty() && channel.starts_with(cluster::kAckChannelPrefix);
   }
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
   /// of a Redis Cluster notice that.
-  bool hides_sharding() const { return members.size() > 1 && !by_slot && !versioned(); }
+  bool hides_sharding() const { return nodes.size() > 1 && !by_slot && !is_quorum(); }
   /// Returns the key's slot or backend. One command may name only keys of the same group.
   uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
     return by_slot ? ring::redis_cluster_slot(key) : backend;
@@ -175,7 +178,8 @@ struct PoolPlan {
 
 struct ServingPlan {
   uint64_t epoch{};
-  cluster::RulesVersion rules = cluster::kFirstRules;  ///< the rules that the cluster uses
+  cluster::ClusterVersion cluster_version =
+      cluster::kFirstClusterVersion;  ///< the rules that the cluster uses
   /// this process's session in the group, or 0
   cluster::SessionId session{};
   DrillPlan drill;

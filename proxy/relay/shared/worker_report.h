@@ -9,7 +9,7 @@
 #include "backends/link/counters.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/quorum/output.h"
-#include "proxy/session/holdings.h"
+#include "proxy/session/client_memory.h"
 
 namespace quorate::relay {
 
@@ -17,12 +17,12 @@ struct WorkerReport {
   struct Pool {
     cluster::PoolId id;
     link::PoolCounters counters;
-    quorum::Counters replication;  ///< only for a replicated pool
+    quorum::Counters replication;  ///< only for a quorum pool
     quorum::Alarms alarms;
     uint32_t owned_slots = 0;
     quorum::SweepProgress sweep;
-    session::Holdings holdings{};  ///< of all clients together
-    size_t largest_client = 0;     ///< the most bytes that one client holds
+    session::ClientMemory client_memory{};  ///< of all clients together
+    size_t largest_client = 0;              ///< the most bytes that one client holds
   };
   struct Backend {
     cluster::BackendId id;
@@ -37,7 +37,7 @@ struct WorkerReport {
     std::string address;
     std::string name;  ///< from CLIENT SETNAME, cut to a length that fits a table
     std::string user;
-    session::Holdings holdings;
+    session::ClientMemory client_memory;
   };
   static constexpr size_t kLargestClients = 5;
 

@@ -5,7 +5,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/cluster_change.h"
-#include "consensus/cluster/rules.h"
+#include "consensus/cluster/cluster_version.h"
 
 namespace quorate::conversation {
 
@@ -24,7 +24,7 @@ void change(cluster::ClusterMap& map, const cluster::Change& what) {
 }  // namespace
 
 Replicas::Replicas(uint32_t count) {
-  map_.rules = cluster::kNewestRules;
+  map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::DefinePool pool;
   pool.rules = {.name = "pool", .consistency = cluster::Consistency::kQuorum, .replicas = count};
   for (uint32_t i = 0; i < count; ++i) {

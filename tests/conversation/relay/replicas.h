@@ -20,7 +20,7 @@ class Replicas {
   /// Makes a pool of `count` admitted servers, each with all slots.
   explicit Replicas(uint32_t count);
 
-  /// Returns `plain` as a replicated pool. This proxy has no session, so it only reads.
+  /// Returns `plain` as a quorum pool. This proxy has no session, so it only reads.
   std::shared_ptr<const relay::ServingPlan> plan_from(const relay::ServingPlan& plain) const;
   /// Gives one slot a new configuration.
   void reconfigure();

@@ -38,7 +38,7 @@ std::shared_ptr<const relay::ServingPlan> RuleWords::add_to(const relay::Serving
   const auto other = simulation::make_plan(settings, backends);
   result->pools.push_back(other->pools.front());
   result->backends.resize(std::max(plan.backends.size(), other->backends.size()));
-  for (const cluster::BackendId id : other->pools.front()->members) {
+  for (const cluster::BackendId id : other->pools.front()->nodes) {
     auto backend = std::make_shared<relay::BackendPlan>(*other->backends[id]);
     backend->pool = kOther;
     result->backends[id] = backend;

@@ -47,14 +47,14 @@ std::vector<simulation::BackendSpec> ShardWords::read(const std::vector<std::str
       simulation::BackendSpec& server = servers.emplace_back(take_server(word));
       server.is_member = false;
       if (role == '-') continue;
-      shard.followers.push_back(id_of(server));
+      shard.replicas.push_back(id_of(server));
       if (role == '?') continue;
       shard.awaited.push_back(id_of(server));
       awaits_more = awaits_more || std::ranges::count(before[place].awaited, id_of(server)) == 0;
       if (role == '~') continue;
       pool.replicas[place].push_back(id_of(server));
-      shard.has_successor = shard.has_successor || !server.ejected;
-      shard.hands_over = shard.hands_over || role == '>';
+      shard.has_failover_target = shard.has_failover_target || !server.ejected;
+      shard.is_switching_over = shard.is_switching_over || role == '>';
     }
     if (std::exchange(leaders_[place], primary.run_id) != primary.run_id) {
       shard.since = ++shard.view;

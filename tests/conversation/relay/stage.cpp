@@ -4,9 +4,9 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "proxy/redis/quorum/versioned_links.h"
+#include "proxy/redis/quorum/quorum_links.h"
 #include "tests/conversation/relay/exit_words.h"
-#include "tests/conversation/relay/figure_words.h"
+#include "tests/conversation/relay/stats_words.h"
 
 namespace quorate::conversation {
 
@@ -82,7 +82,7 @@ bool Stage::understand(std::string_view line) {
     return true;
   }
   if (replicas_ != nullptr && line == "out of touch") {
-    loop_->core().facts.in_touch = false;
+    loop_->core().facts.has_leader = false;
     return true;
   }
   const std::string_view who = next_word(line);
@@ -115,12 +115,12 @@ bool Stage::understand(std::string_view line) {
     return tell_news(line);
   } else if (who == "show") {
     show();
-  } else if (who == "figures") {
-    said_ = show_figures(loop_->core());
+  } else if (who == "stats") {
+    said_ = show_stats(loop_->core());
   } else if (who == "samples") {
     said_ = show_samples(loop_->core().meter.take_samples());
-  } else if (who == "witness") {
-    said_ = show_witnessed(loop_->relay().witness(size_of(line), loop_->now()));
+  } else if (who == "record") {
+    said_ = show_recorded(loop_->relay().record_traffic(size_of(line), loop_->now()));
   } else if (who == "busy") {
     make_busy(loop_->core().pools[0].sampler, loop_->now());
   } else {
@@ -300,9 +300,8 @@ bool Stage::speak(std::string_view who, std::string_view text, bool raw) {
       if (!redis && flavor == Flavor::kResp2) flavor = Flavor::kMemcachedText;
       seen_[socket->number].flavor = flavor;
     }
-    const bool is_feed =
-        !is_client && socket->link != nullptr &&
-        (socket->link->is_feed() || socket->link->kind() == link::LinkKind::kEchoes);
+    const bool is_feed = !is_client && socket->link != nullptr &&
+                         (socket->link->is_feed() || socket->link->kind() == link::LinkKind::kAcks);
     for (std::string_view part : split(text, " | ")) {
       if (is_feed && part.find_first_of("-*") != 0) {
         bytes += encode_message(part);
@@ -447,7 +446,7 @@ std::string Stage::name_for(const Socket& socket) const {
     return used;
   };
   if (link.is_feed()) return base + "~";
-  if (link.kind() == link::LinkKind::kEchoes) return base + "^";
+  if (link.kind() == link::LinkKind::kAcks) return base + "^";
   if (link.kind() == link::LinkKind::kUrgent) return base + "?";
   if (link.kind() == link::LinkKind::kTracking) return base + "!";
   if (link.is_lent()) {
@@ -501,10 +500,10 @@ void Stage::answer_greetings() {
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
     const bool asks_run_id = std::exchange(socket.from_relay, {}).ends_with("Server\r\n");
     const uint32_t replies = socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0);
-    const bool is_versioned = redis::is_versioned(loop_->core(), *socket.link);
-    socket.to_relay += greeting_replies(socket.link->flavor(), is_versioned ? 1 : replies,
+    const bool on_quorum_link = redis::is_quorum_link(loop_->core(), *socket.link);
+    socket.to_relay += greeting_replies(socket.link->flavor(), on_quorum_link ? 1 : replies,
                                         100 + socket.number, redis_version_);
-    if (is_versioned) socket.to_relay += Replicas::greeting_replies();
+    if (on_quorum_link) socket.to_relay += Replicas::greeting_replies();
     if (asks_run_id) {
       const std::string run_id = letter + std::string(restarts_[letter], '\'');
       wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");
@@ -515,7 +514,7 @@ void Stage::answer_greetings() {
 void Stage::answer_replica_reads() {
   loop_->for_each_socket([&](Socket& socket) {
     if (socket.is_client || !socket.open || socket.from_relay.empty()) return;
-    if (!redis::is_versioned(loop_->core(), *socket.link)) return;
+    if (!redis::is_quorum_link(loop_->core(), *socket.link)) return;
     if (socket.link->state() == link::LinkState::kHandshake) return;
     const auto replies =
         replicas_->replies_to(socket.backend, std::exchange(socket.from_relay, {}));
@@ -537,12 +536,12 @@ void Stage::answer_fences() {
   });
 }
 
-/// Returns `line` without the random part of the name of an echo channel.
+/// Returns `line` without the random part of the name of an ack channel.
 static std::string without_secret(std::string line) {
-  const size_t prefix = line.find(cluster::kEchoPrefix);
+  const size_t prefix = line.find(cluster::kAckChannelPrefix);
   const size_t dot = line.find('.', prefix);
   if (dot == std::string::npos) return line;
-  const size_t begin = prefix + cluster::kEchoPrefix.size();
+  const size_t begin = prefix + cluster::kAckChannelPrefix.size();
   return line.erase(begin, dot + 1 - begin);
 }
 

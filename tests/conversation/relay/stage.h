@@ -23,11 +23,11 @@
 //   leaves 0 5s · goes 0          the pool with this id leaves within 5s; a plan without the pool
 //   max_memory 1000000 · resident 900000      the limit; one measurement of the process, in bytes
 //   show                          counters that are not zero
-//   figures · samples · witness 7 · busy · 1 canary     what the meter counts (figure_words.h)
+//   stats · samples · record 7 · busy · 1 canary     what the meter counts (stats_words.h)
 //
 // Connection names: A is the main connection to backend A, and A:2 the second main connection. A3
 // uses RESP3 and Ab the binary protocol. A+1, A+2 … are side links, A*1 is pinned, A~ is the feed,
-// E^ is the feed for echoes, A3! is the tracking link, A? the urgent link, and A' is replaced but
+// E^ is the feed for acks, A3! is the tracking link, A? the urgent link, and A' is replaced but
 // still in use. The stage answers handshakes (CLIENT ID counts from 100) unless the backend "is
 // silent". The stage also answers and hides fences, unless the pool has fences=shown.
 #pragma once

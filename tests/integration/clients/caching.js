@@ -60,7 +60,7 @@ async function main() {
     await Promise.all(KEYS.map((key) => set(key, `${key} ${round}`)));
     const isNew = (value, i) => value === `${KEYS[i]} ${round}`;
     await until(async () => (await Promise.all(KEYS.map(get))).every(isNew), 'the new values');
-    // In a replicated pool, the slowest replica may invalidate a new value once more.
+    // In a quorum pool, the slowest replica may invalidate a new value once more.
     await until(async () => {
       const before = await hits();
       assert.ok((await Promise.all(KEYS.map(get))).every(isNew));

@@ -21,7 +21,7 @@ OWNERS = None
 HASHES = ["one_at_a_time", "md5", "crc16", "crc32", "crc32a", "fnv1_64", "fnv1a_64", "fnv1_32",
           "fnv1a_32", "hsieh", "murmur", "jenkins"]
 KEYS = 10_000
-PATIENCE = 20  # seconds to wait for a server
+CLIENT_TIMEOUT = 20  # seconds to wait for a server
 
 
 def die_with_parent():
@@ -48,11 +48,11 @@ def free_address(port=0):
 
 def connect(address):
     """Returns a socket connected to "host:port" or "unix:/path". Waits until a server listens."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + CLIENT_TIMEOUT
     while True:
         is_unix = address.startswith("unix:")
         connection = socket.socket(socket.AF_UNIX if is_unix else socket.AF_INET)
-        connection.settimeout(PATIENCE)
+        connection.settimeout(CLIENT_TIMEOUT)
         try:
             host, port = address.rsplit(":", 1)
             connection.connect(port if is_unix else (host, int(port)))
@@ -257,7 +257,7 @@ class NutcrackerTest(unittest.TestCase):
         gone = addresses[2]
         started[gone][0].kill()
         started[gone][0].wait()
-        deadline = time.monotonic() + PATIENCE
+        deadline = time.monotonic() + CLIENT_TIMEOUT
         while self.ejections(name) == 0:
             self.assertLess(time.monotonic(), deadline, "nothing was ejected")
             client = self.pool(name)

@@ -47,7 +47,7 @@ std::string bytes_of(std::string_view hexadecimal) {
 int print_owners(const config::TwemproxyPool& pool, std::span<char*> off_the_ring) {
   auto members = pool.members();
   for (const std::string_view name : off_the_ring) {
-    const auto found = std::ranges::find(members, name, &ring::PlacementMember::name);
+    const auto found = std::ranges::find(members, name, &ring::RingNode::name);
     if (found == members.end()) {
       std::cerr << "no server is called " << name << "\n";
       return 2;

@@ -19,7 +19,7 @@
 #include <vector>
 
 #include "argument_lists.h"
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "backends/wire/command_error.h"
 #include "backends/wire/command_reply.h"
 #include "backends/wire/key_walk.h"
@@ -272,16 +272,16 @@ TEST_CASE(
 }
 
 TEST_CASE("what writes is never taken for a read in pools that keep replicas") {
-  using redis::ReplicationClass;
+  using redis::QuorumClass;
   // Replicated pools refuse these commands with STORE, and otherwise run their _RO variants.
   const std::set<std::string_view> run_by_their_reading_names = {"georadius", "georadiusbymember"};
   for (const CommandSpec& spec : redis_command_table()) {
     CAPTURE(spec.name);
-    const ReplicationClass replication = redis::class_of(spec);
+    const QuorumClass quorum_class = redis::class_of(spec);
     if (spec.flags.has(CommandFlag::kWrite) && !run_by_their_reading_names.contains(spec.name)) {
-      CHECK(replication != ReplicationClass::kRead);
+      CHECK(quorum_class != QuorumClass::kRead);
     }
-    if (replication == ReplicationClass::kLocal) CHECK_FALSE(has_keys(spec));
+    if (quorum_class == QuorumClass::kLocal) CHECK_FALSE(has_keys(spec));
   }
 }
 

@@ -1,7 +1,7 @@
 // Clients request changes of every kind at random voters and observers. Most changes are unique, so
 // that each reported outcome can be checked at the end.
 #include "consensus/cluster/cluster_codec.h"
-#include "tests/simulation/group/town.h"
+#include "tests/simulation/group/deployment.h"
 
 namespace quorate::group_simulation {
 
@@ -17,7 +17,7 @@ cluster::Change draw_drill_change(const ClusterMap& map, const cluster::Nonce& n
 
 }  // namespace
 
-void Town::ask_turn() {
+void Deployment::ask_turn() {
   if (healed_) return;
   const Voter* any = any_voter();
   if (founded_ && any != nullptr) {
@@ -26,7 +26,7 @@ void Town::ask_turn() {
   world_.after(world_.between(us(100), 2 * setting_.request_interval), [this] { ask_turn(); });
 }
 
-void Town::ask(group::Request request) {
+void Deployment::ask(group::Request request) {
   const uint64_t id = ++last_request_;
   const auto* change = std::get_if<cluster::Change>(&request);
   const std::string bytes = change == nullptr ? "" : cluster::encode(*change);
@@ -44,7 +44,7 @@ void Town::ask(group::Request request) {
 }
 
 /// Ends the requests of a process that has died, with an unknown outcome.
-void Town::forget_requests_of(const std::string& at) {
+void Deployment::forget_requests_of(const std::string& at) {
   std::vector<uint64_t> lost;
   for (const auto& [id, asker] : asked_at_) {
     if (asker == at) lost.push_back(id);
@@ -55,12 +55,12 @@ void Town::forget_requests_of(const std::string& at) {
   }
 }
 
-std::optional<group::Request> Town::draw_request(const ClusterMap& map) {
+std::optional<group::Request> Deployment::draw_request(const ClusterMap& map) {
   const std::string unique = std::to_string(++unique_);
   const cluster::Nonce nonce{world_.random.next(), unique_};
   switch (below(8)) {
     case 0:
-      if (map.rules >= 3)
+      if (map.cluster_version >= 3)
         return draw_drill_change(map, nonce, static_cast<uint32_t>(1 + below(3000)));
       [[fallthrough]];
     case 1:
@@ -89,7 +89,7 @@ std::optional<group::Request> Town::draw_request(const ClusterMap& map) {
   }
 }
 
-std::optional<group::Request> Town::draw_backend_change(const ClusterMap& map) {
+std::optional<group::Request> Deployment::draw_backend_change(const ClusterMap& map) {
   const cluster::Pool* pool = map.find_pool("cache");
   if (pool == nullptr) return std::nullopt;
   std::vector<const cluster::Backend*> backends;

@@ -37,8 +37,8 @@ void Backends::probe(MemberId voter, Process& voter_process, const std::string& 
   if (track.probe != 0) track.deadline = world_.now();  // the voter has abandoned the last probe
   expire_probe(track);
   track.probe = order.probe;
-  const Duration patience = order.deadline - voter_process.local_now();
-  track.deadline = world_.now() + patience - patience / 40;
+  const Duration timeout = order.deadline - voter_process.local_now();
+  track.deadline = world_.now() + timeout - timeout / 40;
   State& it = state(address);
   if (it.hangs || cuts_.contains({voter, address})) return;
   Duration latency = it.killed ? us(100) : it.latency;

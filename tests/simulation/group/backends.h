@@ -40,7 +40,7 @@ class Backends {
     state(address).slow_once = latency;
   }
   void cut(MemberId voter, const std::string& address) { cuts_.insert({voter, address}); }
-  void mend(MemberId voter, const std::string& address) { cuts_.erase({voter, address}); }
+  void repair(MemberId voter, const std::string& address) { cuts_.erase({voter, address}); }
   void heal();
   bool well(const std::string& address) { return state(address).well(); }
   bool answers(const std::string& address) {

@@ -1,17 +1,17 @@
 // Calm towns inject one fault at a time and limit the reaction time. Crowded towns measure how fast
 // a change reaches many observers.
-#include "tests/simulation/group/town.h"
+#include "tests/simulation/group/deployment.h"
 
 namespace quorate::group_simulation {
 
-void Town::calm_turn() {
+void Deployment::calm_turn() {
   if (healed_) return;
   if (waiting_) {
     if (world_.now() - waiting_->since > waiting_->limit) throw Violation{waiting_->what};
     world_.after(ms(20), [this] { calm_turn(); });
     return;
   }
-  // Inject a fault only while the town is healthy.
+  // Inject a fault only while the deployment is healthy.
   if (settled()) {
     switch (calm_turns_++ % 3) {
       case 0: calm_backend_dies(); break;
@@ -23,7 +23,7 @@ void Town::calm_turn() {
 }
 
 /// Every proxy must see the ejection within a second of the backend's death.
-void Town::calm_backend_dies() {
+void Deployment::calm_backend_dies() {
   const ClusterMap& map = leader()->group().map();
   const cluster::Pool* pool = map.find_pool("cache");
   if (pool == nullptr) return;
@@ -50,7 +50,7 @@ void Town::calm_backend_dies() {
 }
 
 /// A proxy's session ends within a second of its death.
-void Town::calm_observer_dies() {
+void Deployment::calm_observer_dies() {
   Observer& victim = *observers_.at("observer-1");
   const cluster::Nonce nonce = victim.nonce();
   victim.stop(below(2) == 0);
@@ -66,7 +66,7 @@ void Town::calm_observer_dies() {
 }
 
 /// A single slow reply must not cause an ejection.
-void Town::calm_slow_answer() {
+void Deployment::calm_slow_answer() {
   backends_.slow_once("backend-1", ms(700));
   const ClusterMap& map = leader()->group().map();
   const cluster::Backend* one = map.find_backend(map.find_pool("cache")->serial, "b1");
@@ -81,7 +81,7 @@ void Town::calm_slow_answer() {
 }
 
 /// Changes the ring repeatedly, each time after all proxies have seen the previous change.
-void Town::crowd_turn() {
+void Deployment::crowd_turn() {
   if (healed_) return;
   world_.after(ms(100), [this] { crowd_turn(); });
   const Voter* leads = leader();

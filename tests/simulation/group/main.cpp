@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdio>
 
-#include "tests/simulation/group/town.h"
+#include "tests/simulation/group/deployment.h"
 #include "tests/simulation/seeds.h"
 
 namespace quorate::group_simulation {
@@ -51,13 +51,13 @@ struct Towns {
         crowd > 0 ? crowd_setting(static_cast<uint32_t>(crowd)) : draw_setting(world.random);
     outcome.setting = describe(setting);
     try {
-      Town town(world, setting);
+      Deployment deployment(world, setting);
       try {
-        town.run();
+        deployment.run();
       } catch (const Violation& violation) {
         outcome.violation = violation.what;
       }
-      const Measures one = town.measures();
+      const Measures one = deployment.measures();
       if (crowd > 0 && outcome.violation.empty()) outcome.violation = crowd_violation(one.spreads);
       append(measures.ejections, one.ejections);
       append(measures.first_ejections, one.first_ejections);

@@ -1,24 +1,24 @@
-// The nemesis injects random faults into a town that is not calm.
-#include "tests/simulation/group/town.h"
+// The nemesis injects random faults into a deployment that is not calm.
+#include "tests/simulation/group/deployment.h"
 
 namespace quorate::group_simulation {
 
-void Town::nemesis_turn() {
+void Deployment::nemesis_turn() {
   if (healed_) return;
-  std::vector<void (Town::*)()> choices;
-  const auto add = [&](bool allowed, void (Town::*what)()) {
+  std::vector<void (Deployment::*)()> choices;
+  const auto add = [&](bool allowed, void (Deployment::*what)()) {
     if (allowed) choices.push_back(what);
   };
-  add(setting_.kills, &Town::kill_voter);
-  add(setting_.observer_kills, &Town::kill_observer);
-  add(setting_.partitions, &Town::partition);
-  add(setting_.backend_faults && founded_, &Town::backend_fault);
-  add(setting_.backend_faults && founded_, &Town::backend_fault);
-  add(setting_.backend_cuts && founded_, &Town::cut_backend);
-  add(setting_.line_cuts, &Town::cut_line);
-  add(setting_.membership && founded_, &Town::change_members);
-  add(setting_.releases, &Town::change_release);
-  add(setting_.releases, &Town::change_release);
+  add(setting_.kills, &Deployment::kill_voter);
+  add(setting_.observer_kills, &Deployment::kill_observer);
+  add(setting_.partitions, &Deployment::partition);
+  add(setting_.backend_faults && founded_, &Deployment::backend_fault);
+  add(setting_.backend_faults && founded_, &Deployment::backend_fault);
+  add(setting_.backend_cuts && founded_, &Deployment::cut_backend);
+  add(setting_.line_cuts, &Deployment::cut_line);
+  add(setting_.membership && founded_, &Deployment::change_members);
+  add(setting_.releases, &Deployment::change_release);
+  add(setting_.releases, &Deployment::change_release);
   if (setting_.pauses && below(4) == 0) {
     world_.counted.add(Count::kPauses);
     const Duration pause = world_.between(ms(50), ms(1500));
@@ -37,7 +37,7 @@ void Town::nemesis_turn() {
                [this] { nemesis_turn(); });
 }
 
-void Town::partition() {
+void Deployment::partition() {
   world_.counted.add(Count::kPartitions);
   network_.heal();
   if (below(3) == 0) return;
@@ -54,16 +54,16 @@ void Town::partition() {
   }
 }
 
-void Town::kill_voter() {
+void Deployment::kill_voter() {
   Voter* one = below(3) == 0 ? leader() : any_voter();
   if (one != nullptr && one->running()) one->stop(below(2) == 0);
 }
 
-void Town::kill_observer() {
+void Deployment::kill_observer() {
   if (Observer* one = any_observer()) one->stop(below(2) == 0);
 }
 
-std::string Town::any_address() {
+std::string Deployment::any_address() {
   const Voter* any = any_voter();
   if (any == nullptr || any->group().map().backends.empty()) return "backend-0";
   const auto& backends = any->group().map().backends;
@@ -72,7 +72,7 @@ std::string Town::any_address() {
   return one->second.rules.address;
 }
 
-void Town::backend_fault() {
+void Deployment::backend_fault() {
   const std::string address = any_address();
   const auto restart_after = [&](Duration wait) {
     world_.after(wait, [this, address] {
@@ -120,18 +120,18 @@ void Town::backend_fault() {
 }
 
 /// Makes a healthy backend unreachable for some voters.
-void Town::cut_backend() {
+void Deployment::cut_backend() {
   world_.counted.add(Count::kBackendCuts);
   const std::string address = any_address();
   for (const auto& [id, voter] : voters_) {
     if (below(2) == 0) backends_.cut(id, address);
   }
   world_.after(world_.between(ms(300), ms(3000)), [this, address] {
-    for (const auto& [id, voter] : voters_) backends_.mend(id, address);
+    for (const auto& [id, voter] : voters_) backends_.repair(id, address);
   });
 }
 
-void Town::cut_line() {
+void Deployment::cut_line() {
   world_.counted.add(Count::kLineCuts);
   if (below(3) == 0) return lines_.heal();
   Observer* observer = any_observer();
@@ -140,7 +140,7 @@ void Town::cut_line() {
 }
 
 /// Adds a new voter, with an id from the map, or removes a voter.
-void Town::change_members() {
+void Deployment::change_members() {
   Voter* leads = leader();
   if (leads == nullptr || leads->paused()) return;
   const raft::Configuration& now = leads->group().configuration();

@@ -17,55 +17,55 @@ Observer::Observer(World& world, const Setting& setting, Oracle& oracle, Lines& 
 void Observer::start() {
   begin_life();
   nonce_ = {world_.random.next(), world_.random.next() | 1};
-  group::Self self{.name = name_,
-                   .address = name_,
-                   .nonce = nonce_,
-                   .wants_session = ttl_ms_.has_value(),
-                   .coordinator = ttl_ms_ == 0,
-                   .session_ttl_ms = ttl_ms_.value_or(0),
-                   .program = program(),
-                   .zone = "zone-1"};
+  group::ProcessInfo self{.name = name_,
+                          .address = name_,
+                          .nonce = nonce_,
+                          .wants_session = ttl_ms_.has_value(),
+                          .coordinator = ttl_ms_ == 0,
+                          .session_ttl_ms = ttl_ms_.value_or(0),
+                          .program = program(),
+                          .zone = "zone-1"};
   line_.reset();
   shown_ = nullptr;
   followed_.clear();
-  follower_ = std::make_unique<group::Follower>(self, setting_.options, voters_,
+  core_ = std::make_unique<group::ObserverCore>(self, setting_.options, voters_,
                                                 world_.random.next(), local_now());
   world_.trace(6, digest(name_), 0, [&] { return name_ + " starts"; });
-  follower_->on_time(local_now());
+  core_->on_time(local_now());
   pump();
 }
 
 void Observer::stop(bool silently) {
   end_life();
   lines_.close_all_of(name_, silently);
-  follower_.reset();
+  core_.reset();
   world_.trace(7, digest(name_), 0, [&] { return name_ + " dies"; });
   outside_.died(name_);
 }
 
 void Observer::request(group::RequestId id, group::Request what) {
   world_.counted.add(Count::kForwardedByObserver);
-  follower_->request(id, std::move(what), local_now());
+  core_->request(id, std::move(what), local_now());
   pump();
 }
 
 void Observer::traffic(BackendSerial backend) {
   when_awake([this, backend] {
-    follower_->on_traffic(backend, 1, local_now());
+    core_->on_traffic(backend, 1, local_now());
     pump();
   });
 }
 
 void Observer::pump() {
-  group::FollowerOutput output = follower_->take_output();
+  group::ObserverOutput output = core_->take_output();
   carry_out(output);
-  arm(follower_->next_deadline(), [this] {
-    follower_->on_time(local_now());
+  arm(core_->next_deadline(), [this] {
+    core_->on_time(local_now());
     pump();
   });
 }
 
-void Observer::carry_out(group::FollowerOutput& output) {
+void Observer::carry_out(group::ObserverOutput& output) {
   if (output.disconnect && line_) {
     lines_.close(*line_, false, false);
     line_.reset();
@@ -99,7 +99,7 @@ void Observer::connect(const std::string& voter) {
   end.opened = [this, mine, dialed = outside_.hello_of(voter)](ConnectionId line) {
     when_awake([this, mine, dialed, line] {
       if (!mine(line)) return;
-      follower_->on_connected(dialed.first, dialed.second, local_now());
+      core_->on_connected(dialed.first, dialed.second, local_now());
       pump();
     });
   };
@@ -109,7 +109,7 @@ void Observer::connect(const std::string& voter) {
       const auto kind = static_cast<uint8_t>(bytes.front());
       if (kind == 1) world_.counted.add(Count::kFeedSnapshots);
       if (kind == 2) world_.counted.add(Count::kFeedChanges);
-      if (!follower_->on_message(bytes, local_now())) {
+      if (!core_->on_message(bytes, local_now())) {
         throw Violation{"a voter's message is refused"};
       }
       pump();
@@ -119,7 +119,7 @@ void Observer::connect(const std::string& voter) {
     when_awake([this, mine, line] {
       if (!mine(line)) return;
       line_.reset();
-      follower_->on_lost(local_now());
+      core_->on_lost(local_now());
       pump();
     });
   };

@@ -1,9 +1,9 @@
-// A simulated observer: a Follower and its connection, in a process that can die and restart.
+// A simulated observer: a ObserverCore and its connection, in a process that can die and restart.
 #pragma once
 
 #include <memory>
 
-#include "consensus/group/follower.h"
+#include "consensus/group/observer_core.h"
 #include "tests/simulation/group/lines.h"
 #include "tests/simulation/group/oracle.h"
 #include "tests/simulation/group/process.h"
@@ -26,7 +26,7 @@ class Observer : public Process {
            std::string name, std::vector<std::string> voters, std::optional<uint32_t> ttl_ms);
 
   const std::string& name() const { return name_; }
-  const group::Follower& follower() const { return *follower_; }
+  const group::ObserverCore& core() const { return *core_; }
   cluster::Nonce nonce() const { return nonce_; }
   bool wants_session() const { return ttl_ms_.has_value(); }
 
@@ -37,7 +37,7 @@ class Observer : public Process {
 
  private:
   void pump();
-  void carry_out(group::FollowerOutput& output);
+  void carry_out(group::ObserverOutput& output);
   void connect(const std::string& voter);
 
   const Setting& setting_;
@@ -48,7 +48,7 @@ class Observer : public Process {
   std::vector<std::string> voters_;
   std::optional<uint32_t> ttl_ms_;  ///< the session's TTL; nullopt for no session
 
-  std::unique_ptr<group::Follower> follower_;
+  std::unique_ptr<group::ObserverCore> core_;
   cluster::Nonce nonce_;
   std::optional<ConnectionId> line_;
   std::shared_ptr<const ClusterMap> shown_;

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
-#include "consensus/raft/quorum.h"
+#include "consensus/raft/majority.h"
 #include "consensus/ring/hash.h"
 
 namespace quorate::group_simulation {
@@ -168,7 +168,7 @@ void Oracle::check_readmission(const cluster::Backend& backend) const {
 
 void Oracle::saw_proposed(MemberId, const raft::Configuration& configuration,
                           const cluster::Change& change, const ClusterMap& map) {
-  if (cluster::rules_of_change(change) > map.rules) {
+  if (cluster::version_needed_by(change) > map.cluster_version) {
     throw Violation{"a change is proposed before the cluster uses its rules"};
   }
   if (const auto* eject = std::get_if<cluster::EjectBackend>(&change)) {
@@ -199,7 +199,7 @@ void Oracle::saw_proposed(MemberId, const raft::Configuration& configuration,
 bool Oracle::quorum_saw(const raft::Configuration& configuration, BackendSerial backend,
                         bool (*enough)(const Seen&, const cluster::DetectionRules&, Instant now),
                         const cluster::DetectionRules& rules) {
-  return raft::quorum_has(configuration, [&](MemberId id) {
+  return raft::joint_majority_has(configuration, [&](MemberId id) {
     return enough(backends_.seen(id, backend), rules, world_.now());
   });
 }
@@ -262,8 +262,8 @@ void Oracle::count(const cluster::Change& change, const ClusterMap& before,
     if (rules.on_eject == cluster::OnEject::kKeep) counts.add(Count::kKept);
   } else if (const auto* ready = std::get_if<cluster::ReadyBackend>(&change)) {
     if (ready->cause == cluster::Cause::kEvidence) counts.add(Count::kReadmitted);
-  } else if (std::holds_alternative<cluster::RaiseRules>(change)) {
-    counts.add(Count::kRulesRaised);
+  } else if (std::holds_alternative<cluster::RaiseVersion>(change)) {
+    counts.add(Count::kVersionRaised);
   } else if (std::holds_alternative<cluster::NoteIdentity>(change)) {
     counts.add(Count::kIdentities);
   } else if (const auto* end = std::get_if<cluster::EndSession>(&change)) {

@@ -35,9 +35,9 @@ class Process {
   /// REQUIRES: the process does not run.
   void install(const cluster::Program& program) { program_ = program; }
   /// Returns true if a program that knows `rules` has run at any time since `since`.
-  bool has_known(cluster::RulesVersion rules, Instant since) const {
-    return (running_ && program_.rules >= rules) ||
-           std::any_of(ended_.lower_bound(rules), ended_.end(),
+  bool has_known(cluster::ClusterVersion cluster_version, Instant since) const {
+    return (running_ && program_.cluster_version >= cluster_version) ||
+           std::any_of(ended_.lower_bound(cluster_version), ended_.end(),
                        [since](const auto& one) { return one.second >= since; });
   }
 
@@ -70,7 +70,7 @@ class Process {
   void end_life() {
     ++life_;
     running_ = false;
-    ended_[program_.rules] = world_.now();
+    ended_[program_.cluster_version] = world_.now();
     missed_.clear();
   }
 
@@ -107,7 +107,7 @@ class Process {
   Instant clock_began_;
   int64_t clock_ppm_;
   cluster::Program program_;
-  std::map<cluster::RulesVersion, Instant> ended_;  ///< when a program of these rules ran last
+  std::map<cluster::ClusterVersion, Instant> ended_;  ///< when a program of these rules ran last
   uint64_t life_ = 0;
   bool running_ = false;
   Instant paused_until_{};

@@ -5,8 +5,8 @@ namespace {
 
 bool percent(base::Random& random, uint64_t chance) { return random.below(100) < chance; }
 
-uint32_t sometimes(base::Random& random, uint64_t most) {
-  return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(most + 1));
+uint32_t sometimes(base::Random& random, uint64_t max) {
+  return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(max + 1));
 }
 
 void draw_faults(Setting& s, base::Random& random) {
@@ -26,7 +26,7 @@ void draw_faults(Setting& s, base::Random& random) {
   s.membership = percent(random, 40);
   s.transfers = percent(random, 30);
   s.releases = percent(random, 35);
-  s.forces_rules = s.releases && percent(random, 50);
+  s.forces_version = s.releases && percent(random, 50);
   s.fault_interval = percent(random, 50) ? ms(120) : ms(350);
   s.disk_latency = percent(random, 60) ? us(200) : ms(6);
   s.clock_ppm = static_cast<uint32_t>(random.below(20'000));
@@ -49,10 +49,11 @@ void draw_pool(Setting& s, base::Random& random) {
 const std::vector<cluster::Program>& programs() {
   static const std::vector<cluster::Program> all = [] {
     std::vector<cluster::Program> list{cluster::Program::first()};
-    for (auto rules = cluster::kFirstRules; rules <= cluster::kNewestRules; ++rules) {
+    for (auto rules = cluster::kFirstClusterVersion; rules <= cluster::kNewestClusterVersion;
+         ++rules) {
       list.push_back({rules, "release-" + std::to_string(rules)});
     }
-    list.push_back({cluster::kNewestRules, "newest"});
+    list.push_back({cluster::kNewestClusterVersion, "newest"});
     return list;
   }();
   return all;
@@ -71,7 +72,7 @@ Setting draw_setting(base::Random& random) {
   s.options.feed_in_flight = percent(random, 50) ? 2 : 16;
   s.options.raft.proposal_timeout = ms(2000);
   s.options.request_timeout = ms(2500);
-  s.options.rules_delay = percent(random, 50) ? ms(100) : ms(700);
+  s.options.version_delay = percent(random, 50) ? ms(100) : ms(700);
   s.calm = percent(random, 12);
   if (s.calm) {
     s.zones = 0;
@@ -114,7 +115,7 @@ std::string describe(const Setting& s) {
   flag(s.membership, "membership");
   flag(s.transfers, "transfers");
   flag(s.releases, "releases");
-  flag(s.forces_rules, "forces-rules");
+  flag(s.forces_version, "forces-rules");
   return text;
 }
 

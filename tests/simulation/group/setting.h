@@ -40,8 +40,8 @@ struct Setting {
   bool observer_kills = false;
   bool membership = false;
   bool transfers = false;
-  bool releases = false;      ///< proxies of several releases, which are upgraded and downgraded
-  bool forces_rules = false;  ///< an operator asks for the newest rules
+  bool releases = false;        ///< proxies of several releases, which are upgraded and downgraded
+  bool forces_version = false;  ///< an operator asks for the newest rules
   Duration fault_interval = ms(150);
   Duration request_interval = ms(40);
   Duration fault_time = ms(6000);

@@ -17,7 +17,7 @@ void check_first_release_reads(const group::MemberMessage& message) {
   if (const auto* forward = std::get_if<group::Forward>(&message)) {
     check_first_release_reads(forward->what);
   }
-  if (std::holds_alternative<group::Roster>(message)) {
+  if (std::holds_alternative<group::VersionReport>(message)) {
     throw Violation{"release 0.1.0 is sent a message that it cannot read"};
   }
 }
@@ -44,12 +44,12 @@ void Voter::start() {
     durable_.entries = order.entries;
   }
   empty_ = false;
-  group::Self self{.name = "proxy-" + std::to_string(raft::number(id_)),
-                   .address = address(),
-                   .nonce = {world_.random.next(), world_.random.next() | 1},
-                   .coordinator = true,
-                   .program = program(),
-                   .zone = raft::number(id_) % 2 == 0 ? "" : "zone-0"};
+  group::ProcessInfo self{.name = "proxy-" + std::to_string(raft::number(id_)),
+                          .address = address(),
+                          .nonce = {world_.random.next(), world_.random.next() | 1},
+                          .coordinator = true,
+                          .program = program(),
+                          .zone = raft::number(id_) % 2 == 0 ? "" : "zone-0"};
   if (const auto problem = group::Group::problem_with(durable_)) throw Violation{*problem};
   group_ = std::make_unique<group::Group>(id_, self, setting_.options, durable_,
                                           world_.random.next(), local_now());
@@ -90,14 +90,14 @@ void Voter::stop(bool silently) {
 
 bool Voter::accepts(MemberId peer, const cluster::Program& its_program) const {
   if (has_stopped()) return false;
-  const bool refused = group_->objection_to(peer, its_program).has_value();
+  const bool refused = group_->refusal_for(peer, its_program).has_value();
   if (refused) world_.counted.add(Count::kRefusedAsTooOld);
   return !refused;
 }
 
-bool Voter::feeds_older_than(cluster::RulesVersion rules, Instant since) const {
+bool Voter::feeds_older_than(cluster::ClusterVersion cluster_version, Instant since) const {
   return std::ranges::any_of(observers_, [&](const auto& one) {
-    return one.second.rules < rules && one.second.subscribed <= since;
+    return one.second.cluster_version < cluster_version && one.second.subscribed <= since;
   });
 }
 
@@ -106,8 +106,8 @@ void Voter::receive(MemberId from, const cluster::Program& sender, const std::st
     if (!accepts(from, sender)) return;
     if (sender.is_first() || program().is_first()) {
       const group::MemberMessage message = group::decode_member_message(bytes).value();
-      // The real release 0.1.0 sends no Roster.
-      if (sender.is_first() && std::holds_alternative<group::Roster>(message)) return;
+      // The real release 0.1.0 sends no VersionReport.
+      if (sender.is_first() && std::holds_alternative<group::VersionReport>(message)) return;
       if (program().is_first()) check_first_release_reads(message);
     }
     world_.trace(3, raft::number(id_), digest(bytes), [&] {
@@ -147,7 +147,7 @@ LineEnd Voter::line_end(const cluster::Program& observer) {
     when_awake([this, observer, dialed, line] {
       if (program() != dialed || !accepts(MemberId{}, observer))
         return lines_.close(line, true, false);
-      observers_[line] = {.rules = observer.rules};
+      observers_[line] = {.cluster_version = observer.cluster_version};
       group_->on_observer_connected(line, observer, local_now());
       pump();
     });
@@ -230,7 +230,7 @@ void Voter::carry_out(group::Output& output) {
   for (const group::ProbeOrder& order : output.probes) order_probe(order);
   for (const group::Event& event : output.events) {
     if (event.kind == group::EventKind::kHeld) world_.counted.add(Count::kHeld);
-    if (event.kind == group::EventKind::kRulesHeld) world_.counted.add(Count::kRulesHeld);
+    if (event.kind == group::EventKind::kVersionHeld) world_.counted.add(Count::kVersionHeld);
     if (event.kind == group::EventKind::kUpgradeNeeded) world_.counted.add(Count::kVotersOutdated);
     if (event.kind == group::EventKind::kProtocol) throw Violation{event.text};
     world_.trace(5, raft::number(id_), static_cast<uint64_t>(event.kind),
@@ -260,8 +260,8 @@ void Voter::watch_proposals(const raft::Persist& order) {
     proposed_ = entry->index;
     const auto change = cluster::decode_change(command->bytes);
     oracle_.saw_proposed(id_, group_->configuration(), change.value(), group_->map());
-    if (const auto* raise = std::get_if<cluster::RaiseRules>(&change.value())) {
-      outside_.raises(*this, raise->rules);
+    if (const auto* raise = std::get_if<cluster::RaiseVersion>(&change.value())) {
+      outside_.raises(*this, raise->cluster_version);
     }
   }
 }

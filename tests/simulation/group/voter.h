@@ -21,7 +21,7 @@ class Voter : public Process {
     std::function<void(MemberId at, const group::RequestEnd& end)> ended;
     std::function<void(MemberId at)> died;
     std::function<void(const std::string& who, const ClusterMap& map)> published;
-    std::function<void(const Voter& leader, cluster::RulesVersion rules)> raises;
+    std::function<void(const Voter& leader, cluster::ClusterVersion cluster_version)> raises;
   };
 
   Voter(World& world, const Setting& setting, Oracle& oracle, Backends& backends, Lines& lines,
@@ -41,7 +41,7 @@ class Voter : public Process {
     return heard != heard_.end() && heard->second != its_program;
   }
   /// Returns true if an observer without `rules` has been subscribed here since `since`.
-  bool feeds_older_than(cluster::RulesVersion rules, Instant since) const;
+  bool feeds_older_than(cluster::ClusterVersion cluster_version, Instant since) const;
 
   void start();
   /// Ends the process; unsynced orders may be lost. With `silently` the machine dies too, so the
@@ -88,7 +88,7 @@ class Voter : public Process {
   Index checked_ = 0;
   std::map<MemberId, cluster::Program> heard_;  ///< the sender of each member's last message
   struct Fed {
-    cluster::RulesVersion rules = 0;
+    cluster::ClusterVersion cluster_version = 0;
     Instant subscribed = base::kNever;
   };
   std::map<ConnectionId, Fed> observers_;

@@ -14,7 +14,7 @@
 #include <string>
 
 #include "proxy/control/plan/seed.h"
-#include "tests/simulation/partitions/truth.h"
+#include "tests/simulation/partitions/client_view.h"
 #include "tests/simulation/seeds.h"
 
 namespace quorate::partition_simulation {
@@ -25,8 +25,8 @@ using namespace std::chrono_literals;
 constexpr base::Duration kBound = 2s;
 constexpr base::Duration kBetweenChecks = 100ms;
 
-enum Count : uint8_t { kMajorityServes, kUnready, kWell, kElections, kCounts };
-constexpr std::array<std::string_view, kCounts> kCountNames = {"majority_serves", "unready", "well",
+enum Count : uint8_t { kMajorityServes, kUnready, kWell, kElections, kInSync };
+constexpr std::array<std::string_view, kInSync> kCountNames = {"majority_serves", "unready", "well",
                                                                "elections"};
 
 cluster::Consistency consistency_of(const Scenario& scenario) {
@@ -46,14 +46,15 @@ config::Settings settings_of_pool(cluster::Consistency consistency) {
 
 class World {
  public:
-  World(Agenda& agenda, const Scenario& scenario)
-      : agenda_(agenda),
+  World(Scheduler& scheduler, const Scenario& scenario)
+      : scheduler_(scheduler),
         scenario_(scenario),
-        network_{agenda, scenario.is_quorum, settings_of_pool(consistency_of(scenario))} {
+        network_{scheduler, scenario.is_quorum, settings_of_pool(consistency_of(scenario))} {
     const auto ignore = [](auto&&...) {};
     listeners_ = {ignore, ignore, ignore, ignore, ignore, ignore};
     for (size_t i = 0; i < servers_of(scenario.is_quorum).size(); ++i) {
-      network_.servers.push_back(&servers_.emplace_back(agenda, network_.servers, listeners_, i));
+      network_.servers.push_back(
+          &servers_.emplace_back(scheduler, network_.servers, listeners_, i));
       servers_.back().set_up(false, false, true, true);
     }
     servers_.front().add(shard_simulation::kOriginalKeys);
@@ -64,30 +65,30 @@ class World {
   void run() {
     define_pool();
     for (const Proxy& proxy : proxies_) {
-      if (!truth_->serves(proxy) || !proxy.account().incidents.empty())
+      if (!truth_->serves(proxy) || !proxy.incidents().active.empty())
         return violate(proxy, "is not well");
     }
-    agenda_.say("FAULT %s", "the links are cut");
+    scheduler_.say("FAULT %s", "the links are cut");
     network_.faults.cuts = scenario_.cuts;
-    network_.cut_at = agenda_.now();
+    network_.cut_at = scheduler_.now();
     if (!network_.is_linked(kS1, kS2)) {
-      for (Server& server : servers_) server.cut(agenda_.now() + 1h);
+      for (Server& server : servers_) server.cut(scheduler_.now() + 1h);
     }
     watch();
     if (scenario_.dies == kNobody) return;
-    agenda_.say("FAULT %s dies", kNodeNames[scenario_.dies]);
+    scheduler_.say("FAULT %s dies", kNodeNames[scenario_.dies]);
     has_data_ = scenario_.is_quorum || scenario_.dies < kS1 || truth_->has_all_copies() ||
                 scenario_.dies != primary();
     network_.faults.dies = scenario_.dies;
     if (scenario_.dies >= kS1) {
       Server& server = servers_.at(scenario_.dies - kS1);
       server.kill();
-      if (scenario_.restarts_empty) agenda_.after(50ms, [&server] { server.start(false); });
+      if (scenario_.restarts_empty) scheduler_.after(50ms, [&server] { server.start(false); });
     }
     watch();
   }
 
-  std::array<uint64_t, kCounts> counts{};
+  std::array<uint64_t, kInSync> counts{};
 
  private:
   const cluster::Pool& pool() const { return network_.newest_map().pools.begin()->second; }
@@ -101,15 +102,15 @@ class World {
                                  .address = "127.0.0.1:" + std::to_string(server),
                                  .shard = scenario_.is_quorum ? "" : "s"});
     }
-    agenda_.run_for(1s);
+    scheduler_.run_for(1s);
     proxies_.front().request(cluster::Change(define));
-    agenda_.run_for(2s);
+    scheduler_.run_for(2s);
     for (const auto& [serial, backend] : network_.newest_map().backends) {
       if (!scenario_.is_quorum) break;
       proxies_.front().request(
           cluster::Change(cluster::AdmitBackend{serial, {}, {number(serial), 1}}));
     }
-    agenda_.run_for(1s + agenda_.between({}, 200ms));
+    scheduler_.run_for(1s + scheduler_.between({}, 200ms));
   }
 
   bool is_in_able_majority(const Proxy& proxy) const {
@@ -123,8 +124,8 @@ class World {
   }
 
   void violate(const Proxy& proxy, const std::string& what) {
-    agenda_.violate(std::string(kNodeNames[proxy.node()]) + " " + what +
-                    "; it says: " + proxy.account().headline(0) + "; " + proxy.unready_reason());
+    scheduler_.violate(std::string(kNodeNames[proxy.node()]) + " " + what + "; it says: " +
+                       proxy.incidents().headline(0) + "; " + proxy.unready_reason());
   }
 
   void watch() {
@@ -137,24 +138,25 @@ class World {
     const raft::Term before = term();
     base::Instant served_from{};
     const auto wait = [&] {
-      if (std::ranges::none_of(proxies_, serves)) served_from = agenda_.now() + 1s;
-      agenda_.run_for(kBetweenChecks);
+      if (std::ranges::none_of(proxies_, serves)) served_from = scheduler_.now() + 1s;
+      scheduler_.run_for(kBetweenChecks);
     };
     for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) wait();
     const raft::Term settled = term();
     const std::vector<cluster::SessionId> excluded = pool().excluded_owners;
     counts[kElections] += settled - before;
     for (base::Duration passed{}; passed < kBound; passed += kBetweenChecks) {
-      const bool is_served = agenda_.now() >= served_from && std::ranges::any_of(proxies_, serves);
+      const bool is_served =
+          scheduler_.now() >= served_from && std::ranges::any_of(proxies_, serves);
       for (const Proxy& proxy : proxies_) {
         if (proxy.is_alive()) check(proxy, is_served);
       }
       check_fleet();
       wait();
     }
-    if (term() != settled) agenda_.violate("the leadership does not come to rest");
+    if (term() != settled) scheduler_.violate("the leadership does not come to rest");
     if (!std::ranges::includes(excluded, pool().excluded_owners)) {
-      agenda_.violate("the slots do not come to rest");
+      scheduler_.violate("the slots do not come to rest");
     }
   }
 
@@ -171,7 +173,7 @@ class World {
     if (!serves && another_serves && is_ready) violate(proxy, "is ready, and does not serve");
     if (serves && !is_ready) violate(proxy, "serves, and is unready");
     counts[kUnready] += is_ready ? 0 : 1;
-    if (!proxy.account().incidents.empty()) return;
+    if (!proxy.incidents().active.empty()) return;
     ++counts[kWell];
     const auto serves_or_is_dead = [this](const Proxy& one) {
       return truth_->serves(one) || !one.is_alive();
@@ -187,15 +189,15 @@ class World {
       return one.is_alive() && one.unready_reason().empty();
     };
     if (std::ranges::any_of(proxies_, leads) && std::ranges::none_of(proxies_, is_ready)) {
-      agenda_.violate("the whole fleet is unready");
+      scheduler_.violate("the whole fleet is unready");
     }
-    if (truth_->has_lost_keys()) agenda_.violate("an empty server is the primary");
+    if (truth_->has_lost_keys()) scheduler_.violate("an empty server is the primary");
   }
 
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   const Scenario& scenario_;
   Network network_;
-  std::unique_ptr<Truth> truth_ = Truth::of(network_);
+  std::unique_ptr<ClientView> truth_ = ClientView::of(network_);
   Server::Listeners listeners_;
   std::deque<Server> servers_;
   std::deque<Proxy> proxies_;
@@ -212,13 +214,13 @@ int main(int argc, char** argv) {
   seeds::Simulation simulation{.names = kCountNames, .repeat = "make partitions-sim"};
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     const Scenario& scenario = scenarios[seed % scenarios.size()];
-    Agenda agenda(seed, is_verbose);
-    World world(agenda, scenario);
+    Scheduler scheduler(seed, is_verbose);
+    World world(scheduler, scenario);
     world.run();
     return seeds::Outcome{scenario.text(),
-                          agenda.violation(),
-                          agenda.trace(),
-                          agenda.events(),
+                          scheduler.violation(),
+                          scheduler.trace(),
+                          scheduler.events(),
                           {world.counts.begin(), world.counts.end()}};
   };
   return seeds::Program(simulation).run(argc, argv);

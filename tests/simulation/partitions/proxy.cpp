@@ -25,11 +25,11 @@ raft::Durable first_disk() {
     voters.voters.push_back(id_of(voter));
     voters.addresses[id_of(voter)] = kNodeNames[voter];
   }
-  const raft::Persist order = raft::founding(voters);
-  raft::Durable disk{*order.hard_state, nullptr, order.entries};
+  const raft::Persist command = raft::founding(voters);
+  raft::Durable disk{*command.hard_state, nullptr, command.entries};
   for (const cluster::Change& change :
        {cluster::Change(cluster::FoundCluster{shard_simulation::kCluster}),
-        cluster::Change(cluster::RaiseRules{cluster::kNewestRules})}) {
+        cluster::Change(cluster::RaiseVersion{cluster::kNewestClusterVersion})}) {
     const raft::Entry& last = *disk.entries.back();
     disk.entries.push_back(std::make_shared<const raft::Entry>(
         raft::Entry{last.term, last.index + 1, raft::Command{cluster::encode(change)}}));
@@ -45,30 +45,30 @@ const cluster::ClusterMap& Network::newest_map() const {
 }
 
 Proxy::Proxy(Network& network, Node node) : network_(network), node_(node) {
-  Agenda& agenda = network.agenda;
-  const group::Self self{.name = kNodeNames[node],
-                         .address = node == kObserver ? "" : kNodeNames[node],
-                         .nonce = {agenda.draw(), 1},
-                         .coordinator = node != kObserver};
+  Scheduler& scheduler = network.scheduler;
+  const group::ProcessInfo self{.name = kNodeNames[node],
+                                .address = node == kObserver ? "" : kNodeNames[node],
+                                .nonce = {scheduler.draw(), 1},
+                                .coordinator = node != kObserver};
   if (node == kObserver) {
-    follower_.emplace(self, group::Options{}, std::vector<std::string>{"a"}, agenda.draw(), now());
+    core_.emplace(self, group::Options{}, std::vector<std::string>{"a"}, scheduler.draw(), now());
     after({}, [this] { probe_periodically(); });
   } else {
-    group_.emplace(id_of(node), self, group::Options{}, first_disk(), agenda.draw(), now());
+    group_.emplace(id_of(node), self, group::Options{}, first_disk(), scheduler.draw(), now());
   }
-  after(agenda.between({}, kTick), [this] { assess(); });
+  after(scheduler.between({}, kTick), [this] { assess(); });
 }
 
 uint64_t Proxy::now_ms() const { return static_cast<uint64_t>(now().time_since_epoch() / 1ms); }
 
 std::shared_ptr<const group::Connectivity> Proxy::connectivity() const {
-  return group_ ? group_->connectivity() : follower_->connectivity();
+  return group_ ? group_->connectivity() : core_->connectivity();
 }
 
 // ---- The group.
 
 void Proxy::after(base::Duration delay, Action event) {
-  network_.agenda.after(delay, [this, event = std::move(event)] {
+  network_.scheduler.after(delay, [this, event = std::move(event)] {
     if (!is_alive()) return;
     event();
     pump();
@@ -79,7 +79,7 @@ void Proxy::send(Node to, std::function<void(Proxy&)> event) {
   if (network_.faults.drops(node_, to)) return;
   Proxy& receiver = *network_.proxies.at(to);
   base::Instant& arrival = arrivals_[to];
-  arrival = std::max(arrival, now() + network_.agenda.latency());
+  arrival = std::max(arrival, now() + network_.scheduler.latency());
   receiver.after(arrival - now(), [&receiver, event = std::move(event)] { event(receiver); });
 }
 
@@ -90,14 +90,14 @@ void Proxy::request(group::Request request, std::function<void(bool)> done) {
 }
 
 void Proxy::pump() {
-  group_ ? pump_group() : pump_follower();
-  const base::Instant deadline = group_ ? group_->next_deadline() : follower_->next_deadline();
+  group_ ? pump_group() : pump_observer();
+  const base::Instant deadline = group_ ? group_->next_deadline() : core_->next_deadline();
   if (deadline >= wake_) return;
   wake_ = deadline;
   after(deadline - now(), [this, deadline] {
     if (wake_ != deadline) return;
     wake_ = base::kNever;
-    group_ ? group_->on_time(now()) : follower_->on_time(now());
+    group_ ? group_->on_time(now()) : core_->on_time(now());
   });
 }
 
@@ -115,8 +115,7 @@ void Proxy::pump_group() {
     }
     for (const group::ObserverEnvelope& one : output.to_observers) {
       send(kObserver, [one](Proxy& to) {
-        if (to.connection_ == number(one.to))
-          ASSERT(to.follower_->on_message(*one.bytes, to.now()));
+        if (to.connection_ == number(one.to)) ASSERT(to.core_->on_message(*one.bytes, to.now()));
       });
     }
     if (output.map != nullptr) adopt(output.map);
@@ -124,23 +123,23 @@ void Proxy::pump_group() {
       const auto done = std::move(requests_.extract(end.id).mapped());
       if (done) done(std::holds_alternative<group::Done>(end.outcome));
     }
-    for (const group::ProbeOrder& order : output.probes) probe(order.backend, order.probe);
+    for (const group::ProbeOrder& command : output.probes) probe(command.backend, command.probe);
     for (const group::Event& event : output.events) {
-      network_.agenda.say("%s: %s", kNodeNames[node_], event.text.c_str());
+      network_.scheduler.say("%s: %s", kNodeNames[node_], event.text.c_str());
     }
   }
   if (group_->leader() != id_of(node_)) {
-    succession_ = nullptr;
-  } else if (succession_ == nullptr) {
-    succession_ = std::make_shared<failover::Succession>([this] {
-      return cluster::Nonce{network_.agenda.draw(), 1};
+    failover_ = nullptr;
+  } else if (failover_ == nullptr) {
+    failover_ = std::make_shared<failover::Failover>([this] {
+      return cluster::Nonce{network_.scheduler.draw(), 1};
     });
     after({}, [this] { control_shard(); });
   }
 }
 
-void Proxy::pump_follower() {
-  group::FollowerOutput output = follower_->take_output();
+void Proxy::pump_observer() {
+  group::ObserverOutput output = core_->take_output();
   if (output.disconnect) voter_.reset();
   if (output.disconnect || output.connect) ++connection_;
   const group::ConnectionId connection{connection_};
@@ -149,7 +148,7 @@ void Proxy::pump_follower() {
     send(*voter_, [connection](Proxy& voter) {
       voter.group_->on_observer_connected(connection, {}, voter.now());
       voter.send(kObserver, [connection, id = id_of(voter.node_)](Proxy& to) {
-        if (to.connection_ == number(connection)) to.follower_->on_connected(id, {}, to.now());
+        if (to.connection_ == number(connection)) to.core_->on_connected(id, {}, to.now());
       });
     });
   }
@@ -163,11 +162,11 @@ void Proxy::pump_follower() {
 
 // ---- Health checks.
 
-void Proxy::probe(cluster::BackendSerial backend, uint64_t order) {
+void Proxy::probe(cluster::BackendSerial backend, uint64_t command) {
   const bool is_cut = !network_.is_linked(node_, Network::node_of(backend));
   const base::Instant began = now();
-  after(is_cut ? kProbeTimeout : network_.agenda.latency(), [=, this] {
-    using End = control::Check::End;
+  after(is_cut ? kProbeTimeout : network_.scheduler.latency(), [=, this] {
+    using End = control::CheckResult::End;
     const Server& server = network_.server(backend);
     control::Outage& outage = outages_[backend];
     End end = End::kAnswered;
@@ -176,16 +175,16 @@ void Proxy::probe(cluster::BackendSerial backend, uint64_t order) {
       const auto symptom = !is_cut                       ? control::Symptom::kRefused
                            : outage.length(now()) == 0ms ? control::Symptom::kSilent
                                                          : control::Symptom::kUnreachable;
-      const control::OutageLimits limits{kProbeTimeout * (order != 0 ? 1 : 2), 10s};
+      const control::OutageLimits limits{kProbeTimeout * (command != 0 ? 1 : 2), 10s};
       end = outage.on_symptom(symptom, began, now(), limits) ? End::kFailed : End::kUndecided;
     } else {
       outage.on_answer();
     }
-    control::News news;
+    control::EventBatch batch;
     const std::string run_id = end == End::kAnswered ? server.run_id() : "";
-    backends_.on_check(number(backend) - 1, {end, "no answer", run_id}, now_ms(), news);
-    if (order == 0) return;
-    group_->on_probe({.probe = order,
+    backends_.on_check(number(backend) - 1, {end, "no answer", run_id}, now_ms(), batch);
+    if (command == 0) return;
+    group_->on_probe({.probe = command,
                       .answered = end == End::kAnswered,
                       .undecided = end == End::kUndecided,
                       .run_id = run_id},
@@ -203,14 +202,14 @@ void Proxy::probe_periodically() {
 // ---- The shard controller.
 
 void Proxy::control_shard() {
-  if (succession_ == nullptr) return;
-  succession_->set_answering_others(connectivity()->answering_others(*map_, id_of(node_)));
-  const failover::Succession::Output output = succession_->step(*map_, now());
-  for (const failover::Errand& errand : output.errands) run(errand);
+  if (failover_ == nullptr) return;
+  failover_->set_answering_others(connectivity()->answering_others(*map_, id_of(node_)));
+  const failover::Failover::Output output = failover_->step(*map_, now());
+  for (const failover::ServerRequest& request : output.requests) run(request);
   for (const failover::ShardProposal& proposal : output.proposals) {
     request(cluster::Change(proposal.change),
-            [this, controller = succession_, ticket = proposal.ticket](bool is_done) {
-              controller->settled(ticket, is_done, now());
+            [this, controller = failover_, ticket = proposal.ticket](bool is_done) {
+              controller->on_proposal_end(ticket, is_done, now());
               after({}, [this] { control_shard(); });
             });
   }
@@ -220,31 +219,31 @@ void Proxy::control_shard() {
   after(output.wake - now(), [this] { control_shard(); });
 }
 
-void Proxy::run(const failover::Errand& errand) {
-  const bool is_cut = !network_.is_linked(node_, Network::node_of(errand.backend));
-  const base::Duration delay = is_cut ? kServerCommandTimeout : network_.agenda.latency();
-  after(delay, [=, this, controller = succession_] {
-    using failover::OrderEnd;
-    Server& server = network_.server(errand.backend);
-    const auto* look = std::get_if<failover::Look>(&errand.what);
-    const auto* order = std::get_if<failover::Order>(&errand.what);
-    if (controller != succession_) return;
+void Proxy::run(const failover::ServerRequest& request) {
+  const bool is_cut = !network_.is_linked(node_, Network::node_of(request.backend));
+  const base::Duration delay = is_cut ? kServerCommandTimeout : network_.scheduler.latency();
+  after(delay, [=, this, controller = failover_] {
+    using failover::CommandEnd;
+    Server& server = network_.server(request.backend);
+    const auto* poll = std::get_if<failover::Poll>(&request.what);
+    const auto* command = std::get_if<failover::ServerCommand>(&request.what);
+    if (controller != failover_) return;
     if (is_cut || server.process() == 0) {
       const auto miss = is_cut ? failover::Miss::kSilent : failover::Miss::kRefused;
-      look != nullptr ? controller->missed(errand.ticket, miss, "no answer", now())
-                      : controller->ordered(errand.ticket, OrderEnd::kUnknown, {}, now());
-    } else if (look != nullptr) {
-      watched_[errand.backend] = server.touches();
-      if (look->publishes) server.publish(shard_simulation::Entry::kNobody, 0);
-      controller->saw(errand.ticket, server.look(*look), now());
-    } else if (watched_[errand.backend] != server.touches() && is_conditional(order->deed)) {
-      controller->ordered(errand.ticket, OrderEnd::kOvertaken, {}, now());
+      poll != nullptr ? controller->on_poll_failed(request.ticket, miss, "no answer", now())
+                      : controller->on_command_end(request.ticket, CommandEnd::kUnknown, {}, now());
+    } else if (poll != nullptr) {
+      watched_[request.backend] = server.touches();
+      if (poll->publishes) server.publish(shard_simulation::Entry::kNobody, 0);
+      controller->on_poll_reply(request.ticket, server.poll(*poll), now());
+    } else if (watched_[request.backend] != server.touches() && is_conditional(command->action)) {
+      controller->on_command_end(request.ticket, CommandEnd::kOvertaken, {}, now());
     } else {
-      const auto* follow = std::get_if<failover::Follow>(&order->deed);
+      const auto* follow = std::get_if<failover::ReplicaOf>(&command->action);
       const std::string error =
-          server.obey(*order, follow != nullptr ? &network_.server(follow->primary) : nullptr);
-      controller->ordered(errand.ticket, error.empty() ? OrderEnd::kDone : OrderEnd::kRefused,
-                          error, now());
+          server.obey(*command, follow != nullptr ? &network_.server(follow->primary) : nullptr);
+      controller->on_command_end(
+          request.ticket, error.empty() ? CommandEnd::kDone : CommandEnd::kRefused, error, now());
     }
     control_shard();
   });
@@ -255,9 +254,9 @@ void Proxy::run(const failover::Errand& errand) {
 void Proxy::adopt(std::shared_ptr<const cluster::ClusterMap> map) {
   map_ = std::move(map);
   if (map_->pools.empty()) return;
-  control::News news;
+  control::EventBatch batch;
   plan_ = builder_.build(network_.settings, *map_);
-  backends_.on_plan(*map_, *plan_, true, now_ms(), news);
+  backends_.on_plan(*map_, *plan_, true, now_ms(), batch);
   after({}, [this] { control_shard(); });
 }
 
@@ -276,9 +275,9 @@ std::map<std::string, std::string> Proxy::unreached_members() const {
 void Proxy::assess() {
   after(kTick, [this] { assess(); });
   if (plan_ == nullptr) return;
-  const auto leader = group_ ? group_->leader() : follower_->status(now()).leader;
-  const control::WorkerSigns workers;
-  const control::FailureWatch failures;
+  const auto leader = group_ ? group_->leader() : core_->status(now()).leader;
+  const control::WorkerSymptoms workers;
+  const control::ErrorRateMonitor failures;
   control::Situation situation{
       .map = *map_,
       .plan = *plan_,
@@ -286,18 +285,18 @@ void Proxy::assess() {
       .workers = workers,
       .failures = failures,
       .cluster = {.is_alone = false,
-                  .in_touch = group_ ? leader.has_value()
-                                     : follower_->status(now()).behind_since == base::kNever,
+                  .has_leader = group_ ? leader.has_value()
+                                       : core_->status(now()).behind_since == base::kNever,
                   .self = kNodeNames[node_],
                   .leader = leader ? name_of(*map_, *leader) : "",
                   .unreached = unreached_members(),
                   .connectivity = *connectivity()},
       .now_ms = now_ms()};
-  control::News news;
-  ledger_.on_findings(control::assess(situation, shares_), false, now_ms(), news);
-  readiness_.on_account(account(), situation);
-  const group::HealthSummary health = control::summary_for_peers(account(), *plan_);
-  group_ ? group_->set_health(health) : follower_->set_health(health);
+  control::EventBatch batch;
+  debouncer_.on_findings(control::assess(situation, shares_), false, now_ms(), batch);
+  readiness_.on_incidents(incidents(), situation);
+  const group::HealthSummary health = control::summary_for_peers(incidents(), *plan_);
+  group_ ? group_->set_health(health) : core_->set_health(health);
 }
 
 }  // namespace quorate::partition_simulation

@@ -1,17 +1,17 @@
 // Proxy: the control thread of one proxy, with the production group or observer, shard controller,
-// incidents and readiness. truth.h stands for the workers.
+// incidents and readiness. client_view.h stands for the workers.
 #pragma once
 
 #include <map>
 #include <memory>
 #include <optional>
 
-#include "consensus/failover/succession.h"
-#include "consensus/group/follower.h"
+#include "consensus/failover/failover.h"
 #include "consensus/group/group.h"
+#include "consensus/group/observer_core.h"
 #include "proxy/control/health/outage.h"
-#include "proxy/control/incidents/fleet.h"
-#include "proxy/control/incidents/ledger.h"
+#include "proxy/control/incidents/incident_debouncer.h"
+#include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/plan/plan_builder.h"
 #include "tests/simulation/partitions/scenario.h"
 #include "tests/simulation/shards/server.h"
@@ -19,14 +19,14 @@
 namespace quorate::partition_simulation {
 
 using shard_simulation::Action;
-using shard_simulation::Agenda;
+using shard_simulation::Scheduler;
 using shard_simulation::Server;
 
 class Proxy;
 
 /// What the proxies share.
 struct Network {
-  Agenda& agenda;
+  Scheduler& scheduler;
   bool is_quorum;
   config::Settings settings{};
   Scenario faults{};  ///< those that have begun
@@ -52,10 +52,10 @@ class Proxy {
 
   Node node() const { return node_; }
   bool is_alive() const { return network_.faults.dies != node_; }
-  bool leads() const { return succession_ != nullptr; }
+  bool leads() const { return failover_ != nullptr; }
   raft::Term term() const { return group_ ? group_->status().raft.term : 0; }
   const cluster::ClusterMap& map() const { return *map_; }
-  const control::Account& account() const { return ledger_.account(); }
+  const control::IncidentList& incidents() const { return debouncer_.incidents(); }
   const std::string& unready_reason() const { return readiness_.reason(); }
 
  private:
@@ -65,22 +65,22 @@ class Proxy {
   void after(base::Duration delay, Action event);
   void pump();
   void pump_group();
-  void pump_follower();
+  void pump_observer();
   void adopt(std::shared_ptr<const cluster::ClusterMap> map);
-  void probe(cluster::BackendSerial backend, uint64_t order);
+  void probe(cluster::BackendSerial backend, uint64_t command);
   void probe_periodically();
   void control_shard();
-  void run(const failover::Errand& errand);
+  void run(const failover::ServerRequest& request);
   void assess();
   std::map<std::string, std::string> unreached_members() const;
   std::shared_ptr<const group::Connectivity> connectivity() const;
-  base::Instant now() const { return network_.agenda.now(); }
+  base::Instant now() const { return network_.scheduler.now(); }
   uint64_t now_ms() const;
 
   Network& network_;
   Node node_;
   std::optional<group::Group> group_;
-  std::optional<group::Follower> follower_;
+  std::optional<group::ObserverCore> core_;
   std::optional<Node> voter_;  ///< the other end of an observer's connection
   uint64_t connection_ = 0;    ///< the observer's newest connection
   std::map<Node, base::Instant> arrivals_;
@@ -89,16 +89,16 @@ class Proxy {
   uint64_t last_request_ = 0;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<cluster::ClusterMap>();
 
-  std::shared_ptr<failover::Succession> succession_;
+  std::shared_ptr<failover::Failover> failover_;
   base::Instant controller_wake_ = base::kNever;
   std::map<cluster::BackendSerial, uint64_t> watched_;  ///< Server::touches() at the last WATCH
 
   std::map<cluster::BackendSerial, control::Outage> outages_;
   control::PlanBuilder builder_;
   std::shared_ptr<const relay::ServingPlan> plan_;
-  control::BackendBook backends_;
+  control::BackendTracker backends_;
   control::KeyShares shares_;
-  control::Ledger ledger_;
+  control::IncidentDebouncer debouncer_;
   control::ReadinessCheck readiness_;
 };
 

@@ -6,8 +6,8 @@ namespace {
 bool percent(base::Random& random, uint64_t chance) { return random.below(100) < chance; }
 
 /// Returns 0 in about half of the worlds, and otherwise a number up to `most`.
-uint32_t sometimes(base::Random& random, uint64_t most) {
-  return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(most + 1));
+uint32_t sometimes(base::Random& random, uint64_t max) {
+  return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(max + 1));
 }
 
 void draw_limits(Profile& p, base::Random& random) {

@@ -21,7 +21,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
   auto pool = std::make_shared<relay::PoolPlan>(settings);
   plan->epoch = ++version;
   if (pool->epoch == 0) pool->epoch = 1;
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
   const auto member_count = std::ranges::count(backends, true, &BackendSpec::is_member);
   for (const BackendSpec& spec : backends) {
     auto backend = std::make_shared<relay::BackendPlan>();
@@ -37,7 +37,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
     if (plan->backends.size() <= backend->id) plan->backends.resize(backend->id + 1);
     plan->backends[backend->id] = backend;
     if (!spec.is_member) continue;
-    pool->members.push_back(backend->id);
+    pool->nodes.push_back(backend->id);
     if (spec.on_ring) pool->holders.insert(backend->id);
     // fnv1a_64 of "a", "b", "c", "d" modulo 4 is 0, 1, 2, 3: three backends share four slots.
     const bool takes_two = member_count == 3 && members.size() == 2;

@@ -21,19 +21,19 @@ size_t size_of(const std::vector<Socket::Span>& spans) {
   return size;
 }
 
-std::vector<Socket::Span> spans_of(const base::ByteChain& chain, size_t most) {
+std::vector<Socket::Span> spans_of(const base::ByteChain& chain, size_t max) {
   std::vector<Socket::Span> spans;
-  for (const base::Chunk* c = chain.head(); c != nullptr && spans.size() < most; c = c->next) {
+  for (const base::Chunk* c = chain.head(); c != nullptr && spans.size() < max; c = c->next) {
     spans.push_back({c->data() + c->begin, c->size()});
   }
   return spans;
 }
 
-std::vector<Socket::Span> spans_of(const link::Link& link, size_t most) {
+std::vector<Socket::Span> spans_of(const link::Link& link, size_t max) {
   std::vector<Socket::Span> spans;
   link.visit_unsent([&](const char* bytes, size_t size) {
     spans.push_back({bytes, size});
-    return spans.size() < most;
+    return spans.size() < max;
   });
   return spans;
 }
@@ -116,10 +116,10 @@ void RelayLoop::refused(const Dial& dial) {
 
 // --- reading ---
 
-bool RelayLoop::read(Socket& socket, size_t at_most) {
+bool RelayLoop::read(Socket& socket, size_t capped) {
   if (!socket.readable()) return false;
   if (!socket.to_relay.empty() && !socket.broken) {
-    const size_t count = std::min({at_most, kReadAtOnce, socket.to_relay.size()});
+    const size_t count = std::min({capped, kReadAtOnce, socket.to_relay.size()});
     std::string bytes = socket.to_relay.substr(0, count);
     socket.to_relay.erase(0, count);
     on_read(socket, std::move(bytes));
@@ -172,8 +172,8 @@ void RelayLoop::write_borrowed() {
   }
   Socket& socket = socket_of(channel);
   std::vector<Socket::Span> spans;
-  if (borrowed.session != nullptr) spans = spans_of(borrowed.session->output, kMostBuffers);
-  if (spans.size() == kMostBuffers) return core_.clients.keep_rest(borrowed, 0);
+  if (borrowed.session != nullptr) spans = spans_of(borrowed.session->output, kMaxBuffers);
+  if (spans.size() == kMaxBuffers) return core_.clients.keep_rest(borrowed, 0);
   const size_t queued = size_of(spans);
   spans.push_back({borrowed.bytes, borrowed.size});
   if (socket.broken) return core_.clients.keep_rest(borrowed, 0);
@@ -244,8 +244,8 @@ void RelayLoop::go_on_writing(Socket& socket) {
 void RelayLoop::flush() {
   ++counters.flushes;
   do {
-    while (redis_.replication().has_output()) {
-      relay_.handle(core_.turn.now(), [this] { redis_.replication().pump(); });
+    while (redis_.quorum_driver().has_output()) {
+      relay_.handle(core_.turn.now(), [this] { redis_.quorum_driver().pump(); });
     }
     relay_.before_writing();
     flush_links();
@@ -259,7 +259,7 @@ void RelayLoop::flush() {
     if (core_.memory.must_measure()) keep_memory_bound();
   } while (core_.memory.must_measure() || !core_.turn.attention_links.empty() ||
            !core_.turn.attention_sessions.empty() || !core_.turn.links_to_open.empty() ||
-           redis_.replication().has_output());
+           redis_.quorum_driver().has_output());
   for (const relay::LinkEvent& event : core_.turn.events) events.push_back(event);
   core_.turn.events.clear();
   // The only worker's answer is the complete answer.
@@ -316,12 +316,12 @@ void RelayLoop::flush_link(link::Link& link) {
   if (link.state() == LinkState::kConnecting) return;
   while (!socket.is_writing() && link.unsent() > 0) {
     if (socket.broken) return lose_link(socket, LinkLoss::kClosed);
-    const auto spans = spans_of(link, kMostBuffers);
+    const auto spans = spans_of(link, kMaxBuffers);
     const size_t offered = size_of(spans);
     const size_t taken = try_write(socket, spans);
     if (taken > 0) relay_.on_link_sent(link, taken, now_);
     if (taken == offered) continue;
-    const auto rest = spans_of(link, kMostBuffers);
+    const auto rest = spans_of(link, kMaxBuffers);
     start_write(socket, rest, true);
     ++counters.link_writes;
     relay_.on_link_sent(link, size_of(rest), now_);
@@ -334,12 +334,12 @@ void RelayLoop::flush_session(Session& session) {
   Socket& socket = socket_of(session);
   while (!socket.is_writing() && !session.output.empty()) {
     if (socket.broken) return close_session(session);
-    const auto spans = spans_of(session.output, kMostBuffers);
+    const auto spans = spans_of(session.output, kMaxBuffers);
     const size_t offered = size_of(spans);
     const size_t taken = try_write(socket, spans);
     if (taken < offered) {
       if (taken > 0) relay_.on_client_sent(session, taken, now_);
-      start_write(socket, spans_of(session.output, kMostBuffers), false);
+      start_write(socket, spans_of(session.output, kMaxBuffers), false);
       ++counters.session_writes;
     } else {
       relay_.on_client_sent(session, taken, now_);
@@ -426,11 +426,11 @@ void RelayLoop::check_invariants() {
     const bool is_redis =
         session.flavor == link::Flavor::kResp2 || session.flavor == link::Flavor::kResp3;
     ASSERT(!is_redis ||
-           session.restricted == (session.versioned() || !session.authenticated ||
+           session.restricted == (session.is_quorum() || !session.authenticated ||
                                   session.user != nullptr || session.transaction != nullptr ||
                                   session.in_subscriber_mode() || session.reads_replicas ||
                                   session.routes_keys));
-    ASSERT(!session.is_visiting() || session.blocked != nullptr);
+    ASSERT(!session.uses_other_pool() || session.blocked != nullptr);
     ASSERT(session.deferred <= in_flight);
     if (in_flight == 0) ASSERT(!session.slots.holds_any() && session.deferred == 0);
     if (session.side != nullptr) {
@@ -451,8 +451,8 @@ void RelayLoop::check_invariants() {
     }
   });
   ASSERT(core_.pools[0].counters.blocked == blocked[0]);
-  constexpr uint32_t kMostBackends = 32;
-  for (uint32_t id = 0; id < kMostBackends; ++id) {
+  constexpr uint32_t kMaxBackends = 32;
+  for (uint32_t id = 0; id < kMaxBackends; ++id) {
     link::Backend* backend = core_.backends.find(id);
     if (backend == nullptr) continue;
     uint64_t pendings = 0;
@@ -464,7 +464,7 @@ void RelayLoop::check_invariants() {
       if (link.state() == LinkState::kClosed) ASSERT(link.pendings().empty());
       if (!link.is_lent()) {
         // The feed of a new primary may wait for the feed of the former one.
-        ASSERT(link.wants_reading || (link.is_feed() && core_.leads.is_in_shard(*backend)));
+        ASSERT(link.wants_reading || (link.is_feed() && core_.primaries.is_in_shard(*backend)));
       } else if (!lent.contains(&link)) {
         ASSERT(link.owner == base::SlabId{} && link.wants_reading && link.carry.empty());
         ASSERT(link.pendings().empty());

@@ -91,7 +91,7 @@ class RelayLoop {
 
   /// Returns false if the relay is not reading or the socket has no input. Otherwise delivers up to
   /// `at_most` bytes, or the end of the stream.
-  bool read(Socket& socket, size_t at_most = SIZE_MAX);
+  bool read(Socket& socket, size_t capped = SIZE_MAX);
   /// Lets the socket accept `bytes` more bytes.
   void make_room(Socket& socket, size_t bytes);
   void adopt(std::shared_ptr<const relay::ServingPlan> plan);
@@ -117,7 +117,7 @@ class RelayLoop {
   std::vector<relay::LinkEvent> events;  ///< events collected until the caller clears the list
 
  private:
-  static constexpr size_t kMostBuffers = 64;
+  static constexpr size_t kMaxBuffers = 64;
 
   void on_read(Socket& socket, std::string bytes);
   void keep_memory_bound();
@@ -140,9 +140,9 @@ class RelayLoop {
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
   redis::RedisDialect redis_{core_};
-  memcached::Followers memcached_followers_{core_};
-  memcached::TextDialect memcached_text_{core_, memcached_followers_};
-  memcached::BinaryDialect memcached_binary_{core_, memcached_followers_};
+  memcached::CacheReplicas memcached_replicas_{core_};
+  memcached::TextDialect memcached_text_{core_, memcached_replicas_};
+  memcached::BinaryDialect memcached_binary_{core_, memcached_replicas_};
   size_t next_resident_ = 0;
   uint64_t last_number_ = 0;
   uint64_t last_client_id_ = 0;

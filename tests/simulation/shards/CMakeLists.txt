@@ -1,4 +1,4 @@
-# The simulation runs the production succession and echo ledger. Debug and sanitizer builds are many
+# The simulation runs the production failover and ack tracker. Debug and sanitizer builds are many
 # times slower, so they run fewer seeds.
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 200 --allow-zero)

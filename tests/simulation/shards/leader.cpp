@@ -8,10 +8,10 @@
 namespace quorate::shard_simulation {
 namespace {
 
-using failover::OrderEnd;
+using failover::CommandEnd;
 
-constexpr Duration kErrandTimeout = 1s;
-constexpr std::array<const char*, std::variant_size_v<failover::Deed>> kDeedNames = {
+constexpr Duration kRequestTimeout = 1s;
+constexpr std::array<const char*, std::variant_size_v<failover::ServerAction>> kActionNames = {
     "write view", "set limits", "invite", "follow",  "lock",
     "detach",     "hand over",  "abort",  "release", "kill clients"};
 
@@ -19,10 +19,10 @@ constexpr std::array<const char*, std::variant_size_v<failover::Deed>> kDeedName
 
 Leader::Leader(Site& site, size_t number)
     : site_(site),
-      agenda_(site.agenda),
+      scheduler_(site.scheduler),
       number_(number),
-      succession_([this] {
-        return cluster::Nonce{agenda_.draw(), 1};
+      failover_([this] {
+        return cluster::Nonce{scheduler_.draw(), 1};
       }),
       cut_until_(site.servers.size()) {
   map_ = site.map;
@@ -31,128 +31,133 @@ Leader::Leader(Site& site, size_t number)
 
 void Leader::on_commit() {
   if (is_deposed_ || is_stopped_) return;
-  hear(agenda_.latency(), [this, map = site_.map] {
+  hear(scheduler_.latency(), [this, map = site_.map] {
     if (map->index > map_->index) map_ = map;
   });
 }
 
 void Leader::hear(Duration delay, Action action) {
-  agenda_.after(delay, [this, action = std::move(action)]() mutable {
+  scheduler_.after(delay, [this, action = std::move(action)]() mutable {
     if (is_stopped_) return;
-    if (frozen_until_ > agenda_.now())
-      return hear(frozen_until_ - agenda_.now(), std::move(action));
+    if (frozen_until_ > scheduler_.now())
+      return hear(frozen_until_ - scheduler_.now(), std::move(action));
     action();
     step();
   });
 }
 
 void Leader::step() {
-  failover::Succession::Output output = succession_.step(*map_, agenda_.now());
+  failover::Failover::Output output = failover_.step(*map_, scheduler_.now());
   for (const cluster::BackendSerial backend : output.finished) current_.erase(backend);
-  for (failover::Errand& errand : output.errands) send(std::move(errand));
+  for (failover::ServerRequest& request : output.requests) send(std::move(request));
   for (failover::ShardProposal& proposal : output.proposals) propose(std::move(proposal));
-  if (output.wake <= agenda_.now()) agenda_.violate("succession wants to run without a pause");
-  if (output.wake >= wake_ && wake_ > agenda_.now()) return;
+  if (output.wake <= scheduler_.now()) scheduler_.violate("failover wants to run without a pause");
+  if (output.wake >= wake_ && wake_ > scheduler_.now()) return;
   wake_ = output.wake;
-  agenda_.at(wake_, [this, wake = wake_] {
+  scheduler_.at(wake_, [this, wake = wake_] {
     if (wake == wake_ && !is_stopped_) frozen_until_ > wake ? hear({}, [] {}) : step();
   });
 }
 
 void Leader::propose(failover::ShardProposal proposal) {
   // A former leader's proposal may reach its successor. An answer may be lost.
-  const Duration delay = is_deposed_ ? agenda_.between(1ms, 500ms) : agenda_.between(1ms, 8ms);
-  agenda_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
+  const Duration delay =
+      is_deposed_ ? scheduler_.between(1ms, 500ms) : scheduler_.between(1ms, 8ms);
+  scheduler_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
     const auto refusal = cluster::validate(*site_.map, proposal.change);
     if (refusal && map == site_.map) {
-      agenda_.violate("the map refuses a proposal: " + refusal->text);
+      scheduler_.violate("the map refuses a proposal: " + refusal->text);
     }
-    const bool is_applied = site_.commit(proposal.change) && !agenda_.one_in(40);
-    hear(agenda_.latency(), [this, is_applied, ticket = proposal.ticket] {
-      succession_.settled(ticket, is_applied, agenda_.now());
+    const bool is_applied = site_.commit(proposal.change) && !scheduler_.one_in(40);
+    hear(scheduler_.latency(), [this, is_applied, ticket = proposal.ticket] {
+      failover_.on_proposal_end(ticket, is_applied, scheduler_.now());
     });
   });
 }
 
-void Leader::send(failover::Errand errand) {
-  Server& server = site_.server_at(errand.address);
-  Connection*& connection = current_[errand.backend];
-  const auto* order = std::get_if<failover::Order>(&errand.what);
+void Leader::send(failover::ServerRequest request) {
+  Server& server = site_.server_at(request.address);
+  Connection*& connection = current_[request.backend];
+  const auto* command = std::get_if<failover::ServerCommand>(&request.what);
   if (connection == nullptr || !connection->is_open) {
-    if (order != nullptr) {
-      return hear({}, [this, ticket = errand.ticket] {
-        succession_.ordered(ticket, OrderEnd::kOvertaken, {}, agenda_.now());
+    if (command != nullptr) {
+      return hear({}, [this, ticket = request.ticket] {
+        failover_.on_command_end(ticket, CommandEnd::kOvertaken, {}, scheduler_.now());
       });
     }
     connection = &connections_.emplace_back(Connection{server, server.process()});
   }
-  connection->ticket = errand.ticket;
+  connection->ticket = request.ticket;
   Server* named = nullptr;
-  if (order != nullptr) {
-    if (const auto* deed = std::get_if<failover::Follow>(&order->deed)) {
-      named = &site_.server_of(map_, deed->primary);
-    } else if (const auto* hand_over = std::get_if<failover::HandOver>(&order->deed)) {
-      named = &site_.server_of(map_, hand_over->heir);
+  if (command != nullptr) {
+    if (const auto* action = std::get_if<failover::ReplicaOf>(&command->action)) {
+      named = &site_.server_of(map_, action->primary);
+    } else if (const auto* hand_over = std::get_if<failover::FailoverTo>(&command->action)) {
+      named = &site_.server_of(map_, hand_over->failover_target);
     }
   }
-  const bool is_held = is_deposed_ && order != nullptr && agenda_.one_in(3);
-  const Instant deadline = agenda_.now() + kErrandTimeout;
-  agenda_.after(is_held ? agenda_.between(1ms, 900ms) : agenda_.latency(),
-                [this, to = connection, errand = std::move(errand), named, deadline] {
-                  arrive(*to, errand, named, deadline);
-                });
+  const bool is_held = is_deposed_ && command != nullptr && scheduler_.one_in(3);
+  const Instant deadline = scheduler_.now() + kRequestTimeout;
+  scheduler_.after(is_held ? scheduler_.between(1ms, 900ms) : scheduler_.latency(),
+                   [this, to = connection, request = std::move(request), named, deadline] {
+                     arrive(*to, request, named, deadline);
+                   });
 }
 
-void Leader::end_unanswered(Connection& connection, bool is_look, Duration delay) {
+void Leader::end_unanswered(Connection& connection, bool is_poll, Duration delay) {
   if (!std::exchange(connection.is_open, false)) return;
   const bool is_refused = connection.process == 0 && delay < 100ms;
-  hear(delay, [this, is_look, is_refused, ticket = connection.ticket] {
-    if (!is_look) return succession_.ordered(ticket, OrderEnd::kUnknown, {}, agenda_.now());
-    succession_.missed(ticket, is_refused ? failover::Miss::kRefused : failover::Miss::kSilent,
-                       "no answer", agenda_.now());
+  hear(delay, [this, is_poll, is_refused, ticket = connection.ticket] {
+    if (!is_poll)
+      return failover_.on_command_end(ticket, CommandEnd::kUnknown, {}, scheduler_.now());
+    failover_.on_poll_failed(ticket,
+                             is_refused ? failover::Miss::kRefused : failover::Miss::kSilent,
+                             "no answer", scheduler_.now());
   });
 }
 
-void Leader::arrive(Connection& connection, const failover::Errand& errand, Server* named,
+void Leader::arrive(Connection& connection, const failover::ServerRequest& request, Server* named,
                     Instant deadline) {
   Server& server = connection.server;
-  const auto* look = std::get_if<failover::Look>(&errand.what);
-  const auto* order = std::get_if<failover::Order>(&errand.what);
-  const bool writes =
-      look != nullptr ? look->publishes : std::holds_alternative<failover::WriteView>(order->deed);
+  const auto* poll = std::get_if<failover::Poll>(&request.what);
+  const auto* command = std::get_if<failover::ServerCommand>(&request.what);
+  const bool writes = poll != nullptr
+                          ? poll->publishes
+                          : std::holds_alternative<failover::WriteView>(command->action);
   const Instant open =
       std::max(cut_until_[server.number()], writes ? server.writes_at() : server.reads_at());
-  if (open > agenda_.now()) {
-    if (open > deadline) end_unanswered(connection, look != nullptr, deadline - agenda_.now());
-    if (look != nullptr && !connection.is_open) return;
-    return agenda_.at(open,
-                      [=, this, &connection] { arrive(connection, errand, named, deadline); });
+  if (open > scheduler_.now()) {
+    if (open > deadline) end_unanswered(connection, poll != nullptr, deadline - scheduler_.now());
+    if (poll != nullptr && !connection.is_open) return;
+    return scheduler_.at(open,
+                         [=, this, &connection] { arrive(connection, request, named, deadline); });
   }
   if (server.process() == 0 || server.process() != connection.process) {
-    return end_unanswered(connection, look != nullptr, agenda_.latency());
+    return end_unanswered(connection, poll != nullptr, scheduler_.latency());
   }
-  if (look != nullptr) {
+  if (poll != nullptr) {
     connection.watched = server.touches();
-    if (look->publishes) server.publish(Entry::kNobody, 0);
-    return hear(agenda_.latency(),
-                [this, ticket = errand.ticket, seen = server.look(*look)]() mutable {
-                  succession_.saw(ticket, std::move(seen), agenda_.now());
+    if (poll->publishes) server.publish(Entry::kNobody, 0);
+    return hear(scheduler_.latency(),
+                [this, ticket = request.ticket, seen = server.poll(*poll)]() mutable {
+                  failover_.on_poll_reply(ticket, std::move(seen), scheduler_.now());
                 });
   }
-  const bool is_overtaken = connection.watched != server.touches() && is_conditional(order->deed);
-  const std::string error = is_overtaken ? "" : server.obey(*order, named);
-  if (is_overtaken) agenda_.count(kOvertakenOrders);
-  if (is_deposed_) agenda_.count(kFormerLeadersOrders);
-  agenda_.say("leader %zu to server %zu: %s %s (view %u)", number_, server.number(),
-              kDeedNames.at(order->deed.index()), is_overtaken ? "overtaken" : error.c_str(),
-              server.view());
+  const bool is_overtaken =
+      connection.watched != server.touches() && is_conditional(command->action);
+  const std::string error = is_overtaken ? "" : server.obey(*command, named);
+  if (is_overtaken) scheduler_.count(kOvertakenOrders);
+  if (is_deposed_) scheduler_.count(kFormerLeadersOrders);
+  scheduler_.say("leader %zu to server %zu: %s %s (view %u)", number_, server.number(),
+                 kActionNames.at(command->action.index()),
+                 is_overtaken ? "overtaken" : error.c_str(), server.view());
   site_.review();
   if (!connection.is_open) return;
-  const OrderEnd end = is_overtaken    ? OrderEnd::kOvertaken
-                       : error.empty() ? OrderEnd::kDone
-                                       : OrderEnd::kRefused;
-  hear(agenda_.latency(), [this, end, error, ticket = errand.ticket] {
-    succession_.ordered(ticket, end, error, agenda_.now());
+  const CommandEnd end = is_overtaken    ? CommandEnd::kOvertaken
+                         : error.empty() ? CommandEnd::kDone
+                                         : CommandEnd::kRefused;
+  hear(scheduler_.latency(), [this, end, error, ticket = request.ticket] {
+    failover_.on_command_end(ticket, end, error, scheduler_.now());
   });
 }
 

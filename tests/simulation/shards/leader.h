@@ -1,4 +1,4 @@
-// Leader: one leader of the group, with the production Succession and its connections to the
+// Leader: one leader of the group, with the production Failover and its connections to the
 // servers. A deposed leader keeps its old map, and goes on giving orders until it is stopped.
 #pragma once
 
@@ -6,7 +6,7 @@
 #include <map>
 #include <memory>
 
-#include "consensus/failover/succession.h"
+#include "consensus/failover/failover.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {
@@ -22,7 +22,7 @@ class Leader {
   void freeze(Instant until) { frozen_until_ = until; }
   void cut(const Server& server, Instant until) { cut_until_[server.number()] = until; }
   failover::ServerReport report_of(cluster::BackendSerial backend) const {
-    return succession_.report_of(*map_, backend);
+    return failover_.report_of(*map_, backend);
   }
 
  private:
@@ -38,15 +38,15 @@ class Leader {
   /// Runs `action` and a step when the leader next runs after `delay`.
   void hear(Duration delay, Action action);
   void propose(failover::ShardProposal proposal);
-  void send(failover::Errand errand);
-  void arrive(Connection& connection, const failover::Errand& errand, Server* named,
+  void send(failover::ServerRequest request);
+  void arrive(Connection& connection, const failover::ServerRequest& request, Server* named,
               Instant deadline);
-  void end_unanswered(Connection& connection, bool is_look, Duration delay);
+  void end_unanswered(Connection& connection, bool is_poll, Duration delay);
 
   Site& site_;
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   size_t number_;
-  failover::Succession succession_;
+  failover::Failover failover_;
   Map map_;
   std::deque<Connection> connections_;
   std::map<cluster::BackendSerial, Connection*> current_;

@@ -1,4 +1,4 @@
-// The program `shards_simulation`: the production succession, cluster map and echo ledger among
+// The program `shards_simulation`: the production failover, cluster map and ack tracker among
 // failing Redis servers, former leaders and proxies with old plans. See ../seeds.h for its options.
 //
 //   --mix NAME     only worlds of this family (mix.h); otherwise the seed chooses
@@ -15,14 +15,14 @@ int main(int argc, char** argv) {
   seeds::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
   simulation.options = " [--mix NAME]";
   simulation.run = [&](uint64_t seed, bool is_verbose) {
-    Agenda agenda(seed, is_verbose);
-    World world(agenda, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()]);
+    Scheduler scheduler(seed, is_verbose);
+    World world(scheduler, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()]);
     world.run();
     return seeds::Outcome{world.setting(),
-                          agenda.violation(),
-                          agenda.trace(),
-                          agenda.events(),
-                          {agenda.counts().begin(), agenda.counts().end()}};
+                          scheduler.violation(),
+                          scheduler.trace(),
+                          scheduler.events(),
+                          {scheduler.counts().begin(), scheduler.counts().end()}};
   };
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option != "--mix" || value == nullptr) return false;

@@ -6,17 +6,17 @@
 #include <string_view>
 #include <vector>
 
-#include "tests/simulation/shards/agenda.h"
+#include "tests/simulation/shards/scheduler.h"
 
 namespace quorate::shard_simulation {
 
 enum class Fault : uint8_t {
   kKill,  ///< the server comes back empty, or with its file
   kKillPrimary,
-  kKillUnseen,  ///< a follower restarts with an old file while its primary is frozen
-  kKillHeir,    ///< in the middle of a hand-over
+  kKillUnseen,          ///< a replica restarts with an old file while its primary is frozen
+  kKillFailoverTarget,  ///< in the middle of a hand-over
   kFreeze,
-  kCutLink,  ///< between a follower and its primary
+  kCutLink,  ///< between a replica and its primary
   kBreakLink,
   kCutLinkOfJoiner,  ///< at a chosen stage of the next join; then the primary is ejected
   kEjectPrimary,     ///< the voters cannot reach it, but some proxies can
@@ -54,7 +54,7 @@ inline const char* to_string(Fault fault) {
   static constexpr std::array kNames = {"kill",
                                         "kill primary",
                                         "kill unseen",
-                                        "kill heir",
+                                        "kill failover target",
                                         "freeze",
                                         "cut link",
                                         "break link",
@@ -95,9 +95,9 @@ inline const char* to_string(Fault fault) {
 struct Mix {
   std::string_view name;
   std::vector<Fault> faults;
-  size_t least_servers = 2;
-  size_t most_servers = 3;
-  /// The shard has time to mend after each fault. No write may be lost, and a failover is timed.
+  size_t min_servers = 2;
+  size_t max_servers = 3;
+  /// The shard has time to repair after each fault. No write may be lost, and a failover is timed.
   bool is_one_at_a_time = false;
 };
 
@@ -133,7 +133,7 @@ inline const std::vector<Mix>& all_mixes() {
        4},
       {"single",
        {kKillPrimary, kKillPrimary, kKill, kFreeze, kCutLink, kEjectPrimary, kEvictView, kLoadUsers,
-        kReplicaOfNoOne, kReplicaOfStranger, kDrain, kReplace, kKillHeir, kRecover},
+        kReplicaOfNoOne, kReplicaOfStranger, kDrain, kReplace, kKillFailoverTarget, kRecover},
        2,
        3,
        true},

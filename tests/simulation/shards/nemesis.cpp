@@ -7,26 +7,27 @@
 namespace quorate::shard_simulation {
 
 Duration World::fault_length() {
-  return agenda_.one_in(2) ? agenda_.between(1ms, 400ms) : agenda_.between(400ms, 2s);
+  return scheduler_.one_in(2) ? scheduler_.between(1ms, 400ms) : scheduler_.between(400ms, 2s);
 }
 
 void World::strike(Fault fault) {
-  if (!agenda_.violation().empty()) return;
-  const Instant until = agenda_.now() + fault_length();
+  if (!scheduler_.violation().empty()) return;
+  const Instant until = scheduler_.now() + fault_length();
   faults_end_ = std::max(faults_end_, until);
   const bool is_at_primary = fault == Fault::kKillPrimary || fault == Fault::kEjectPrimary ||
                              fault == Fault::kEvictView ||
-                             (fault == Fault::kDrain && !agenda_.one_in(4));
-  Server& server = is_at_primary ? site_.primary() : *site_.servers[agenda_.below(server_count_)];
-  const size_t number = agenda_.below(proxies_.size());
+                             (fault == Fault::kDrain && !scheduler_.one_in(4));
+  Server& server =
+      is_at_primary ? site_.primary() : *site_.servers[scheduler_.below(server_count_)];
+  const size_t number = scheduler_.below(proxies_.size());
   Proxy& proxy = proxies_[number];
-  agenda_.say("FAULT %s, server %zu or proxy %zu, for %lld ms", to_string(fault), server.number(),
-              number, static_cast<long long>((until - agenda_.now()) / 1ms));
+  scheduler_.say("FAULT %s, server %zu or proxy %zu, for %lld ms", to_string(fault),
+                 server.number(), number, static_cast<long long>((until - scheduler_.now()) / 1ms));
   switch (fault) {
     case Fault::kDrain: return drain(server, until, false);
     case Fault::kReplace: return drain(server, until, true);
     case Fault::kChangeMode:
-      return define_pool(static_cast<cluster::Consistency>(agenda_.below(3)));
+      return define_pool(static_cast<cluster::Consistency>(scheduler_.below(3)));
     case Fault::kKillLeader:
     case Fault::kDeposeLeader:
     case Fault::kFreezeLeader:
@@ -41,13 +42,13 @@ void World::strike(Fault fault) {
     case Fault::kLoseFeeds: return proxy.lose_feeds();
     case Fault::kCutLinkOfJoiner: return ambush_joiner(server);
     case Fault::kKillUnseen: return kill_unseen(server);
-    case Fault::kKillHeir: return kill_heir();
+    case Fault::kKillFailoverTarget: return kill_failover_target();
     case Fault::kGiveUpPrimary: return give_up_primary(server);
     case Fault::kRecover: return recover();
     case Fault::kSwapWithNeighbour: return swap_addresses(server, nullptr, until);
     case Fault::kSwapInShard: return swap_addresses(server, &site_.primary(), until);
     case Fault::kCutOffProxy: {
-      const Instant end = until + agenda_.between(2s, 6s);
+      const Instant end = until + scheduler_.between(2s, 6s);
       faults_end_ = std::max(faults_end_, end);
       return proxy.deafen(end);
     }
@@ -71,9 +72,10 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       // A shard that has never been open has only worked as `none`, which promises nothing.
       if (!shard_in(site_.map).is_open()) site_.oracle.excuse_all();
       server.kill();
-      agenda_.at(until, [this, &server] {
-        const bool with_file = agenda_.one_in(2);
-        agenda_.say("server %zu starts %s", server.number(), with_file ? "with its file" : "empty");
+      scheduler_.at(until, [this, &server] {
+        const bool with_file = scheduler_.one_in(2);
+        scheduler_.say("server %zu starts %s", server.number(),
+                       with_file ? "with its file" : "empty");
         server.start(with_file);
       });
       if (mix_.is_one_at_a_time && &server == &site_.primary()) time_failover();
@@ -86,11 +88,12 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
           health_[site_.primary().number()].failures != 0 ||
           site_.backend_of(site_.primary())->state != cluster::BackendState::kUp ||
           site_.primary().run_id() != shard_in(site_.map).primary.run_id ||
-          site_.primary().is_replica() || shard_in(site_.map).heir != cluster::BackendSerial{}) {
+          site_.primary().is_replica() ||
+          shard_in(site_.map).failover_target != cluster::BackendSerial{}) {
         return;
       }
       server.set_priority(0);
-      return agenda_.run_for(250ms);
+      return scheduler_.run_for(250ms);
     case Fault::kFreeze: return server.freeze(until);
     case Fault::kCutLink: return server.cut(until);
     case Fault::kBreakLink: return server.break_link();
@@ -121,7 +124,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       if (!shard_in(site_.map).is_open()) return;
       site_.oracle.forget_original();
       site_.oracle.protect(nullptr);
-      // A follower that is detached twice cannot show any more where its data is from.
+      // A replica that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() && &server != &site_.primary()) server.spoil();
       if (server.is_spoiled() || rules_.consistency == cluster::Consistency::kNone)
         site_.oracle.excuse_all();
@@ -139,10 +142,10 @@ void World::strike_leader(Fault fault, const Server& server, Instant until) {
   // SetLimits has no condition, so it may arrive after a release.
   may_keep_settings_ = may_keep_settings_ || fault == Fault::kDeposeLeader;
   if (fault == Fault::kKillLeader) leader.stop();
-  if (agenda_.one_in(2)) leader.freeze(agenda_.now() + (until - agenda_.now()) * 3 / 4);
-  agenda_.at(until, [&leader] { leader.stop(); });
+  if (scheduler_.one_in(2)) leader.freeze(scheduler_.now() + (until - scheduler_.now()) * 3 / 4);
+  scheduler_.at(until, [&leader] { leader.stop(); });
   elect();
-  leaders_.back().freeze(agenda_.now() + agenda_.between({}, 300ms));
+  leaders_.back().freeze(scheduler_.now() + scheduler_.between({}, 300ms));
 }
 
 void World::drain(const Server& server, Instant until, bool replaces) {
@@ -152,14 +155,14 @@ void World::drain(const Server& server, Instant until, bool replaces) {
   const bool leads = &server == &site_.primary();
   if (!site_.commit(cluster::DrainBackend{serial})) return;
   if (mix_.is_one_at_a_time && leads) {
-    agenda_.run_for(500ms);
-    if (&server == &site_.primary()) agenda_.violate("a drain has not moved the lead");
+    scheduler_.run_for(500ms);
+    if (&server == &site_.primary()) scheduler_.violate("a drain has not moved the lead");
     if (!pool_in(site_.map).losses.records.empty() &&
         pool_in(site_.map).losses.records.back().view == shard_in(site_.map).since) {
-      agenda_.violate("a drain has ended as a failover");
+      scheduler_.violate("a drain has ended as a failover");
     }
   }
-  agenda_.at(until, [=, this, &server] {
+  scheduler_.at(until, [=, this, &server] {
     if (!replaces || !site_.commit(cluster::RemoveBackend{serial})) {
       site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
       return;
@@ -167,9 +170,9 @@ void World::drain(const Server& server, Instant until, bool replaces) {
     // The operator has given up whatever only this server had.
     site_.oracle.forget_original();
     written_outside_.erase(&server);
-    const Instant back = agenda_.now() + fault_length();
+    const Instant back = scheduler_.now() + fault_length();
     faults_end_ = std::max(faults_end_, back);
-    agenda_.at(back, [this, &server] {
+    scheduler_.at(back, [this, &server] {
       // A server that was not released in time returns with the group's settings as its own.
       may_keep_settings_ = may_keep_settings_ || !has_own_settings(server);
       site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::rules_of(server)});
@@ -180,44 +183,46 @@ void World::drain(const Server& server, Instant until, bool replaces) {
 void World::ambush_joiner(Server& server) {
   if (&server == &site_.primary() || site_.backend_of(server) == nullptr) return;
   const cluster::BackendSerial backend = site_.backend_of(server)->serial;
-  const auto stage = static_cast<cluster::FollowerStage>(agenda_.below(3));
+  const auto stage = static_cast<cluster::ReplicaStage>(scheduler_.below(3));
   server.break_link();
 
-  // The proxy that falls asleep knows the shard without the follower.
+  // The proxy that falls asleep knows the shard without the replica.
   bool was_dropped = false;
   for (Duration waited{}; waited < 500ms; waited += 1ms) {
-    agenda_.run_for(1ms);
-    const cluster::Follower* follower = shard_in(site_.map).find_follower(backend);
-    if (follower == nullptr) continue;
-    if (follower->stage == cluster::FollowerStage::kJoining && !std::exchange(was_dropped, true))
+    scheduler_.run_for(1ms);
+    const cluster::ShardReplica* replica = shard_in(site_.map).find_replica(backend);
+    if (replica == nullptr) continue;
+    if (replica->stage == cluster::ReplicaStage::kJoining && !std::exchange(was_dropped, true))
       strike(Fault::kDeafenProxy);
-    if (was_dropped && follower->stage == stage) break;
+    if (was_dropped && replica->stage == stage) break;
   }
-  strike_server(Fault::kCutLink, server, agenda_.now() + 500ms);
+  strike_server(Fault::kCutLink, server, scheduler_.now() + 500ms);
   for (Proxy& proxy : proxies_) begin_command(proxy);
-  agenda_.run_for(agenda_.between({}, 50ms));
+  scheduler_.run_for(scheduler_.between({}, 50ms));
   strike(Fault::kEjectPrimary);
 }
 
 void World::kill_unseen(Server& server) {
-  strike_server(Fault::kSave, server, agenda_.now());
-  agenda_.run_for(200ms);
-  faults_end_ = std::max(faults_end_, agenda_.now() + 1s);
-  strike_server(Fault::kFreeze, site_.primary(), agenda_.now() + 1s);
-  strike_server(Fault::kKill, server, agenda_.now() + 100ms);
+  strike_server(Fault::kSave, server, scheduler_.now());
+  scheduler_.run_for(200ms);
+  faults_end_ = std::max(faults_end_, scheduler_.now() + 1s);
+  strike_server(Fault::kFreeze, site_.primary(), scheduler_.now() + 1s);
+  strike_server(Fault::kKill, server, scheduler_.now() + 100ms);
 }
 
-void World::kill_heir() {
+void World::kill_failover_target() {
   Server& primary = site_.primary();
   const cluster::BackendSerial serial = site_.backend_of(primary)->serial;
   if (!site_.commit(cluster::DrainBackend{serial})) return;
   for (Duration waited{}; waited < 1s && !primary.is_replica(); waited += 100us)
-    agenda_.run_for(100us);
-  if (primary.look().is_handing_over) {
-    faults_end_ = std::max(faults_end_, agenda_.now() + 5s);
-    strike_server(Fault::kKill, site_.server_of(site_.map, shard_in(site_.map).heir), faults_end_);
-    agenda_.run_for(4s);
-    if (site_.primary().is_replica()) agenda_.violate("a shard waits for an heir that is dead");
+    scheduler_.run_for(100us);
+  if (primary.poll().is_switching_over) {
+    faults_end_ = std::max(faults_end_, scheduler_.now() + 5s);
+    strike_server(Fault::kKill, site_.server_of(site_.map, shard_in(site_.map).failover_target),
+                  faults_end_);
+    scheduler_.run_for(4s);
+    if (site_.primary().is_replica())
+      scheduler_.violate("a shard waits for a failover target that is dead");
   }
   site_.commit(cluster::ReadyBackend{serial, cluster::Cause::kOperator});
 }
@@ -229,8 +234,8 @@ void World::give_up_primary(const Server& successor) {
   site_.oracle.forget_original();
   site_.oracle.protect(nullptr);
   next.primary = {backend->serial};
-  next.followers.clear();
-  next.heir = {};
+  next.replicas.clear();
+  next.failover_target = {};
   next.since = ++next.view;
   site_.commit(cluster::SetShard{pool_in(site_.map).serial, next});
 }
@@ -247,7 +252,7 @@ void World::swap_addresses(Server& server, Server* other, Instant until) {
   };
   if (!is_at_home(server) || (other != nullptr && (other == &server || !is_at_home(*other))))
     return;
-  agenda_.count(kSwaps);
+  scheduler_.count(kSwaps);
   server.save();
   server.kill();
   if (other != nullptr) {
@@ -261,7 +266,7 @@ void World::swap_addresses(Server& server, Server* other, Instant until) {
   site_.oracle.forget_original();
   server.swap_with_neighbour();
   server.start(true);
-  agenda_.at(until, [&server] {
+  scheduler_.at(until, [&server] {
     server.kill();
     server.swap_with_neighbour();
     server.start(true);
@@ -270,17 +275,18 @@ void World::swap_addresses(Server& server, Server* other, Instant until) {
 
 void World::drain_for_long() {
   Server& server = site_.primary();
-  const Instant until = agenda_.now() + 5s;
+  const Instant until = scheduler_.now() + 5s;
   faults_end_ = std::max(faults_end_, until);
   drain(server, until, false);
-  agenda_.run_for(agenda_.between(2s, 4s));
-  const cluster::Enlisted* known =
-      shard_in(site_.map).find_enlisted(site_.backend_of(server)->serial);
-  if (known == nullptr || !known->released.is_set || !has_followers(rules_.consistency)) return;
-  if (agenda_.one_in(3)) {
-    agenda_.say("an operator empties server %zu", server.number());
+  scheduler_.run_for(scheduler_.between(2s, 4s));
+  const cluster::ManagedServer* known =
+      shard_in(site_.map).find_managed(site_.backend_of(server)->serial);
+  if (known == nullptr || !known->released.is_set || !has_shard_replicas(rules_.consistency))
+    return;
+  if (scheduler_.one_in(3)) {
+    scheduler_.say("an operator empties server %zu", server.number());
     server.flush_all();
-  } else if (agenda_.one_in(2) && next_element_ < Elements().size() / 2 &&
+  } else if (scheduler_.one_in(2) && next_element_ < Elements().size() / 2 &&
              server.add(next_element_)) {
     written_outside_[&server] = next_element_++;
   }
@@ -288,20 +294,20 @@ void World::drain_for_long() {
 
 void World::strengthen() {
   define_pool(cluster::Consistency::kAsync);
-  agenda_.run_for(100ms);
-  if (agenda_.one_in(2)) strike(Fault::kCutOffProxy);
-  const bool is_early = agenda_.one_in(2);
+  scheduler_.run_for(100ms);
+  if (scheduler_.one_in(2)) strike(Fault::kCutOffProxy);
+  const bool is_early = scheduler_.one_in(2);
   const auto cut_links = [this] {
-    faults_end_ = std::max(faults_end_, agenda_.now() + 400ms);
-    for (size_t i = 0; i < server_count_; ++i) site_.servers[i]->cut(agenda_.now() + 400ms);
+    faults_end_ = std::max(faults_end_, scheduler_.now() + 400ms);
+    for (size_t i = 0; i < server_count_; ++i) site_.servers[i]->cut(scheduler_.now() + 400ms);
     for (Proxy& proxy : proxies_) begin_command(proxy);
-    agenda_.run_for(20ms);
+    scheduler_.run_for(20ms);
   };
   if (is_early) cut_links();
   define_pool(cluster::Consistency::kAll);
-  for (Duration left = agenda_.between({}, 3s); left > 0s && shard_in(site_.map).is_fencing;
+  for (Duration left = scheduler_.between({}, 3s); left > 0s && shard_in(site_.map).is_fencing;
        left -= 5ms) {
-    agenda_.run_for(5ms);
+    scheduler_.run_for(5ms);
   }
   if (!is_early) cut_links();
   strike(Fault::kKillPrimary);
@@ -310,21 +316,21 @@ void World::strengthen() {
 void World::time_failover() {
   const uint32_t since = shard_in(site_.map).since;
   // The health checks take up to 400 ms of this.
-  agenda_.run_for(650ms);
-  if (shard_in(site_.map).since == since) agenda_.violate("a failover takes too long");
+  scheduler_.run_for(650ms);
+  if (shard_in(site_.map).since == since) scheduler_.violate("a failover takes too long");
 }
 
 void World::recover() {
   const Map earlier = site_.map;
-  const Instant until = agenda_.now() + 500ms + fault_length();
+  const Instant until = scheduler_.now() + 500ms + fault_length();
   faults_end_ = std::max(faults_end_, until);
-  strike_server(agenda_.one_in(2) ? Fault::kEjectPrimary : Fault::kKillPrimary, site_.primary(),
+  strike_server(scheduler_.one_in(2) ? Fault::kEjectPrimary : Fault::kKillPrimary, site_.primary(),
                 until);
-  agenda_.run_for(fault_length());
+  scheduler_.run_for(fault_length());
   // All members are stopped for a recovery.
   leaders_.back().stop();
-  for (Proxy& proxy : proxies_) proxy.freeze(agenda_.now() + 50ms);
-  agenda_.run_for(50ms);
+  for (Proxy& proxy : proxies_) proxy.freeze(scheduler_.now() + 50ms);
+  scheduler_.run_for(50ms);
   for (Proxy& proxy : proxies_) proxy.lose_link();
   site_.recover(earlier);
   elect();

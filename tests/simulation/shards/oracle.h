@@ -3,8 +3,9 @@
 // Each reply shows the whole set of the server that made it. The replies are linearizable if they
 // form one chain of growing sets, and each one has all that was shown before its command began.
 //
-// The promise holds while the map's primary, or a follower that counts, is the living process that
-// the map names. After a moment without such a server it holds again from the next reign on.
+// The promise holds while the map's primary, or a replica that is in sync, is the living process
+// that the map names. After a moment without such a server it holds again from the next primary
+// term on.
 //
 // In every mode, and whatever map its proxy had: each acknowledged write is at the primary in the
 // end, or the record of a loss admits that it may be lost. A record admits what the new primary
@@ -22,11 +23,11 @@ namespace quorate::shard_simulation {
 
 class Oracle {
  public:
-  explicit Oracle(Agenda& agenda) : agenda_(agenda) { shown_.set(kOriginalKeys); }
+  explicit Oracle(Scheduler& scheduler) : scheduler_(scheduler) { shown_.set(kOriginalKeys); }
 
   /// Returns what a command that begins now must find.
   const Elements& shown() const { return shown_; }
-  /// `since` names the reign under which the command was sent.
+  /// `since` names the primary term under which the command was sent.
   void judge_reply(uint32_t since, const Elements& before, const Elements& reply);
   void judge_emptying(const Server& server, const Server& source);
   void judge_primary(const Server& primary);
@@ -47,23 +48,23 @@ class Oracle {
 
   /// Takes the state after each change of the map, and after each fault.
   void note_cover(bool is_covered, uint32_t since, const Server& primary);
-  bool has_promise() const { return has_promise_; }
+  bool has_guarantee() const { return has_guarantee_; }
   /// The server holds keys that the group must never delete.
   void protect(const Server* server) { protected_ = server; }
   /// An operator has made the data of the primary the truth, whatever it is.
   void forget_original() { guards_original_ = false; }
 
  private:
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   Elements shown_;
   Elements written_;
   Elements acknowledged_;
   Elements without_copies_;
   Elements admitted_;
   std::map<std::string, Elements> written_at_;  // by run_id
-  bool has_promise_ = true;
-  uint32_t broken_in_ = 0;    // the last reign without a promise
-  uint32_t judged_from_ = 0;  // the first reign after it
+  bool has_guarantee_ = true;
+  uint32_t broken_in_ = 0;    // the last primary term without a promise
+  uint32_t judged_from_ = 0;  // the first primary term after it
   const Server* protected_ = nullptr;
   bool guards_original_ = true;
 };

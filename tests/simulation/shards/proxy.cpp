@@ -6,30 +6,30 @@
 namespace quorate::shard_simulation {
 namespace {
 
-constexpr size_t kMostCommands = 4;
+constexpr size_t kMaxCommands = 4;
 
 }  // namespace
 
 Proxy::Proxy(Site& site, size_t number)
     : site_(site),
-      agenda_(site.agenda),
+      scheduler_(site.scheduler),
       number_(number),
-      replies_(agenda_, [this] { return frozen_until_; }),
-      echoes_(agenda_, [this] { return frozen_until_; }) {
+      replies_(scheduler_, [this] { return frozen_until_; }),
+      acks_(scheduler_, [this] { return frozen_until_; }) {
   adopt(site.map);
 }
 
 // ---- Plans.
 
 void Proxy::on_commit() {
-  agenda_.after(agenda_.latency(), [this, map = site_.map] {
-    if (agenda_.now() >= deaf_until_ && map->index > plan_->index) adopt(map);
+  scheduler_.after(scheduler_.latency(), [this, map = site_.map] {
+    if (scheduler_.now() >= deaf_until_ && map->index > plan_->index) adopt(map);
   });
 }
 
 void Proxy::deafen(Instant until) {
   deaf_until_ = std::max(deaf_until_, until);
-  agenda_.at(deaf_until_, [this] { on_commit(); });
+  scheduler_.at(deaf_until_, [this] { on_commit(); });
 }
 
 void Proxy::adopt(const Map& map) {
@@ -37,17 +37,17 @@ void Proxy::adopt(const Map& map) {
   const cluster::Shard& shard = shard_in(map);
   std::vector<cluster::BackendId> awaited;
   std::vector<Feed> feeds;
-  for (const cluster::Follower& follower : shard.followers) {
-    if (follower.stage == cluster::FollowerStage::kJoining) continue;
-    awaited.push_back(cluster::number(follower.server.backend));
-    const auto known = std::ranges::find(feeds_, follower.server, &Feed::named);
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    if (replica.stage == cluster::ReplicaStage::kJoining) continue;
+    awaited.push_back(cluster::number(replica.server.backend));
+    const auto known = std::ranges::find(feeds_, replica.server, &Feed::named);
     feeds.push_back(known != feeds_.end()
                         ? *known
-                        : Feed{follower.server, &site_.server_of(map, follower.server.backend)});
+                        : Feed{replica.server, &site_.server_of(map, replica.server.backend)});
   }
   feeds_ = std::move(feeds);
   if (std::ranges::count(feeds_, 0, &Feed::subscription) > 0) subscribe_later();
-  if (ledger_.adopt({cluster::number(shard.primary.backend), shard.view, shard.since, awaited})) {
+  if (tracker_.adopt({cluster::number(shard.primary.backend), shard.view, shard.since, awaited})) {
     lose_link();
   }
   const auto before =
@@ -67,13 +67,13 @@ bool Proxy::dial() {
   Server& server = site_.server_of(plan_, named.backend);
   if (link_ != nullptr) return true;
   const bool is_named = named.run_id.empty() || named.run_id == server.run_id() ||
-                        !has_followers(pool_in(plan_).rules.consistency);
+                        !has_shard_replicas(pool_in(plan_).rules.consistency);
   if (server.process() == 0 || !is_named) return false;
   const auto mark = server.is_loading() ? std::nullopt : server.mark();
   if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
-  if (server.is_neighbour()) agenda_.violate("a proxy uses a server of another shard");
+  if (server.is_neighbour()) scheduler_.violate("a proxy uses a server of another shard");
   link_ = &links_.emplace_back(Link{server, server.connect(number_, check_.view),
-                                    Pipe(agenda_, [&server] { return server.writes_at(); })});
+                                    Pipe(scheduler_, [&server] { return server.writes_at(); })});
   return true;
 }
 
@@ -86,15 +86,15 @@ void Proxy::lose_link() {
 }
 
 void Proxy::time_out() {
-  for (size_t i = 0; i < commands_.size(); ++i) agenda_.count(kUnknownEnds);
+  for (size_t i = 0; i < commands_.size(); ++i) scheduler_.count(kUnknownEnds);
   commands_.clear();
-  ledger_.give_up();
+  tracker_.give_up();
 }
 
 void Proxy::lose_feeds() {
   for (Feed& feed : feeds_) {
     feed.subscription = 0;
-    ledger_.on_feed_lost(cluster::number(feed.named.backend));
+    tracker_.on_feed_lost(cluster::number(feed.named.backend));
   }
   subscribe_later();
   release();
@@ -102,14 +102,14 @@ void Proxy::lose_feeds() {
 
 void Proxy::subscribe_later() {
   if (std::exchange(will_subscribe_, true)) return;
-  agenda_.after(agenda_.between(1ms, 40ms), [this] {
+  scheduler_.after(scheduler_.between(1ms, 40ms), [this] {
     will_subscribe_ = false;
     for (Feed& feed : feeds_) {
       const bool is_there =
           feed.server->process() != 0 && feed.server->run_id() == feed.named.run_id;
       if (feed.subscription != 0 || !is_there) continue;
       feed.subscription = ++numbers_;
-      ledger_.on_feed_ready();
+      tracker_.on_feed_ready();
     }
     repeats_ = 0;
     release();
@@ -117,7 +117,7 @@ void Proxy::subscribe_later() {
 }
 
 void Proxy::on_died(const Server& server) {
-  agenda_.after(agenda_.between(100us, 20ms), [this, &server] {
+  scheduler_.after(scheduler_.between(100us, 20ms), [this, &server] {
     if (link_ != nullptr && !link_->is_open()) lose_link();
     if (std::ranges::count(feeds_, &server, &Feed::server) > 0) lose_feeds();
   });
@@ -125,8 +125,8 @@ void Proxy::on_died(const Server& server) {
 
 void Proxy::on_killed_clients() {
   if (link_ == nullptr || link_->is_open()) return;
-  agenda_.count(kFencedProxies);
-  agenda_.after(agenda_.latency(), [this, link = link_] {
+  scheduler_.count(kFencedProxies);
+  scheduler_.after(scheduler_.latency(), [this, link = link_] {
     if (link == link_) lose_link();
   });
 }
@@ -136,9 +136,9 @@ void Proxy::on_published(const Server& server, uint64_t round) {
   if (feed == feeds_.end() || feed->subscription == 0 || feed->named.run_id != server.run_id()) {
     return;
   }
-  echoes_.send([this, round, subscription = feed->subscription] {
+  acks_.send([this, round, subscription = feed->subscription] {
     const auto same = std::ranges::find(feeds_, subscription, &Feed::subscription);
-    if (same != feeds_.end()) ledger_.on_echo(cluster::number(same->named.backend), round);
+    if (same != feeds_.end()) tracker_.on_ack(cluster::number(same->named.backend), round);
     release();
   });
 }
@@ -149,14 +149,14 @@ void Proxy::begin(std::optional<size_t> element) {
   const cluster::Shard& shard = shard_in(plan_);
   const bool is_ejected =
       plan_->backends.at(shard.primary.backend).state == cluster::BackendState::kEjected;
-  if (is_ejected || shard.heir != cluster::BackendSerial{} || frozen_until_ > agenda_.now() ||
-      commands_.size() == kMostCommands || !dial()) {
+  if (is_ejected || shard.failover_target != cluster::BackendSerial{} ||
+      frozen_until_ > scheduler_.now() || commands_.size() == kMaxCommands || !dial()) {
     return;
   }
   const bool waits = pool_in(plan_).rules.consistency == cluster::Consistency::kAll;
   const Command& command =
-      commands_.emplace_back(Command{++numbers_, element, waits, agenda_.one_in(4), shard.since,
-                                     agenda_.now(), site_.oracle.shown()});
+      commands_.emplace_back(Command{++numbers_, element, waits, scheduler_.one_in(4), shard.since,
+                                     scheduler_.now(), site_.oracle.shown()});
   link_->out.send([this, link = link_, element, number = command.number] {
     Server& server = link->server;
     if (!link->is_open()) return;
@@ -167,7 +167,7 @@ void Proxy::begin(std::optional<size_t> element) {
         });
   });
   if (!waits || command.is_on_side_link) return;
-  commands_.back().round = ledger_.next();
+  commands_.back().round = tracker_.next();
   send_round();
 }
 
@@ -184,15 +184,15 @@ void Proxy::on_reply(uint64_t number, std::optional<Elements> reply) {
     return;
   }
   command->reply = reply;
-  if (command->is_on_side_link) command->round = ledger_.next();
-  if (!relay::EchoLedger::must_wait(command->element.has_value(), false)) command->round = 0;
-  ledger_.await(command->round);
+  if (command->is_on_side_link) command->round = tracker_.next();
+  if (!relay::AckTracker::must_wait(command->element.has_value(), false)) command->round = 0;
+  tracker_.await(command->round);
   repeats_ = 0;
   release();
 }
 
 void Proxy::send_round() {
-  const Round round = ledger_.begin_round(agenda_.now());
+  const Round round = tracker_.begin_round(scheduler_.now());
   Link* link = link_;
   link->out.send([this, link, round] {
     if (link->is_open()) link->server.publish(number_, round);
@@ -200,7 +200,7 @@ void Proxy::send_round() {
   link->out.send([this, link, round] {
     if (!link->is_open()) return;
     replies_.send([this, round, view = link->server.view()] {
-      ledger_.on_view(round, view == 0 ? std::nullopt : std::optional(view));
+      tracker_.on_view(round, view == 0 ? std::nullopt : std::optional(view));
       release();
     });
   });
@@ -208,11 +208,11 @@ void Proxy::send_round() {
 
 void Proxy::release() {
   std::erase_if(commands_, [&](const Command& command) {
-    if (!command.reply || command.round > ledger_.released()) return false;
-    agenda_.count(kAcknowledged);
-    agenda_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
-                command.element ? "write" : "read", command.element.value_or(0),
-                command.reply->count(), shard_in(plan_).index);
+    if (!command.reply || command.round > tracker_.released()) return false;
+    scheduler_.count(kAcknowledged);
+    scheduler_.say("proxy %zu answers %s %zu with %zu elements, under map %u", number_,
+                   command.element ? "write" : "read", command.element.value_or(0),
+                   command.reply->count(), shard_in(plan_).index);
     site_.oracle.judge_reply(command.since, command.before, *command.reply);
     if (command.element) {
       last_written_ = std::max(last_written_, command.began);
@@ -220,15 +220,15 @@ void Proxy::release() {
     }
     return true;
   });
-  if (ledger_.due_at() == base::kNever) return;
+  if (tracker_.due_at() == base::kNever) return;
   // Rounds that fail are repeated ever more slowly, which only saves the simulation time.
-  const Instant due = std::max(ledger_.due_at(), agenda_.now()) + 20ms * repeats_ * repeats_;
+  const Instant due = std::max(tracker_.due_at(), scheduler_.now()) + 20ms * repeats_ * repeats_;
   if (due >= round_at_) return;
   round_at_ = due;
-  agenda_.at(due, [this, due] {
+  scheduler_.at(due, [this, due] {
     if (due != round_at_) return;
     round_at_ = base::kNever;
-    if (ledger_.due_at() == base::kNever || link_ == nullptr) return;
+    if (tracker_.due_at() == base::kNever || link_ == nullptr) return;
     ++repeats_;
     send_round();
   });

@@ -1,5 +1,5 @@
-// Proxy: one worker of a proxy, with the production EchoLedger and MarkCheck. It has a link to the
-// primary of its plan, and a feed at each follower that the plan awaits. Its plan may be very old.
+// Proxy: one worker of a proxy, with the production AckTracker and MarkCheck. It has a link to the
+// primary of its plan, and a feed at each replica that the plan awaits. Its plan may be very old.
 #pragma once
 
 #include <deque>
@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "consensus/cluster/mark_check.h"
-#include "proxy/relay/shards/echo_ledger.h"
+#include "proxy/relay/shards/ack_tracker.h"
 #include "tests/simulation/shards/site.h"
 
 namespace quorate::shard_simulation {
@@ -36,7 +36,7 @@ class Proxy {
   void time_out();
 
  private:
-  using Round = relay::EchoLedger::Round;
+  using Round = relay::AckTracker::Round;
 
   struct Command {
     uint64_t number;
@@ -70,14 +70,14 @@ class Proxy {
   void release();
 
   Site& site_;
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   size_t number_;
   Map plan_;
-  relay::EchoLedger ledger_;
+  relay::AckTracker tracker_;
   std::vector<Command> commands_;
   uint64_t numbers_ = 0;
   Pipe replies_;
-  Pipe echoes_;
+  Pipe acks_;
   std::deque<Link> links_;
   Link* link_ = nullptr;
   std::vector<Feed> feeds_;

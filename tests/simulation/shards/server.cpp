@@ -10,32 +10,32 @@ namespace {
 constexpr uint64_t kFirstOffset = 100;
 
 template <class... Cases>
-struct Deeds : Cases... {
+struct ServerActions : Cases... {
   using Cases::operator()...;
 };
 template <class... Cases>
-Deeds(Cases...) -> Deeds<Cases...>;
+ServerActions(Cases...) -> ServerActions<Cases...>;
 
-uint64_t new_history(Agenda& agenda) { return 1 + agenda.below(1'000'000'000'000); }
+uint64_t new_history(Scheduler& scheduler) { return 1 + scheduler.below(1'000'000'000'000); }
 
 }  // namespace
 
-Server::Server(Agenda& agenda, const std::vector<Server*>& all, const Listeners& listeners,
+Server::Server(Scheduler& scheduler, const std::vector<Server*>& all, const Listeners& listeners,
                size_t number)
-    : agenda_(agenda), all_(all), listeners_(listeners), number_(number) {}
+    : scheduler_(scheduler), all_(all), listeners_(listeners), number_(number) {}
 
 // ---- Commands.
 
 bool Server::skips(const Entry& entry) const {
   if (entry.kind != Entry::kAdd || !is_replica()) return false;
-  return agenda_.now() < skips_until_ ||
+  return scheduler_.now() < skips_until_ ||
          (config_.source->release_ > release_ && entry.value % 2 == 0);
 }
 
 void Server::execute(const Entry& entry) {
   if (skips(entry)) {
-    agenda_.count(kSkippedCommands);
-    agenda_.say("server %zu skips write %zu", number_, entry.value);
+    scheduler_.count(kSkippedCommands);
+    scheduler_.say("server %zu skips write %zu", number_, entry.value);
     ++apply_errors_;
     data_.has_diverged = true;
     listeners_.skipped(*this);
@@ -99,13 +99,13 @@ void Server::rename(uint64_t connection, uint32_t view) {
   if (is_connected(connection)) clients_.at(connection).view = view;
 }
 
-failover::Sighting Server::look(const failover::Look& look) const {
+failover::ServerState Server::poll(const failover::Poll& poll) const {
   std::optional<std::vector<uint64_t>> outdated;
-  if (look.fence != 0) {
+  if (poll.fence != 0) {
     outdated.emplace();
     for (const auto& [id, client] : clients_) {
       const auto knows_fence = [&, worker = client.worker](const auto& other) {
-        return other.second.worker == worker && other.second.view >= look.fence;
+        return other.second.worker == worker && other.second.view >= poll.fence;
       };
       if (std::ranges::none_of(clients_, knows_fence)) outdated->push_back(id);
     }
@@ -121,14 +121,14 @@ failover::Sighting Server::look(const failover::Look& look) const {
           .is_replica = is_replica(),
           .is_linked = link_ == Link::kUp,
           .is_syncing = link_ == Link::kSyncing || is_loading(),
-          .is_handing_over = heir_ != nullptr,
+          .is_switching_over = failover_target_ != nullptr,
           .acks = acks(),
-          .history = std::to_string(data_.history),
-          .former_history = former_history_ == 0 ? "" : std::to_string(former_history_),
+          .replid = std::to_string(data_.replid),
+          .former_replid = former_history_ == 0 ? "" : std::to_string(former_history_),
           .offset = data_.offset,
           .former_end = former_history_ == 0 ? 0 : former_end_,
           .apply_errors = apply_errors_,
-          .writes = look.counts_writes ? std::optional(writes_) : std::nullopt,
+          .writes = poll.counts_writes ? std::optional(writes_) : std::nullopt,
           .outdated = std::move(outdated),
           .software = {.release = release_},
           .settings = {.limits = config_.limits,
@@ -138,22 +138,22 @@ failover::Sighting Server::look(const failover::Look& look) const {
                        .priority = priority_}};
 }
 
-std::string Server::obey(const failover::Order& order, Server* named) {
+std::string Server::obey(const failover::ServerCommand& command, Server* named) {
   using namespace cluster;  // NOLINT
-  if (is_neighbour()) agenda_.violate("a server of another shard has got an order");
-  if (const auto* kill = std::get_if<failover::KillClients>(&order.deed)) {
+  if (is_neighbour()) scheduler_.violate("a server of another shard has got an order");
+  if (const auto* kill = std::get_if<failover::KillClients>(&command.action)) {
     for (const uint64_t id : kill->ids) disconnect(id);
     listeners_.killed_clients(*this);
     return {};
   }
-  if (const auto* set = std::get_if<failover::SetLimits>(&order.deed)) {
+  if (const auto* set = std::get_if<failover::SetLimits>(&command.action)) {
     config_.limits = set->limits;
     return {};
   }
-  if (is_full_ && !is_replica() && order.max_memory == 0) return "OOM";
+  if (is_full_ && !is_replica() && command.max_memory == 0) return "OOM";
   const auto change_role = [&](Server* source) -> std::string {
     if (is_loading()) return "LOADING";
-    if (heir_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
+    if (failover_target_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
     source != nullptr ? follow(source) : promote();
     return {};
   };
@@ -163,58 +163,60 @@ std::string Server::obey(const failover::Order& order, Server* named) {
     return std::string();
   };
   return std::visit(
-      Deeds{[&](const failover::WriteView& deed) -> std::string {
-              if (is_replica()) return "READONLY";
-              if (disk_full_until_ > agenda_.now()) return "MISCONF";
-              if (order.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
-                return "NOREPLICAS";
-              }
-              if (deed.mark.view < std::exchange(written_view_, deed.mark.view)) {
-                agenda_.violate("an order has set a server's view back");
-              }
-              is_spoiled_ = false;
-              set_mark({deed.mark.view, deed.mark.fence});
-              return {};
-            },
-            [&](const failover::SetLimits&) { return std::string(); },
-            [&](const failover::KillClients&) { return std::string(); },
-            [&](const failover::Invite& deed) {
-              config_.accepted = deed.password;
-              return std::string();
-            },
-            [&](const failover::Follow& deed) {
-              return log_in_with(true, deed.password), change_role(named);
-            },
-            [&](const failover::Lock&) { return log_in_with(true, {}); },
-            [&](const failover::Detach&) { return change_role(nullptr); },
-            [&](const failover::HandOver& deed) -> std::string {
-              log_in_with(true, deed.password);
-              if (is_replica() || heir_ != nullptr || named->config_.source != this ||
-                  named->link_ != Link::kUp) {
-                return "ERR FAILOVER target HOST and PORT is not a replica";
-              }
-              heir_ = named;
-              continue_hand_over(++hand_overs_,
-                                 agenda_.now() + std::chrono::milliseconds(deed.timeout_ms));
-              return {};
-            },
-            [&](const failover::AbortHandOver&) -> std::string {
-              if (std::exchange(heir_, nullptr) == nullptr) return "ERR No failover in progress";
-              promote();
-              return {};
-            },
-            [&](const failover::Release&) { return log_in_with(false, {}), change_role(nullptr); }},
-      order.deed);
+      ServerActions{
+          [&](const failover::WriteView& action) -> std::string {
+            if (is_replica()) return "READONLY";
+            if (disk_full_until_ > scheduler_.now()) return "MISCONF";
+            if (command.min_replicas == 0 && acks().size() < config_.limits.min_replicas) {
+              return "NOREPLICAS";
+            }
+            if (action.mark.view < std::exchange(written_view_, action.mark.view)) {
+              scheduler_.violate("an order has set a server's view back");
+            }
+            is_spoiled_ = false;
+            set_mark({action.mark.view, action.mark.fence});
+            return {};
+          },
+          [&](const failover::SetLimits&) { return std::string(); },
+          [&](const failover::KillClients&) { return std::string(); },
+          [&](const failover::SetReplicaPassword& action) {
+            config_.accepted = action.password;
+            return std::string();
+          },
+          [&](const failover::ReplicaOf& action) {
+            return log_in_with(true, action.password), change_role(named);
+          },
+          [&](const failover::ForgetPassword&) { return log_in_with(true, {}); },
+          [&](const failover::Detach&) { return change_role(nullptr); },
+          [&](const failover::FailoverTo& action) -> std::string {
+            log_in_with(true, action.password);
+            if (is_replica() || failover_target_ != nullptr || named->config_.source != this ||
+                named->link_ != Link::kUp) {
+              return "ERR FAILOVER target HOST and PORT is not a replica";
+            }
+            failover_target_ = named;
+            continue_hand_over(++hand_overs_,
+                               scheduler_.now() + std::chrono::milliseconds(action.timeout_ms));
+            return {};
+          },
+          [&](const failover::FailoverAbort&) -> std::string {
+            if (std::exchange(failover_target_, nullptr) == nullptr)
+              return "ERR No failover in progress";
+            promote();
+            return {};
+          },
+          [&](const failover::Release&) { return log_in_with(false, {}), change_role(nullptr); }},
+      command.action);
 }
 
 void Server::continue_hand_over(uint64_t attempt, Instant deadline) {
-  agenda_.at(std::max(frozen_until_, agenda_.now() + 10ms), [=, this] {
-    if (heir_ == nullptr || attempt != hand_overs_) return;
-    if (heir_->config_.source == this && heir_->link_ == Link::kUp &&
-        heir_->data_.offset == data_.offset) {
-      follow(heir_);  // from here on there is no timeout
-    } else if (agenda_.now() >= deadline) {
-      heir_ = nullptr;
+  scheduler_.at(std::max(frozen_until_, scheduler_.now() + 10ms), [=, this] {
+    if (failover_target_ == nullptr || attempt != hand_overs_) return;
+    if (failover_target_->config_.source == this && failover_target_->link_ == Link::kUp &&
+        failover_target_->data_.offset == data_.offset) {
+      follow(failover_target_);  // from here on there is no timeout
+    } else if (scheduler_.now() >= deadline) {
+      failover_target_ = nullptr;
     } else {
       continue_hand_over(attempt, deadline);
     }
@@ -228,7 +230,7 @@ void Server::promote() {
   config_.source = nullptr;
   break_link();
   break_links_of_replicas();
-  former_history_ = std::exchange(data_.history, new_history(agenda_));
+  former_history_ = std::exchange(data_.replid, new_history(scheduler_));
   former_end_ = data_.offset;
 }
 
@@ -237,14 +239,14 @@ void Server::follow(Server* source) {
   link_ = Link::kDown;
   ++link_number_;
   pulled_to_ = 0;
-  on_link(agenda_.between(200us, 20ms), &Server::connect_to_source);
+  on_link(scheduler_.between(200us, 20ms), &Server::connect_to_source);
 }
 
 void Server::break_link() {
   link_ = Link::kDown;
   ++link_number_;
   pulled_to_ = 0;
-  if (is_replica()) on_link(agenda_.between(1ms, 1s), &Server::connect_to_source);
+  if (is_replica()) on_link(scheduler_.between(1ms, 1s), &Server::connect_to_source);
 }
 
 void Server::break_links_of_replicas() {
@@ -254,10 +256,10 @@ void Server::break_links_of_replicas() {
 }
 
 void Server::on_link(Duration delay, void (Server::*step)()) {
-  agenda_.after(delay, [this, step, link = link_number_] {
+  scheduler_.after(delay, [this, step, link = link_number_] {
     if (link != link_number_ || !is_replica()) return;
     const Instant open = std::max({frozen_until_, cut_until_, config_.source->frozen_until_});
-    if (open > agenda_.now()) return on_link(open - agenda_.now(), step);
+    if (open > scheduler_.now()) return on_link(open - scheduler_.now(), step);
     (this->*step)();
   });
 }
@@ -267,24 +269,25 @@ void Server::connect_to_source() {
   const bool is_let_in =
       !config_.is_ours || (config_.password && config_.password == source.config_.accepted);
   const bool is_reached = source.process_ != 0 && is_let_in && !source.is_loading();
-  if (heir_ != nullptr) {
-    // PSYNC FAILOVER. An answer that refuses it ends the attempt; a dead heir is dialled for ever.
+  if (failover_target_ != nullptr) {
+    // PSYNC FAILOVER. An answer that refuses it ends the attempt; a dead failover target is dialled
+    // for ever.
     if (source.process_ == 0) return on_link(1s, &Server::connect_to_source);
-    heir_ = nullptr;
-    if (!is_reached || source.data_.history != data_.history) return promote();
+    failover_target_ = nullptr;
+    if (!is_reached || source.data_.replid != data_.replid) return promote();
     source.promote();
   }
   if (!is_reached || (source.is_replica() && source.link_ != Link::kUp)) {
     return on_link(1s, &Server::connect_to_source);
   }
   const bool is_related =
-      data_.history == source.data_.history ||
-      (data_.history == source.former_history_ && data_.offset <= source.former_end_);
+      data_.replid == source.data_.replid ||
+      (data_.replid == source.former_history_ && data_.offset <= source.former_end_);
   if (is_related && data_.offset >= kFirstOffset && data_.offset <= source.data_.offset &&
       source.data_.offset - data_.offset <= source.backlog_.size()) {
-    agenda_.count(kPartialResyncs);
-    if (data_.history != source.data_.history) {
-      former_history_ = std::exchange(data_.history, source.data_.history);
+    scheduler_.count(kPartialResyncs);
+    if (data_.replid != source.data_.replid) {
+      former_history_ = std::exchange(data_.replid, source.data_.replid);
       former_end_ = data_.offset;
       break_links_of_replicas();
     }
@@ -292,11 +295,11 @@ void Server::connect_to_source() {
     return pull();
   }
   if (!source.is_replica() && !std::exchange(source.has_backlog_, true)) {
-    source.data_.history = new_history(agenda_);
+    source.data_.replid = new_history(scheduler_);
   }
   link_ = Link::kSyncing;
   snapshot_ = source.data_;
-  on_link(agenda_.between(1ms, 60ms), &Server::begin_load);
+  on_link(scheduler_.between(1ms, 60ms), &Server::begin_load);
 }
 
 void Server::replace_data(const Data& data) {
@@ -307,14 +310,14 @@ void Server::replace_data(const Data& data) {
 }
 
 void Server::begin_load() {
-  agenda_.count(kFullResyncs);
-  agenda_.say("server %zu empties itself for server %zu", number_, config_.source->number_);
+  scheduler_.count(kFullResyncs);
+  scheduler_.say("server %zu empties itself for server %zu", number_, config_.source->number_);
   is_spoiled_ = is_spoiled_ || config_.source == all_.back() || !config_.is_ours;
   break_links_of_replicas();
   listeners_.empties(*this, *config_.source);
-  replace_data({.history = data_.history, .offset = 1});
+  replace_data({.replid = data_.replid, .offset = 1});
   link_ = Link::kLoading;
-  on_link(agenda_.between(1ms, 60ms), &Server::end_load);
+  on_link(scheduler_.between(1ms, 60ms), &Server::end_load);
 }
 
 void Server::end_load() {
@@ -329,7 +332,7 @@ void Server::end_load() {
 void Server::pull() {
   if (link_ != Link::kUp || pulled_to_ != 0 || data_.offset == config_.source->data_.offset) return;
   pulled_to_ = config_.source->data_.offset;
-  on_link(agenda_.latency(), &Server::receive);
+  on_link(scheduler_.latency(), &Server::receive);
 }
 
 void Server::receive() {
@@ -352,7 +355,7 @@ void Server::set_up(bool appends, bool is_full, bool serves_stale, bool is_read_
 }
 
 void Server::replicate(Server* source) {
-  if (process_ == 0 || is_loading() || heir_ != nullptr) return;
+  if (process_ == 0 || is_loading() || failover_target_ != nullptr) return;
   if (source == nullptr) return promote();
   config_.is_ours = false;
   config_.password = {};
@@ -363,11 +366,11 @@ void Server::flush_all() {
   replicate(nullptr);
   if (is_replica() || config_.limits.min_replicas == 99) return;
   break_links_of_replicas();
-  replace_data({.history = new_history(agenda_), .offset = kFirstOffset});
+  replace_data({.replid = new_history(scheduler_), .offset = kFirstOffset});
 }
 
 void Server::evict_view() {
-  if (process_ != 0 && !is_replica() && heir_ == nullptr) set_mark({});
+  if (process_ != 0 && !is_replica() && failover_target_ == nullptr) set_mark({});
 }
 
 void Server::load_users() {
@@ -383,7 +386,7 @@ void Server::kill() {
   if (process_ == 0) return;
   if (appends_) save();
   process_ = 0;
-  config_.source = heir_ = nullptr;
+  config_.source = failover_target_ = nullptr;
   frozen_until_ = {};
   clients_.clear();
   break_link();
@@ -399,13 +402,13 @@ void Server::start(bool with_file) {
   // An append-only file does not keep the place in the stream.
   const bool knows_place = data_.offset >= kFirstOffset && !appends_;
   if (!knows_place) {
-    data_.history = new_history(agenda_);
+    data_.replid = new_history(scheduler_);
     data_.offset = kFirstOffset;
   }
   config_ = saved_config_;
   former_history_ = 0;
   if (knows_place && !is_replica()) {
-    former_history_ = std::exchange(data_.history, new_history(agenda_));
+    former_history_ = std::exchange(data_.replid, new_history(scheduler_));
     former_end_ = data_.offset;
   }
   has_backlog_ = knows_place;

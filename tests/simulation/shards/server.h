@@ -1,5 +1,5 @@
 // Server: a model of one Redis server, as far as replication goes: the stream with its ids and
-// offsets, partial and full resyncs, the follower's password, WATCH, FAILOVER, and the files that a
+// offsets, partial and full resyncs, the replica's password, WATCH, FAILOVER, and the files that a
 // restart reads. Its data is a set to which each write adds one element, and the mark.
 // The object stands for an address: servers that swap their addresses swap their files.
 #pragma once
@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "consensus/failover/order.h"
-#include "consensus/failover/sighting.h"
-#include "tests/simulation/shards/agenda.h"
+#include "consensus/failover/server_command.h"
+#include "consensus/failover/server_state.h"
+#include "tests/simulation/shards/scheduler.h"
 
 namespace quorate::shard_simulation {
 
@@ -59,7 +59,7 @@ class Server {
   };
 
   /// The last of `all` is a stranger to the shard.
-  Server(Agenda& agenda, const std::vector<Server*>& all, const Listeners& listeners,
+  Server(Scheduler& scheduler, const std::vector<Server*>& all, const Listeners& listeners,
          size_t number);
 
   size_t number() const { return number_; }
@@ -87,7 +87,7 @@ class Server {
   /// Returns the time before which the server executes nothing, or no write.
   Instant reads_at() const { return frozen_until_; }
   Instant writes_at() const {
-    return heir_ ? std::max(frozen_until_, agenda_.now() + 5ms) : frozen_until_;
+    return failover_target_ ? std::max(frozen_until_, scheduler_.now() + 5ms) : frozen_until_;
   }
 
   // ---- Commands.
@@ -95,14 +95,14 @@ class Server {
   /// Returns false if the server refuses the write.
   bool add(size_t element);
   void publish(size_t proxy, uint64_t round);
-  failover::Sighting look(const failover::Look& look = {}) const;
+  failover::ServerState poll(const failover::Poll& poll = {}) const;
   /// Returns the id of a new connection of `worker`, whose name shows `view`.
   uint64_t connect(size_t worker, uint32_t view);
   void rename(uint64_t connection, uint32_t view);
   void disconnect(uint64_t connection) { clients_.erase(connection); }
   bool is_connected(uint64_t connection) const { return clients_.contains(connection); }
-  /// Returns the error reply, or an empty string. `named` is the server that the deed names.
-  std::string obey(const failover::Order& order, Server* named);
+  /// Returns the error reply, or an empty string. `named` is the server that the action names.
+  std::string obey(const failover::ServerCommand& command, Server* named);
 
   // ---- Operators and faults.
 
@@ -141,7 +141,7 @@ class Server {
   struct Data {
     Elements elements;
     Mark mark;
-    uint64_t history = 0;
+    uint64_t replid = 0;
     uint64_t offset = 0;
     bool has_diverged = false;
   };
@@ -150,7 +150,7 @@ class Server {
     Server* source = nullptr;
     bool is_ours = false;       // masteruser
     cluster::Nonce password{};  // masterauth; zero is the forgotten one
-    cluster::Nonce accepted{};  // the password of the followers' user
+    cluster::Nonce accepted{};  // the password of the replicas' user
   };
 
   struct Client {
@@ -174,7 +174,7 @@ class Server {
   void continue_hand_over(uint64_t attempt, Instant deadline);
   std::vector<uint64_t> acks() const;  ///< the offsets of the linked replicas
 
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   const std::vector<Server*>& all_;
   const Listeners& listeners_;
   size_t number_;
@@ -208,7 +208,7 @@ class Server {
   uint64_t link_number_ = 0;
   Data snapshot_;
   uint64_t pulled_to_ = 0;  // 0 unless bytes are on their way
-  Server* heir_ = nullptr;
+  Server* failover_target_ = nullptr;
   uint64_t hand_overs_ = 0;
 
   Instant frozen_until_{};

@@ -6,22 +6,22 @@
 namespace quorate::shard_simulation {
 namespace {
 
-using cluster::FollowerStage;
+using cluster::ReplicaStage;
 
-void count_change(Agenda& agenda, const cluster::Shard& before, const cluster::Shard& after) {
+void count_change(Scheduler& scheduler, const cluster::Shard& before, const cluster::Shard& after) {
   if (before.is_open() && before.since != after.since) {
-    const cluster::Follower* follower = before.find_follower(after.primary.backend);
-    const bool counted = follower != nullptr && follower->stage == FollowerStage::kCounts;
-    agenda.count(!counted                               ? kFreshStarts
-                 : before.heir == after.primary.backend ? kHandOvers
-                                                        : kFailovers);
+    const cluster::ShardReplica* replica = before.find_replica(after.primary.backend);
+    const bool counted = replica != nullptr && replica->stage == ReplicaStage::kInSync;
+    scheduler.count(!counted                                          ? kFreshStarts
+                    : before.failover_target == after.primary.backend ? kHandOvers
+                                                                      : kFailovers);
     return;
   }
   const auto counting = [](const cluster::Shard& shard) {
-    return std::ranges::count(shard.followers, FollowerStage::kCounts, &cluster::Follower::stage);
+    return std::ranges::count(shard.replicas, ReplicaStage::kInSync, &cluster::ShardReplica::stage);
   };
   if (counting(after) != counting(before)) {
-    agenda.count(counting(after) > counting(before) ? kJoins : kDrops);
+    scheduler.count(counting(after) > counting(before) ? kJoins : kDrops);
   }
 }
 
@@ -30,9 +30,9 @@ std::string text_of(const Map& map) {
   std::string text = std::string(to_string(pool_in(map).rules.consistency)) + ", view " +
                      std::to_string(shard.view) + " since " + std::to_string(shard.since) + ", " +
                      shard.primary.run_id + " leads";
-  for (const cluster::Follower& follower : shard.followers) {
-    text += ", " + follower.server.run_id + " " + to_string(follower.stage);
-    if (follower.server.backend == shard.heir) text += " as heir";
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    text += ", " + replica.server.run_id + " " + to_string(replica.stage);
+    if (replica.server.backend == shard.failover_target) text += " as failover target";
   }
   if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
@@ -44,13 +44,13 @@ std::string text_of(const Map& map) {
 
 }  // namespace
 
-Site::Site(Agenda& of_world, size_t server_count) : agenda(of_world), oracle(of_world) {
+Site::Site(Scheduler& of_world, size_t server_count) : scheduler(of_world), oracle(of_world) {
   for (size_t i = 0; i <= server_count; ++i) {
-    servers.push_back(&storage_.emplace_back(agenda, servers, listeners, i));
+    servers.push_back(&storage_.emplace_back(scheduler, servers, listeners, i));
   }
   auto first = std::make_shared<cluster::ClusterMap>();
   first->cluster = kCluster;
-  first->rules = cluster::kNewestRules;
+  first->cluster_version = cluster::kNewestClusterVersion;
   map = std::move(first);
 }
 
@@ -70,17 +70,19 @@ bool Site::commit(const cluster::Change& change) {
   if (!map->pools.empty()) {
     const cluster::Shard& shard = shard_in(next);
     const Server& primary = server_of(next, shard.primary.backend);
-    count_change(agenda, shard_in(map), shard);
+    count_change(scheduler, shard_in(map), shard);
     oracle.note_losses(pool_in(map).losses, pool_in(next).losses, primary);
     if (shard.primary.backend != shard_in(map).primary.backend && primary.priority() == 0) {
-      agenda.violate("a server with replica-priority 0 was promoted");
+      scheduler.violate("a server with replica-priority 0 was promoted");
     }
     check_empty_start(shard);
-    for (const cluster::Follower& follower : shard.followers) {
-      const Server& replica = server_of(next, follower.server.backend);
-      if (follower.stage == FollowerStage::kCounts && replica.run_id() == follower.server.run_id &&
-          primary.run_id() == shard.primary.run_id && replica.release() < primary.release()) {
-        agenda.violate("a replica is in sync with a primary of a newer release");
+    for (const cluster::ShardReplica& replica : shard.replicas) {
+      const Server& replica_server = server_of(next, replica.server.backend);
+      if (replica.stage == ReplicaStage::kInSync &&
+          replica_server.run_id() == replica.server.run_id &&
+          primary.run_id() == shard.primary.run_id &&
+          replica_server.release() < primary.release()) {
+        scheduler.violate("a replica is in sync with a primary of a newer release");
       }
     }
   }
@@ -95,12 +97,12 @@ void Site::check_empty_start(const cluster::Shard& next) {
   if (next.rollbacks.back().to_view != 0 || next.rollbacks.back().keys != 0) return;
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kRemoved || backend.by_operator ||
-        serial == shard.primary.backend || shard.find_enlisted(serial) == nullptr) {
+        serial == shard.primary.backend || shard.find_managed(serial) == nullptr) {
       continue;
     }
     const Server& server = server_of(map, serial);
     if (server.process() == 0 && server.appends() && server.saved_elements()[kOriginalKeys]) {
-      agenda.violate("the shard begins empty, although a stopped server has its data in a file");
+      scheduler.violate("the shard begins empty, although a stopped server has its data in a file");
     }
   }
 }
@@ -109,14 +111,15 @@ void Site::recover(const Map& earlier) {
   auto next = std::make_shared<cluster::ClusterMap>(*earlier);
   const cluster::Recover change{.generation = map->generation + 1,
                                 .raise_configurations_by = 1'000};
-  if (!cluster::apply(*next, map->index + 1, change)) agenda.violate("the recovery was refused");
-  agenda.count(kRecoveries);
+  if (!cluster::apply(*next, map->index + 1, change)) scheduler.violate("the recovery was refused");
+  scheduler.count(kRecoveries);
   announce(std::move(next));
 }
 
 void Site::announce(Map next) {
   map = std::move(next);
-  if (agenda.is_verbose()) agenda.say("MAP %u: %s", shard_in(map).index, text_of(map).c_str());
+  if (scheduler.is_verbose())
+    scheduler.say("MAP %u: %s", shard_in(map).index, text_of(map).c_str());
   review();
   on_commit();
 }
@@ -130,9 +133,9 @@ void Site::review() {
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
   };
   const bool has_copy =
-      has_followers(pool_in(map).rules.consistency) &&
-      std::ranges::any_of(shard.followers, [&](const cluster::Follower& follower) {
-        return follower.stage == FollowerStage::kCounts && is_whole(follower.server);
+      has_shard_replicas(pool_in(map).rules.consistency) &&
+      std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& replica) {
+        return replica.stage == ReplicaStage::kInSync && is_whole(replica.server);
       });
   oracle.note_cover(is_whole(shard.primary) || has_copy, shard.since, primary());
 }

@@ -22,7 +22,7 @@ inline const cluster::Shard& shard_in(const Map& map) { return pool_in(map).shar
 
 class Site {
  public:
-  Site(Agenda& of_world, size_t server_count);
+  Site(Scheduler& of_world, size_t server_count);
 
   /// Returns the settings under which a server is a backend of the shard.
   static cluster::BackendRules rules_of(const Server& server);
@@ -41,7 +41,7 @@ class Site {
   /// Tells the oracle whether a server is left that must have all writes.
   void review();
 
-  Agenda& agenda;
+  Scheduler& scheduler;
   Oracle oracle;
   Server::Listeners listeners;
   std::vector<Server*> servers;  ///< those of the shard, then a stranger

@@ -12,16 +12,16 @@ using cluster::Consistency;
 
 constexpr Duration kBetweenProbes = 200ms;
 /// Enough for several failed joins with their pauses.
-constexpr Duration kLongestMending = 200s;
+constexpr Duration kLongestRepair = 200s;
 constexpr size_t kElementsForProofs = 40;
 
 }  // namespace
 
-World::World(Agenda& agenda, const Mix& mix)
-    : agenda_(agenda),
+World::World(Scheduler& scheduler, const Mix& mix)
+    : scheduler_(scheduler),
       mix_(mix),
-      server_count_(mix.least_servers + agenda.below(mix.most_servers - mix.least_servers + 1)),
-      site_(agenda, server_count_),
+      server_count_(mix.min_servers + scheduler.below(mix.max_servers - mix.min_servers + 1)),
+      site_(scheduler, server_count_),
       health_(server_count_) {
   site_.listeners = {
       .published =
@@ -46,7 +46,7 @@ World::World(Agenda& agenda, const Mix& mix)
   };
   set_up_servers();
   rules_.name = "p";
-  rules_.bounded_loss = agenda.one_in(4);
+  rules_.bounded_loss = scheduler.one_in(4);
   define_pool(Consistency::kAll);
   for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);
   elect();
@@ -57,29 +57,29 @@ std::string World::setting() const {
 }
 
 void World::set_up_servers() {
-  const bool appends = agenda_.one_in(3);
+  const bool appends = scheduler_.one_in(3);
   for (Server* server : site_.servers) {
-    server->set_up(appends, agenda_.one_in(4), !agenda_.one_in(4), !agenda_.one_in(4));
+    server->set_up(appends, scheduler_.one_in(4), !scheduler_.one_in(4), !scheduler_.one_in(4));
   }
   // The file may list an empty server first.
-  needs_calm_start_ = agenda_.one_in(16);
+  needs_calm_start_ = scheduler_.one_in(16);
   site_.servers[needs_calm_start_ ? 1 : 0]->add(kOriginalKeys);
   site_.servers.back()->add(kForeignKeys);
   if (needs_calm_start_) {
-    if (agenda_.one_in(2)) site_.servers[1]->set_mark({7, 5, Whose::kLostCluster});
-  } else if (agenda_.one_in(16)) {
+    if (scheduler_.one_in(2)) site_.servers[1]->set_mark({7, 5, Whose::kLostCluster});
+  } else if (scheduler_.one_in(16)) {
     site_.servers[1]->add(kForeignKeys);
     site_.oracle.protect(site_.servers[1]);
-  } else if (agenda_.one_in(8)) {
+  } else if (scheduler_.one_in(8)) {
     // The first two servers have been a primary and its replica, perhaps in another group.
-    const size_t source = agenda_.below(2);
+    const size_t source = scheduler_.below(2);
     site_.servers[source]->add(kOriginalKeys);
-    needs_calm_start_ = agenda_.one_in(2);
+    needs_calm_start_ = scheduler_.one_in(2);
     if (needs_calm_start_) site_.servers[source]->set_mark({7, 5, Whose::kLostCluster});
     site_.servers[1 - source]->replicate(site_.servers[source]);
-    agenda_.run_for(200ms);
+    scheduler_.run_for(200ms);
   }
-  const bool demands_replica = agenda_.one_in(8);
+  const bool demands_replica = scheduler_.one_in(8);
   for (Server* server : site_.servers) {
     if (demands_replica) server->demand_replica();
     own_limits_.push_back(server->limits());
@@ -98,7 +98,7 @@ void World::define_pool(Consistency mode) {
     if (!site_.map->pools.empty() && site_.backend_of(*site_.servers[i]) == nullptr) continue;
     change.backends.push_back(Site::rules_of(*site_.servers[i]));
   }
-  if (!site_.commit(change)) agenda_.violate("the pool cannot be defined");
+  if (!site_.commit(change)) scheduler_.violate("the pool cannot be defined");
 }
 
 void World::on_emptying(const Server& server, const Server& source) {
@@ -106,17 +106,17 @@ void World::on_emptying(const Server& server, const Server& source) {
   if (const auto outside = written_outside_.extract(&server);
       outside && server.elements()[outside.mapped()] && !source.elements()[outside.mapped()] &&
       !site_.oracle.is_admitted(outside.mapped())) {
-    agenda_.violate("a join has deleted a write that nobody has read back");
+    scheduler_.violate("a join has deleted a write that nobody has read back");
   }
   // A server has the password from its order to follow until its link is up. If an operator saves
   // the password at the source in that time, and the source restarts, nothing protects the server.
   const cluster::Backend* backend = site_.backend_of(server);
-  const cluster::Follower* follower =
-      backend == nullptr ? nullptr : shard_in(site_.map).find_follower(backend->serial);
-  const bool counts = follower != nullptr && follower->stage == cluster::FollowerStage::kCounts;
+  const cluster::ShardReplica* replica =
+      backend == nullptr ? nullptr : shard_in(site_.map).find_replica(backend->serial);
+  const bool counts = replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync;
   if (source.has_password_from_file() && !counts) site_.oracle.forget_original();
   // The group cannot guard a server that an operator has made a replica.
-  const bool is_guarded = server.look().settings.is_ours && &source != site_.servers.back();
+  const bool is_guarded = server.poll().settings.is_ours && &source != site_.servers.back();
   if (is_guarded) site_.oracle.judge_emptying(server, source);
   site_.review();
 }
@@ -124,25 +124,26 @@ void World::on_emptying(const Server& server, const Server& source) {
 void World::elect() { leaders_.emplace_back(site_, leaders_.size()); }
 
 void World::check_health() {
-  agenda_.after(kBetweenProbes, [this] { check_health(); });
+  scheduler_.after(kBetweenProbes, [this] { check_health(); });
   for (size_t i = 0; i < server_count_; ++i) {
     const Server& server = *site_.servers[i];
     Health& health = health_[i];
     const bool answers = server.process() != 0 &&
-                         std::max(server.reads_at(), health.suspected_until) <= agenda_.now();
+                         std::max(server.reads_at(), health.suspected_until) <= scheduler_.now();
     health.failures = answers ? 0 : health.failures + 1;
     const cluster::Backend* backend = site_.backend_of(server);
     if (backend == nullptr) continue;
     const bool waits =
         backend->state == BackendState::kEjected || backend->state == BackendState::kJoining;
-    const std::vector witnesses{cluster::MemberId{1}};
+    const std::vector agreeing_voters{cluster::MemberId{1}};
     if (answers && !waits && backend->run_id != server.run_id()) {
       site_.commit(cluster::NoteIdentity{backend->serial, backend->run_id, server.run_id()});
     } else if (answers && waits) {
-      site_.commit(cluster::ReadyBackend{backend->serial, cluster::Cause::kEvidence, witnesses});
-    } else if (health.failures >= 2 && !waits) {
       site_.commit(
-          cluster::EjectBackend{backend->serial, cluster::Cause::kEvidence, false, witnesses});
+          cluster::ReadyBackend{backend->serial, cluster::Cause::kEvidence, agreeing_voters});
+    } else if (health.failures >= 2 && !waits) {
+      site_.commit(cluster::EjectBackend{backend->serial, cluster::Cause::kEvidence, false,
+                                         agreeing_voters});
     }
   }
   // The keys of a server that has become the primary are the shard's.
@@ -152,7 +153,7 @@ void World::check_health() {
     if (loss.findings.is_final()) continue;
     Server& former = site_.server_at(loss.former_address);
     if (former.run_id() == loss.former.run_id && &former != &site_.primary() &&
-        !former.is_replica() && shard_in(map).find_enlisted(loss.former.backend) != nullptr)
+        !former.is_replica() && shard_in(map).find_managed(loss.former.backend) != nullptr)
       former.refuse_writes();
     site_.commit(cluster::NoteLoss{
         pool_in(map).serial, loss.number, {.stage = cluster::LossStage::kEstimated}});
@@ -161,67 +162,71 @@ void World::check_health() {
 
 void World::send_command() {
   if (!has_clients_) return;
-  agenda_.after(agenda_.between(1ms, 90ms), [this] { send_command(); });
-  begin_command(proxies_[agenda_.below(proxies_.size())]);
+  scheduler_.after(scheduler_.between(1ms, 90ms), [this] { send_command(); });
+  begin_command(proxies_[scheduler_.below(proxies_.size())]);
 }
 
 void World::begin_command(Proxy& proxy) {
-  const bool writes = !agenda_.one_in(3) && next_element_ + kElementsForProofs < Elements().size();
+  const bool writes =
+      !scheduler_.one_in(3) && next_element_ + kElementsForProofs < Elements().size();
   proxy.begin(writes ? std::optional(next_element_++) : std::nullopt);
 }
 
 void World::run() {
   check_health();
   send_command();
-  if (mix_.is_one_at_a_time || needs_calm_start_ || !agenda_.one_in(4)) mend();
-  const Duration pause = agenda_.one_in(2) ? 150ms : 600ms;
-  const size_t faults = mix_.is_one_at_a_time ? 2 : 4 + agenda_.below(10);
+  if (mix_.is_one_at_a_time || needs_calm_start_ || !scheduler_.one_in(4)) repair();
+  const Duration pause = scheduler_.one_in(2) ? 150ms : 600ms;
+  const size_t faults = mix_.is_one_at_a_time ? 2 : 4 + scheduler_.below(10);
   for (size_t i = 0; i < faults; ++i) {
     // A third of the faults follow closely on the last one, or on what the leader makes of it.
-    agenda_.run_for(agenda_.between({}, agenda_.one_in(3) ? 20ms : pause));
-    strike(mix_.faults[agenda_.below(mix_.faults.size())]);
+    scheduler_.run_for(scheduler_.between({}, scheduler_.one_in(3) ? 20ms : pause));
+    strike(mix_.faults[scheduler_.below(mix_.faults.size())]);
     if (!mix_.is_one_at_a_time) continue;
-    mend();
-    if (!site_.oracle.has_promise()) agenda_.violate("one fault has left no whole copy");
+    repair();
+    if (!site_.oracle.has_guarantee()) scheduler_.violate("one fault has left no whole copy");
   }
-  agenda_.run_for(std::max<Duration>(faults_end_ - agenda_.now(), {}) + 100ms);
+  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}) + 100ms);
   has_clients_ = false;
-  if (rules_.consistency == Consistency::kNone) agenda_.count(kEndedWithoutCopies);
-  mend();
+  if (rules_.consistency == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
+  repair();
   prove_service();
 }
 
-void World::mend() {
-  agenda_.run_for(std::max<Duration>(faults_end_ - agenda_.now(), {}));
-  const Instant deadline = agenda_.now() + kLongestMending;
-  while (agenda_.violation().empty()) {
-    agenda_.run_for(50ms);
+void World::repair() {
+  scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}));
+  const Instant deadline = scheduler_.now() + kLongestRepair;
+  while (scheduler_.violation().empty()) {
+    scheduler_.run_for(50ms);
     const char* found = flaw();
     if (found == nullptr) return;
-    if (agenda_.now() >= deadline) return agenda_.violate(std::string("after the calm ") + found);
-    act_on_obstacles();
+    if (scheduler_.now() >= deadline)
+      return scheduler_.violate(std::string("after the calm ") + found);
+    act_on_join_refusals();
   }
 }
 
 /// Does what the leader's reports ask of an operator.
-void World::act_on_obstacles() {
+void World::act_on_join_refusals() {
   for (size_t i = 0; i < server_count_; ++i) {
     Server& server = *site_.servers[i];
     const cluster::Backend* backend = site_.backend_of(server);
     if (backend == nullptr || server.process() == 0) continue;
-    const std::string obstacle = leaders_.back().report_of(backend->serial).obstacle;
-    const auto says = [&](const char* words) { return obstacle.find(words) != std::string::npos; };
+    const std::string join_refusal = leaders_.back().report_of(backend->serial).join_refusal;
+    const auto says = [&](const char* words) {
+      return join_refusal.find(words) != std::string::npos;
+    };
     if (says("pool adopt")) return adopt_servers();
     if (says("replica-priority")) server.set_priority(100);
     if (says("CONFIG RESETSTAT")) server.reset_statistics();
-    if (&server == &site_.primary() || shard_in(site_.map).find_follower(backend->serial)) continue;
+    if (&server == &site_.primary() || shard_in(site_.map).find_replica(backend->serial)) continue;
     if (says("the primary's release") && server.release() < site_.primary().release()) {
       server.install(site_.primary().release());
       restart(server);
     }
     if ((says("FLUSHALL") || says("its primary has none")) && server.elements().any()) {
-      agenda_.say("an operator empties server %zu", i);
-      agenda_.count(kFlushedByOperator);
+      scheduler_.say("an operator empties server %zu", i);
+      scheduler_.count(kFlushedByOperator);
       if (i == 1) site_.oracle.protect(nullptr);
       site_.oracle.excuse_refused(server.elements());
       server.flush_all();
@@ -234,10 +239,10 @@ void World::adopt_servers() {
   for (size_t i = 0; i < server_count_; ++i) {
     const cluster::BackendSerial backend = site_.backend_of(*site_.servers[i])->serial;
     site_.commit(
-        cluster::NoteObstacle{backend, {.foreign = leaders_.back().report_of(backend).foreign}});
+        cluster::NoteJoinRefusal{backend, {.foreign = leaders_.back().report_of(backend).foreign}});
   }
   if (site_.commit(cluster::AdoptServers{pool, foreign_servers(*site_.map, pool)})) {
-    agenda_.count(kAdoptions);
+    scheduler_.count(kAdoptions);
   }
 }
 
@@ -246,17 +251,17 @@ const char* World::flaw() {
   const Server& primary = site_.primary();
   if (rules_.consistency == Consistency::kNone) {
     if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "nobody leads";
-    if (!shard.followers.empty()) return "a pool without copies has followers";
+    if (!shard.replicas.empty()) return "a pool without copies has replicas";
   } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
              primary.view() != shard.view) {
     return "nobody leads";
   } else if (shard.is_fencing || primary.mark()->fence != shard.fence ||
-             std::ranges::count(shard.enlisted, 0U, &cluster::Enlisted::fence) !=
-                 std::ssize(shard.enlisted)) {
+             std::ranges::count(shard.managed, 0U, &cluster::ManagedServer::fence) !=
+                 std::ssize(shard.managed)) {
     return "a fence is not complete";
   }
-  if (shard.heir != cluster::BackendSerial{}) return "a hand-over has not ended";
-  if (primary.writes_at() > agenda_.now()) return "the primary holds writes back";
+  if (shard.failover_target != cluster::BackendSerial{}) return "a hand-over has not ended";
+  if (primary.writes_at() > scheduler_.now()) return "the primary holds writes back";
   for (size_t i = 0; i < server_count_; ++i) {
     if (const char* found = flaw_of(*site_.servers[i])) return found;
   }
@@ -264,32 +269,32 @@ const char* World::flaw() {
 }
 
 bool World::has_own_settings(const Server& server) const {
-  return server.limits() == own_limits_[server.number()] && !server.look().settings.is_ours;
+  return server.limits() == own_limits_[server.number()] && !server.poll().settings.is_ours;
 }
 
 const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
-  const failover::Sighting seen = server.look();
+  const failover::ServerState seen = server.poll();
   if (rules_.consistency == Consistency::kNone) {
-    if (shard_in(site_.map).find_enlisted(backend->serial) == nullptr) {
+    if (shard_in(site_.map).find_managed(backend->serial) == nullptr) {
       return has_own_settings(server) || may_keep_settings_
                  ? nullptr
                  : "a server has kept the group's settings";
     }
-    const bool is_spared = shard_in(site_.map).find_enlisted(backend->serial)->spared_above !=
-                           cluster::Enlisted::kNotSpared;
-    return is_spared && !seen.settings.is_ours ? nullptr : "a server is not released";
+    const bool is_protected = shard_in(site_.map).find_managed(backend->serial)->protected_above !=
+                              cluster::ManagedServer::kNotProtected;
+    return is_protected && !seen.settings.is_ours ? nullptr : "a server is not released";
   }
   if (&server == &site_.primary()) {
     const uint32_t wanted =
         pool_in(site_.map).rules.bounded_loss ? 1 : own_limits_[server.number()].min_replicas;
     return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
   }
-  const cluster::Follower* follower = shard_in(site_.map).find_follower(backend->serial);
-  const bool counts = follower != nullptr && follower->stage == cluster::FollowerStage::kCounts &&
-                      follower->server.run_id == server.run_id();
-  return counts && seen.is_linked && seen.history == site_.primary().look().history
+  const cluster::ShardReplica* replica = shard_in(site_.map).find_replica(backend->serial);
+  const bool counts = replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync &&
+                      replica->server.run_id == server.run_id();
+  return counts && seen.is_linked && seen.replid == site_.primary().poll().replid
              ? nullptr
              : "a server does not count";
 }
@@ -298,16 +303,17 @@ void World::prove_service() {
   site_.oracle.judge_primary(site_.primary());
   // Without copies an operator's REPLICAOF stands.
   if (rules_.consistency == Consistency::kNone) return;
-  const Instant began = agenda_.now();
+  const Instant began = scheduler_.now();
   for (Proxy& proxy : proxies_) {
-    for (size_t tries = 0; proxy.last_written() < began && agenda_.violation().empty(); ++tries) {
-      if (tries == 10) return agenda_.violate("after the calm a proxy cannot write");
+    for (size_t tries = 0; proxy.last_written() < began && scheduler_.violation().empty();
+         ++tries) {
+      if (tries == 10) return scheduler_.violate("after the calm a proxy cannot write");
       if (tries > 0) {
-        agenda_.run_for(300ms);
-        mend();
+        scheduler_.run_for(300ms);
+        repair();
       }
       proxy.begin(next_element_++);
-      agenda_.run_for(20ms);
+      scheduler_.run_for(20ms);
     }
   }
   site_.oracle.judge_primary(site_.primary());
@@ -315,7 +321,7 @@ void World::prove_service() {
   for (size_t i = 0; i < server_count_; ++i) {
     const Server& server = *site_.servers[i];
     if (server.has_diverged() && !site_.primary().has_diverged()) {
-      agenda_.violate("a replica is in sync, and lacks a command that it has skipped");
+      scheduler_.violate("a replica is in sync, and lacks a command that it has skipped");
     }
   }
 }

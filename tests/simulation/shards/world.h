@@ -1,6 +1,6 @@
 // World: one shard of a Redis pool, with leaders, proxies, clients and faults, from one seed.
 //
-// A world has a time of faults (nemesis.cpp), and then a calm. In the calm the shard must mend by
+// A world has a time of faults (nemesis.cpp), and then a calm. In the calm the shard must repair by
 // itself: every server counts again, or is released if the pool has no copies any more.
 // The health checks and the reading of lost writes are modelled only by the changes that they make.
 #pragma once
@@ -18,7 +18,7 @@ namespace quorate::shard_simulation {
 
 class World {
  public:
-  World(Agenda& agenda, const Mix& mix);
+  World(Scheduler& scheduler, const Mix& mix);
 
   void run();
   std::string setting() const;
@@ -40,8 +40,8 @@ class World {
   const char* flaw();
   bool has_own_settings(const Server& server) const;
   const char* flaw_of(const Server& server);
-  void mend();
-  void act_on_obstacles();
+  void repair();
+  void act_on_join_refusals();
   void adopt_servers();
   void prove_service();
 
@@ -52,7 +52,7 @@ class World {
   void drain(const Server& server, Instant until, bool replaces);
   void ambush_joiner(Server& server);
   void kill_unseen(Server& server);
-  void kill_heir();
+  void kill_failover_target();
   void give_up_primary(const Server& successor);
   void time_failover();
   void recover();
@@ -62,7 +62,7 @@ class World {
   void strengthen();
   Duration fault_length();
 
-  Agenda& agenda_;
+  Scheduler& scheduler_;
   const Mix& mix_;
   size_t server_count_;
   Site site_;

@@ -1,4 +1,4 @@
-#include "tests/simulation/replicate/serial_history.h"
+#include "tests/simulation/quorum/serial_history.h"
 
 #include <doctest/doctest.h>
 
@@ -10,7 +10,7 @@
 namespace quorate::test {
 namespace {
 
-using canary::Known;
+using canary::EventOutcome;
 
 /// Builds a history. Times are milliseconds; a space in a reply stands for a line end.
 class Story {
@@ -24,7 +24,9 @@ class Story {
       call.commands.emplace_back();
       for (std::string word; words >> word;) call.commands.back().push_back(word);
     }
-    call.known = reply == "?" ? Known::kUnknown : reply == "!" ? Known::kFailed : Known::kSucceeded;
+    call.known = reply == "?"   ? EventOutcome::kUnknown
+                 : reply == "!" ? EventOutcome::kFailed
+                                : EventOutcome::kSucceeded;
     std::istringstream lines(reply);
     for (std::string line; lines >> line;) call.reply += line + "\r\n";
     if (call.is_multi) call.watches.swap(watches_);

@@ -26,7 +26,7 @@ namespace quorate::cli {
 namespace {
 
 /// The bound on commands in flight, and so on connections in use.
-constexpr size_t kMostCanaryThreads = 256;
+constexpr size_t kMaxCanaryThreads = 256;
 
 /// This clock runs on while a laptop sleeps, as the keys' time to live does.
 base::Instant time_since_boot() {
@@ -42,36 +42,36 @@ uint64_t fresh_seed() {
 
 class RunningCanaries final : public Canaries {
  public:
-  RunningCanaries(std::string pool, std::unique_ptr<canaries::Route> route, canary::Rules rules,
-                  bool is_quorate)
+  RunningCanaries(std::string pool, std::unique_ptr<canaries::Route> route,
+                  canary::WorkloadOptions workload_options, bool is_quorate)
       : pool_(std::move(pool)),
         is_quorate_(is_quorate),
         route_(std::move(route)),
-        workload_(std::move(rules), fresh_seed(), time_since_boot(),
+        workload_(std::move(workload_options), fresh_seed(), time_since_boot(),
                   common::wall_now() / std::chrono::milliseconds(1)) {
     const std::lock_guard lock(mutex_);
     add_thread();
   }
   ~RunningCanaries() override { stop(); }
 
-  drill::Findings progress() const override { return findings(false); }
+  drill::CanaryResults progress() const override { return results(false); }
 
-  drill::Findings finish(base::Duration patience) override {
-    route_->look_again();
+  drill::CanaryResults finish(base::Duration max_wait) override {
+    route_->rediscover();
     std::unique_lock lock(mutex_);
-    workload_.finish(patience, time_since_boot());
+    workload_.finish(max_wait, time_since_boot());
     while (!workload_.is_over(time_since_boot())) {
       has_changed_.wait_for(lock, std::chrono::milliseconds(50));
     }
     lock.unlock();
     stop();
-    return findings(true);
+    return results(true);
   }
 
  private:
-  drill::Findings findings(bool is_final) const {
+  drill::CanaryResults results(bool is_final) const {
     const std::lock_guard lock(mutex_);
-    drill::Findings all = workload_.findings(is_final, time_since_boot());
+    drill::CanaryResults all = workload_.results(is_final, time_since_boot());
     all.pool = pool_;
     return all;
   }
@@ -95,41 +95,43 @@ class RunningCanaries final : public Canaries {
     for (std::thread& thread : threads) thread.join();
   }
 
-  std::optional<canary::Order> wait_for_order() {
+  std::optional<canary::Operation> wait_for_operation() {
     const std::lock_guard turn(turn_);
     std::unique_lock lock(mutex_);
     while (!is_stopping_) {
       const base::Instant now = time_since_boot();
-      if (auto order = workload_.next(now)) {
-        if (--free_threads_ == 0 && threads_.size() < kMostCanaryThreads) add_thread();
-        return order;
+      if (auto operation = workload_.next(now)) {
+        if (--free_threads_ == 0 && threads_.size() < kMaxCanaryThreads) add_thread();
+        return operation;
       }
       has_changed_.wait_for(lock, workload_.next_deadline(now) - now);
     }
     return std::nullopt;
   }
 
-  canary::Reply carry_out(const canary::Order& order) {
-    const canary::Rules& rules = workload_.rules();
-    const canary::Request request = canary::request_for(rules.protocol, order, rules.life());
-    const canaries::Answer answer = route_->ask(order.key.name, request.commands);
-    if (!answer) return {canary::Known::kFailed, {}, "no connection"};
+  canary::Reply carry_out(const canary::Operation& operation) {
+    const canary::WorkloadOptions& workload_options = workload_.options();
+    const canary::Request request =
+        canary::request_for(workload_options.protocol, operation, workload_options.life());
+    const canaries::Answer answer = route_->ask(operation.key.name, request.commands);
+    if (!answer) return {canary::EventOutcome::kFailed, {}, "no connection"};
     const canaries::Replies& replies = answer.value();
-    if (replies.all.size() <= request.main) return canary::no_reply(order, replies.problem);
-    return canary::read_reply(rules.protocol, order, replies.all[request.main], is_quorate_);
+    if (replies.all.size() <= request.main) return canary::no_reply(operation, replies.problem);
+    return canary::read_reply(workload_options.protocol, operation, replies.all[request.main],
+                              is_quorate_);
   }
 
   void work() {
     sigset_t signals;
     ::sigfillset(&signals);
     ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);  // Ctrl-C is for the main thread
-    while (const std::optional<canary::Order> order = wait_for_order()) {
-      const canary::Reply reply = carry_out(*order);
+    while (const std::optional<canary::Operation> operation = wait_for_operation()) {
+      const canary::Reply reply = carry_out(*operation);
       std::unique_lock lock(mutex_);
-      workload_.on_reply(*order, reply, time_since_boot());
+      workload_.on_reply(*operation, reply, time_since_boot());
       lock.unlock();
       has_changed_.notify_all();
-      route_->tend();
+      route_->maintain();
       lock.lock();
       ++free_threads_;
     }
@@ -168,21 +170,22 @@ base::Result<std::unique_ptr<Canaries>, std::string> Canaries::start(CanaryOptio
                                              options.timeout);
   if (!route) return base::Failure{with_tls_advice(route.error())};
   const cluster::Protocol protocol = url ? url->protocol : options.protocol;
-  canary::Rules rules{.protocol = protocol,
-                      .key_prefix = std::move(options.key_prefix),
-                      .member_of = std::move(options.member_of),
-                      .members = options.members,
-                      .rate = options.rate,
-                      .watch_for = std::chrono::ceil<std::chrono::seconds>(
-                          std::min(options.watch_for, kLongestWatch)),
-                      .is_cache = options.is_cache || protocol == cluster::Protocol::kMemcached,
-                      .checks_linearizability = options.checks_linearizability};
+  canary::WorkloadOptions workload_options{
+      .protocol = protocol,
+      .key_prefix = std::move(options.key_prefix),
+      .member_of = std::move(options.member_of),
+      .members = options.members,
+      .rate = options.rate,
+      .watch_for =
+          std::chrono::ceil<std::chrono::seconds>(std::min(options.watch_for, kLongestWatch)),
+      .is_cache = options.is_cache || protocol == cluster::Protocol::kMemcached,
+      .checks_linearizability = options.checks_linearizability};
   if (url) {
-    rules.member_of = std::bind_front(&canaries::Route::member_of, route.value().get());
-    rules.members = route.value()->members();
+    workload_options.member_of = std::bind_front(&canaries::Route::member_of, route.value().get());
+    workload_options.members = route.value()->members();
   }
   return std::unique_ptr<Canaries>(std::make_unique<RunningCanaries>(
-      std::move(options.pool), std::move(route).value(), std::move(rules), !url));
+      std::move(options.pool), std::move(route).value(), std::move(workload_options), !url));
 }
 
 }  // namespace quorate::cli

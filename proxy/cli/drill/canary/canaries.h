@@ -15,12 +15,12 @@
 #include "consensus/base/result.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/cli/pool_listeners.h"
-#include "proxy/drill/canary/findings.h"
+#include "proxy/drill/canary/canary_results.h"
 
 namespace quorate::cli {
 
 struct CanaryOptions {
-  std::string pool;  ///< the name in the findings
+  std::string pool;  ///< the name in the results
   cluster::Protocol protocol = cluster::Protocol::kRedis;
   /// host:port or socket paths. Clients spread over them, and move on when a connection fails.
   std::vector<PoolListener> listeners;
@@ -49,10 +49,10 @@ class Canaries {
   virtual ~Canaries() = default;
 
   /// Returns what is known so far. `lost` covers the keys that were checked so far.
-  virtual drill::Findings progress() const = 0;
+  virtual drill::CanaryResults progress() const = 0;
   /// Stops writing, looks for every acknowledged write, and deletes the keys. Waits at most
-  /// `patience`, and one timeout, for keys that cannot be read. May be called once.
-  virtual drill::Findings finish(base::Duration patience) = 0;
+  /// `max_wait`, and one timeout, for keys that cannot be read. May be called once.
+  virtual drill::CanaryResults finish(base::Duration max_wait) = 0;
 };
 
 }  // namespace quorate::cli

@@ -14,8 +14,8 @@ namespace quorate::canaries {
 namespace {
 
 constexpr int64_t kClusterSlots = 16384;
-constexpr size_t kMostNodes = 4096;
-constexpr int kMostRedirections = 5;
+constexpr size_t kMaxNodes = 4096;
+constexpr int kMaxRedirections = 5;
 constexpr base::Duration kBetweenLooks = std::chrono::milliseconds(50);
 
 /// An empty host stands for the host of the node that has sent it.
@@ -44,9 +44,9 @@ void drop_replies_to_asking(Replies& replies) {
 
 }  // namespace
 
-ClusterRoute::ClusterRoute(std::vector<config::Address> seeds, std::vector<Greeting> greetings,
+ClusterRoute::ClusterRoute(std::vector<config::Address> seeds, std::vector<HandshakeStep> handshake,
                            base::Duration timeout)
-    : connections_(cluster::Protocol::kRedis, std::move(greetings), timeout),
+    : connections_(cluster::Protocol::kRedis, std::move(handshake), timeout),
       nodes_(std::move(seeds)),
       node_of_slot_(kClusterSlots) {}
 
@@ -68,17 +68,17 @@ uint32_t ClusterRoute::member_of(const std::string& key) const {
 uint16_t ClusterRoute::index_of(const config::Address& node) {
   const auto found = std::ranges::find(nodes_, node);
   if (found != nodes_.end()) return static_cast<uint16_t>(found - nodes_.begin());
-  if (nodes_.size() >= kMostNodes) return 0;
+  if (nodes_.size() >= kMaxNodes) return 0;
   nodes_.push_back(node);
   return static_cast<uint16_t>(nodes_.size() - 1);
 }
 
 std::string ClusterRoute::read_slots() {
-  constexpr size_t kMostTries = 3;
+  constexpr size_t kMaxTries = 3;
   std::unique_lock lock(mutex_);
   std::vector<config::Address> nodes = connections_.by_health(nodes_, turn_++);
   lock.unlock();
-  nodes.resize(std::min(nodes.size(), kMostTries));
+  nodes.resize(std::min(nodes.size(), kMaxTries));
   std::string why;
   for (const config::Address& node : nodes) {
     const Answer answer = connections_.ask(node, {redis_command({"CLUSTER", "SLOTS"})});
@@ -133,7 +133,7 @@ Answer ClusterRoute::ask(const std::string& key, const std::vector<std::string>&
     has_doubts_ = true;
     const redis::Redirection redirection = redis::redirection_of(reply);
     is_asking = redirection.kind == Kind::kAsk;
-    if ((!is_asking && redirection.kind != Kind::kMoved) || redirections == kMostRedirections) {
+    if ((!is_asking && redirection.kind != Kind::kMoved) || redirections == kMaxRedirections) {
       return answer;
     }
     node = node_at(node, redirection.host, redirection.port);
@@ -141,7 +141,7 @@ Answer ClusterRoute::ask(const std::string& key, const std::vector<std::string>&
   }
 }
 
-void ClusterRoute::tend() {
+void ClusterRoute::maintain() {
   std::unique_lock lock(mutex_);
   if (!has_doubts_ || common::monotonic_now() < next_look_) return;
   has_doubts_ = false;
@@ -150,7 +150,7 @@ void ClusterRoute::tend() {
   read_slots();
 }
 
-void ClusterRoute::look_again() {
+void ClusterRoute::rediscover() {
   connections_.close_idle();
   read_slots();
 }

@@ -15,15 +15,15 @@ namespace quorate::canaries {
 
 class ClusterRoute final : public Route {
  public:
-  ClusterRoute(std::vector<config::Address> seeds, std::vector<Greeting> greetings,
+  ClusterRoute(std::vector<config::Address> seeds, std::vector<HandshakeStep> handshake,
                base::Duration timeout);
 
   /// Reads the slots. Returns why that failed, or an empty string. Must be called first.
   std::string discover();
 
   Answer ask(const std::string& key, const std::vector<std::string>& commands) override;
-  void tend() override;
-  void look_again() override;
+  void maintain() override;
+  void rediscover() override;
   uint32_t members() const override { return members_; }
   uint32_t member_of(const std::string& key) const override;
 

@@ -27,24 +27,24 @@ Replies Connection::ask(const std::vector<std::string>& commands) {
   const base::Instant deadline = common::monotonic_now() + timeout_;
   std::string bytes;
   for (const std::string& command : commands) bytes += command;
-  std::string trouble = socket_.send(bytes);
+  std::string failure = socket_.send(bytes);
   bytes.clear();
   Replies replies;
-  while (trouble.empty() && replies.all.size() < commands.size()) {
+  while (failure.empty() && replies.all.size() < commands.size()) {
     const auto size = canary::reply_size(protocol_, bytes);
     if (!size || bytes.size() > kLargestReply) return {std::move(replies.all), "bad reply"};
     if (*size != 0) {
       replies.all.push_back(bytes.substr(0, *size));
       bytes.erase(0, *size);
     } else if (common::monotonic_now() >= deadline) {
-      trouble = client::no_answer_within(timeout_);
+      failure = client::no_answer_within(timeout_);
     } else {
-      trouble = socket_.receive_more(bytes);
+      failure = socket_.receive_more(bytes);
     }
   }
-  if (!trouble.empty()) {
-    replies.problem = trouble == client::no_answer_within(timeout_) ? "timeout" : "connection lost";
-    if (client::is_tls_failure(trouble)) replies.tls_failure = trouble;
+  if (!failure.empty()) {
+    replies.problem = failure == client::no_answer_within(timeout_) ? "timeout" : "connection lost";
+    if (client::is_tls_failure(failure)) replies.tls_failure = failure;
   } else if (!bytes.empty()) {
     return {{}, "bad reply"};  // with a reply too many, none can be trusted
   }

@@ -9,8 +9,8 @@ namespace quorate::canaries {
 
 namespace {
 
-constexpr size_t kMostIdle = 64;
-constexpr size_t kMostFailing = 1024;
+constexpr size_t kMaxIdle = 64;
+constexpr size_t kMaxFailing = 1024;
 constexpr base::Duration kTryAgainAfter = std::chrono::milliseconds(500);
 
 }  // namespace
@@ -47,7 +47,7 @@ base::Result<std::unique_ptr<Connection>, std::string> Connections::open(
     const config::Address& address) {
   auto opened = Connection::open(address, protocol_, timeout_);
   if (!opened) return opened;
-  for (const Greeting& greeting : greetings_) {
+  for (const HandshakeStep& greeting : handshake_) {
     const Replies replies = opened.value()->ask({greeting.command});
     if (!replies.problem.empty()) {
       return base::Failure{replies.tls_failure.empty() ? replies.problem : replies.tls_failure};
@@ -60,14 +60,14 @@ base::Result<std::unique_ptr<Connection>, std::string> Connections::open(
 void Connections::keep(const config::Address& address, std::unique_ptr<Connection> connection) {
   const std::lock_guard lock(mutex_);
   failing_.erase(address.text());
-  if (idle_.size() == kMostIdle) idle_.erase(idle_.begin());
+  if (idle_.size() == kMaxIdle) idle_.erase(idle_.begin());
   idle_.emplace(address.text(), std::move(connection));
 }
 
 void Connections::note_failure(const config::Address& address) {
   const std::lock_guard lock(mutex_);
   idle_.erase(address.text());  // each of them could cost another timeout
-  if (failing_.size() == kMostFailing) failing_.erase(failing_.begin());
+  if (failing_.size() == kMaxFailing) failing_.erase(failing_.begin());
   failing_.try_emplace(address.text(), Failing{address});
 }
 
@@ -83,19 +83,20 @@ std::vector<config::Address> Connections::by_health(std::vector<config::Address>
   return addresses;
 }
 
-void Connections::mend() {
+void Connections::reconnect() {
   std::unique_lock lock(mutex_);
   const auto first =
       std::ranges::min_element(failing_, {}, [](const auto& one) { return one.second.next_try; });
-  if (is_mending_ || first == failing_.end() || first->second.next_try > common::monotonic_now())
+  if (is_reconnecting_ || first == failing_.end() ||
+      first->second.next_try > common::monotonic_now())
     return;
-  is_mending_ = true;
+  is_reconnecting_ = true;
   first->second.next_try = common::monotonic_now() + kTryAgainAfter;
   const config::Address address = first->second.address;
   lock.unlock();
   if (auto opened = open(address)) keep(address, std::move(opened).value());
   lock.lock();
-  is_mending_ = false;
+  is_reconnecting_ = false;
 }
 
 void Connections::close_idle() {

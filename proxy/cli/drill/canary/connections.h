@@ -1,7 +1,7 @@
 // Connections: opens and greets the canaries' connections, and keeps the idle ones.
 //
 // An address at which no connection could be made is "failing" until one is made again. Callers
-// prefer other addresses, and mend() tries the failing ones without making a command wait. All
+// prefer other addresses, and reconnect() tries the failing ones without making a command wait. All
 // methods may be called from any thread.
 #pragma once
 
@@ -17,7 +17,7 @@
 namespace quorate::canaries {
 
 /// One command of a new connection, and the reply that it needs.
-struct Greeting {
+struct HandshakeStep {
   std::string command;
   std::string reply_begins;  ///< empty if any reply will do
   std::string refusal;       ///< the reason to report after another reply
@@ -27,8 +27,9 @@ class Connections {
  public:
   /// A greeting also keeps commands away from a server that accepts connections and answers
   /// nothing.
-  Connections(cluster::Protocol protocol, std::vector<Greeting> greetings, base::Duration timeout)
-      : protocol_(protocol), greetings_(std::move(greetings)), timeout_(timeout) {}
+  Connections(cluster::Protocol protocol, std::vector<HandshakeStep> handshake,
+              base::Duration timeout)
+      : protocol_(protocol), handshake_(std::move(handshake)), timeout_(timeout) {}
 
   /// Returns the replies, or why there was no connection; then nothing was sent.
   base::Result<Replies, std::string> ask(const config::Address& address,
@@ -37,7 +38,7 @@ class Connections {
   /// Returns `addresses` from the position `first` on, with the failing ones last.
   std::vector<config::Address> by_health(std::vector<config::Address> addresses, size_t first);
   /// Tries to connect to one failing address, if it is time for that.
-  void mend();
+  void reconnect();
   void close_idle();
 
  private:
@@ -52,12 +53,12 @@ class Connections {
   void note_failure(const config::Address& address);
 
   const cluster::Protocol protocol_;
-  const std::vector<Greeting> greetings_;
+  const std::vector<HandshakeStep> handshake_;
   const base::Duration timeout_;
   std::mutex mutex_;
   std::multimap<std::string, std::unique_ptr<Connection>> idle_;  ///< by address; bounded
   std::map<std::string, Failing> failing_;                        ///< by address; bounded
-  bool is_mending_ = false;
+  bool is_reconnecting_ = false;
 };
 
 }  // namespace quorate::canaries

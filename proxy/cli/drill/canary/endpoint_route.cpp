@@ -12,8 +12,8 @@ namespace {
 
 constexpr const char* kWrongPassword = "the user or the password is wrong";
 
-std::vector<Greeting> login_of(const EndpointUrl& url) {
-  std::vector<Greeting> login;
+std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
+  std::vector<HandshakeStep> login;
   if (url.protocol == cluster::Protocol::kMemcached) {
     const std::string both = url.user + " " + url.password;
     if (url.password.empty()) return login;
@@ -33,17 +33,17 @@ std::vector<Greeting> login_of(const EndpointUrl& url) {
 }
 
 /// Returns the login, and a command that every server or proxy answers.
-std::vector<Greeting> greetings_of(const EndpointUrl& url) {
-  std::vector<Greeting> greetings = login_of(url);
-  if (url.protocol == cluster::Protocol::kRedis) greetings.push_back({redis_command({"PING"})});
-  return greetings;
+std::vector<HandshakeStep> greetings_of(const EndpointUrl& url) {
+  std::vector<HandshakeStep> handshake = login_of(url);
+  if (url.protocol == cluster::Protocol::kRedis) handshake.push_back({redis_command({"PING"})});
+  return handshake;
 }
 
 /// Returns the text of INFO, or an empty string: some proxies close the connection instead.
 std::string server_info(const EndpointUrl& url, base::Duration timeout) {
-  std::vector<Greeting> greetings = greetings_of(url);
-  for (Greeting& greeting : greetings) greeting.reply_begins.clear();  // it may be a Sentinel
-  const Answer answer = route_to_any(url.addresses, url.protocol, std::move(greetings), timeout)
+  std::vector<HandshakeStep> handshake = greetings_of(url);
+  for (HandshakeStep& greeting : handshake) greeting.reply_begins.clear();  // it may be a Sentinel
+  const Answer answer = route_to_any(url.addresses, url.protocol, std::move(handshake), timeout)
                             ->ask({}, {redis_command({"INFO", "server"})});
   return answer && !answer.value().all.empty() ? answer.value().all[0] : std::string();
 }

@@ -14,10 +14,10 @@ namespace {
 class AnyRoute final : public Route {
  public:
   AnyRoute(std::vector<config::Address> addresses, cluster::Protocol protocol,
-           std::vector<Greeting> greetings, base::Duration timeout)
+           std::vector<HandshakeStep> handshake, base::Duration timeout)
       : addresses_(std::move(addresses)),
         timeout_(timeout),
-        connections_(protocol, std::move(greetings), timeout) {}
+        connections_(protocol, std::move(handshake), timeout) {}
 
   Answer ask(const std::string& /*key*/, const std::vector<std::string>& commands) override {
     const base::Instant deadline = common::monotonic_now() + timeout_;
@@ -31,8 +31,8 @@ class AnyRoute final : public Route {
     return base::Failure{why};
   }
 
-  void tend() override {
-    if (addresses_.size() > 1) connections_.mend();
+  void maintain() override {
+    if (addresses_.size() > 1) connections_.reconnect();
   }
 
  private:
@@ -42,7 +42,7 @@ class AnyRoute final : public Route {
   std::atomic<size_t> turn_ = 0;
 };
 
-Greeting greeting_of_pool(cluster::Protocol protocol, const std::string& secret) {
+HandshakeStep greeting_of_pool(cluster::Protocol protocol, const std::string& secret) {
   const bool is_redis = protocol == cluster::Protocol::kRedis;
   if (secret.empty()) {
     if (is_redis) return {redis_command({"PING"}), "+PONG", "PING is refused"};
@@ -56,9 +56,9 @@ Greeting greeting_of_pool(cluster::Protocol protocol, const std::string& secret)
 }  // namespace
 
 std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
-                                    cluster::Protocol protocol, std::vector<Greeting> greetings,
-                                    base::Duration timeout) {
-  return std::make_unique<AnyRoute>(std::move(addresses), protocol, std::move(greetings), timeout);
+                                    cluster::Protocol protocol,
+                                    std::vector<HandshakeStep> handshake, base::Duration timeout) {
+  return std::make_unique<AnyRoute>(std::move(addresses), protocol, std::move(handshake), timeout);
 }
 
 base::Result<std::unique_ptr<Route>, std::string> route_to_pool(

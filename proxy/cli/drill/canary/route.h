@@ -22,9 +22,9 @@ class Route {
   /// Returns the replies, or why the request could not be sent.
   virtual Answer ask(const std::string& key, const std::vector<std::string>& commands) = 0;
   /// Does the work that no command should wait for. Called after each command.
-  virtual void tend() {}
+  virtual void maintain() {}
   /// Finds the servers anew, so that the last checks do not ask a former primary.
-  virtual void look_again() {}
+  virtual void rediscover() {}
   /// Returns the number of servers that share the keys, as far as the route knows them.
   virtual uint32_t members() const { return 1; }
   virtual uint32_t member_of(const std::string& /*key*/) const { return 0; }
@@ -32,8 +32,8 @@ class Route {
 
 /// Addresses of which each serves all keys. Requests go to them in turn.
 std::unique_ptr<Route> route_to_any(std::vector<config::Address> addresses,
-                                    cluster::Protocol protocol, std::vector<Greeting> greetings,
-                                    base::Duration timeout);
+                                    cluster::Protocol protocol,
+                                    std::vector<HandshakeStep> handshake, base::Duration timeout);
 
 /// Returns a route to the listeners of a pool, or why none accepts the canaries.
 base::Result<std::unique_ptr<Route>, std::string> route_to_pool(

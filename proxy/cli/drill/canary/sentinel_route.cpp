@@ -10,15 +10,15 @@ namespace quorate::canaries {
 
 namespace {
 
-constexpr size_t kMostSentinels = 16;
+constexpr size_t kMaxSentinels = 16;
 
-std::vector<Greeting> for_sentinels(std::vector<Greeting> login) {
-  for (Greeting& greeting : login) greeting.reply_begins.clear();
+std::vector<HandshakeStep> for_sentinels(std::vector<HandshakeStep> login) {
+  for (HandshakeStep& greeting : login) greeting.reply_begins.clear();
   login.push_back({redis_command({"PING"}), "+PONG", "the Sentinel wants another password"});
   return login;
 }
 
-std::vector<Greeting> for_primary(std::vector<Greeting> login) {
+std::vector<HandshakeStep> for_primary(std::vector<HandshakeStep> login) {
   login.push_back({redis_command({"ROLE"}), "*3\r\n$6\r\nmaster", "the server is not the primary"});
   return login;
 }
@@ -49,8 +49,8 @@ std::vector<wire::RespTree> elements_of(const std::string& reply) {
 
 }  // namespace
 
-SentinelRoute::SentinelRoute(std::vector<config::Address> sentinels, std::vector<Greeting> login,
-                             base::Duration timeout)
+SentinelRoute::SentinelRoute(std::vector<config::Address> sentinels,
+                             std::vector<HandshakeStep> login, base::Duration timeout)
     : addresses_(std::move(sentinels)),
       sentinels_(cluster::Protocol::kRedis, for_sentinels(login), timeout),
       servers_(cluster::Protocol::kRedis, for_primary(std::move(login)), timeout) {}
@@ -91,7 +91,7 @@ std::string SentinelRoute::discover(std::string name) {
   for (const wire::RespTree& other : elements_of(others.value())) {
     const auto address =
         address_from(field_of(other, "ip"), field_of(other, "port"), addresses_.front().tls);
-    if (address && addresses_.size() < kMostSentinels &&
+    if (address && addresses_.size() < kMaxSentinels &&
         std::ranges::count(addresses_, *address) == 0) {
       addresses_.push_back(*address);
     }
@@ -126,12 +126,12 @@ Answer SentinelRoute::ask(const std::string& /*key*/, const std::vector<std::str
   };
   if (!answer || !answer.value().problem.empty() ||
       std::ranges::any_of(answer.value().all, may_be_deposed)) {
-    look_again();
+    rediscover();
   }
   return answer;
 }
 
-void SentinelRoute::look_again() {
+void SentinelRoute::rediscover() {
   servers_.close_idle();
   const std::lock_guard lock(mutex_);
   primary_.reset();

@@ -16,7 +16,7 @@ namespace quorate::canaries {
 class SentinelRoute final : public Route {
  public:
   /// `login` is for the servers. The Sentinels get it too, and may refuse it.
-  SentinelRoute(std::vector<config::Address> sentinels, std::vector<Greeting> login,
+  SentinelRoute(std::vector<config::Address> sentinels, std::vector<HandshakeStep> login,
                 base::Duration timeout);
 
   /// Finds the primary `name`, or the only primary if `name` is empty, and the other Sentinels.
@@ -24,7 +24,7 @@ class SentinelRoute final : public Route {
   std::string discover(std::string name);
 
   Answer ask(const std::string& key, const std::vector<std::string>& commands) override;
-  void look_again() override;
+  void rediscover() override;
 
  private:
   /// Returns the reply of the first Sentinel that answers with an array.

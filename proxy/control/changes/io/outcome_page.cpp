@@ -36,8 +36,8 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
   if (!command.pool.empty()) body["pool"] = command.pool;
   if (!command.moves_slots_of.empty()) body["moves_slots_of"] = command.moves_slots_of;
   if (command.awaits.any()) {
-    body["awaits"] = {{"counting", command.awaits.counting},
-                      {"not_leading", command.awaits.not_leading},
+    body["awaits"] = {{"in_sync", command.awaits.in_sync},
+                      {"demoted", command.awaits.demoted},
                       {"fenced_pool", command.awaits.fenced_pool}};
   }
   if (command.hides_keys) body["hides_keys"] = true;

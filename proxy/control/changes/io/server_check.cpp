@@ -11,7 +11,7 @@
 #include "proxy/client/blocking_socket.h"
 #include "proxy/config/address.h"
 #include "proxy/config/login.h"
-#include "proxy/control/incidents/backend_book.h"
+#include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/inspection/io/shard_inspection.h"
 
 namespace quorate::control {
@@ -67,7 +67,7 @@ struct InspectionJob {
     if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
     if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
       std::string twin =
-          failover::objection_to_twin(*map, backend->serial, {.run_id = found.run_id});
+          failover::refusal_for_twin(*map, backend->serial, {.run_id = found.run_id});
       if (!twin.empty()) found.problem = std::move(twin);
     }
     if (found.ok() && !found.warning().empty()) {
@@ -86,8 +86,8 @@ struct InspectionJob {
   /// A server that has just left its shard refuses writes until the leader has released it.
   bool is_being_released(const cluster::Pool& pool) const {
     return std::ranges::any_of(pool.shards, [this](const cluster::Shard& shard) {
-      return std::ranges::count(shard.enlisted, backend->rules.address,
-                                &cluster::Enlisted::address) > 0;
+      return std::ranges::count(shard.managed, backend->rules.address,
+                                &cluster::ManagedServer::address) > 0;
     });
   }
 
@@ -107,16 +107,16 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
                            const std::shared_ptr<CheckResults>& results) {
   const auto table = membership.connectivity();
   const auto unreached = membership.unreached_members();
-  const std::string self = membership.standing().member;
+  const std::string self = membership.member_status().member;
   for (const auto& [id, member] : map.members) {
     if (member.name == self || table->find(id) == nullptr || unreached.contains(member.name)) {
       continue;
     }
     ++results->parts_left;
     membership.check_login(member.address, server,
-                           [results, name = member.name](const std::string& objection) {
-                             if (objection.empty()) return results->end_part();
-                             results->end_part({fmt::format("at proxy {}, {}", name, objection)});
+                           [results, name = member.name](const std::string& refusal) {
+                             if (refusal.empty()) return results->end_part();
+                             results->end_part({fmt::format("at proxy {}, {}", name, refusal)});
                            });
   }
 }

@@ -40,7 +40,7 @@ struct Discoverer::Pool {
   config::PoolSettings settings;
   Discovery discovery;
   std::optional<FoundServers> found_before;  // serves until the new seeds or login answer
-  std::map<ServerAddress, Asker*> askers;
+  std::map<ServerAddress, NodeClient*> node_clients;
   uv_timer_t* timer = new uv_timer_t{};  // freed by the close callback
 
   Pool(Discoverer& discoverer, const config::PoolSettings& from)
@@ -59,7 +59,7 @@ struct Discoverer::Pool {
 };
 
 // One server's connection. Freed when its timer is closed.
-struct Discoverer::Asker {
+struct Discoverer::NodeClient {
   uint64_t number;
   Pool* pool;
   ServerAddress address;
@@ -75,7 +75,7 @@ struct Discoverer::Asker {
 Discoverer::Discoverer(uv_loop_t* loop, io::ReadBuffer& buffer, OnFound on_found)
     : loop_(loop), dialer_(loop, *this, buffer), on_found_(std::move(on_found)) {}
 
-Discoverer::~Discoverer() { ASSERT(askers_.empty()); }
+Discoverer::~Discoverer() { ASSERT(node_clients_.empty()); }
 
 void Discoverer::set_pools(const config::Settings& settings) {
   auto before = std::exchange(pools_, {});
@@ -149,176 +149,178 @@ void Discoverer::begin_round(Pool& pool) {
 }
 
 void Discoverer::forget_unasked(Pool& pool, const std::vector<ServerAddress>& asked) {
-  std::erase_if(pool.askers, [&](const auto& one) {
+  std::erase_if(pool.node_clients, [&](const auto& one) {
     if (std::ranges::find(asked, one.first) != asked.end()) return false;
     drop(*one.second);
-    free_asker(one.second);
+    free_node_client(one.second);
     return true;
   });
 }
 
-void Discoverer::free_asker(Asker* asker) {
-  asker->pool->owner->askers_.erase(asker->number);
-  uv_close(reinterpret_cast<uv_handle_t*>(&asker->timer),
-           [](uv_handle_t* handle) { delete static_cast<Asker*>(handle->data); });
+void Discoverer::free_node_client(NodeClient* node_client) {
+  node_client->pool->owner->node_clients_.erase(node_client->number);
+  uv_close(reinterpret_cast<uv_handle_t*>(&node_client->timer),
+           [](uv_handle_t* handle) { delete static_cast<NodeClient*>(handle->data); });
 }
 
 void Discoverer::ask(Pool& pool, const ServerAddress& address) {
-  Asker*& place = pool.askers[address];
+  NodeClient*& place = pool.node_clients[address];
   if (place == nullptr) {
-    place = new Asker{.number = ++next_asker_, .pool = &pool, .address = address};
+    place = new NodeClient{.number = ++next_node_client_, .pool = &pool, .address = address};
     uv_timer_init(loop_, &place->timer);
     place->timer.data = place;
-    askers_[place->number] = place;
+    node_clients_[place->number] = place;
   }
-  Asker& asker = *place;
-  asker.in_round = true;
-  asker.replies.clear();
-  asker.partial.clear();
-  ++asker.round;
-  const base::Duration patience =
+  NodeClient& node_client = *place;
+  node_client.in_round = true;
+  node_client.replies.clear();
+  node_client.partial.clear();
+  ++node_client.round;
+  const base::Duration timeout =
       std::max(pool.settings.probe_timeout, pool.settings.limits.connect_timeout);
   uv_update_time(loop_);
   uv_timer_start(
-      &asker.timer,
+      &node_client.timer,
       [](uv_timer_t* timer) {
-        auto& late = *static_cast<Asker*>(timer->data);
+        auto& late = *static_cast<NodeClient*>(timer->data);
         late.pool->owner->fail(late, "no answer in time");
       },
-      static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(patience).count()), 0);
-  if (asker.stream != nullptr) return send_questions(asker);
-  asker.link.open(common::monotonic_now(), asker.round);
+      static_cast<uint64_t>(std::chrono::ceil<std::chrono::milliseconds>(timeout).count()), 0);
+  if (node_client.stream != nullptr) return send_questions(node_client);
+  node_client.link.open(common::monotonic_now(), node_client.round);
   const relay::BackendPlan server =
       server_plan(&pool.settings, config::Address{address.host, address.port});
-  dialer_.dial_backend(client::endpoint_of(server), patience,
-                       [this, number = asker.number, round = asker.round](io::Stream* stream,
-                                                                          const std::string& why) {
-                         const auto found = askers_.find(number);
-                         if (found != askers_.end())
+  dialer_.dial_backend(client::endpoint_of(server), timeout,
+                       [this, number = node_client.number, round = node_client.round](
+                           io::Stream* stream, const std::string& why) {
+                         const auto found = node_clients_.find(number);
+                         if (found != node_clients_.end())
                            return on_dialed(*found->second, round, stream, why);
                          if (stream != nullptr) stream->close();
                        });
 }
 
-void Discoverer::on_dialed(Asker& asker, uint64_t round, io::Stream* stream,
+void Discoverer::on_dialed(NodeClient& node_client, uint64_t round, io::Stream* stream,
                            const std::string& why) {
-  if (asker.round != round || !asker.in_round) {
+  if (node_client.round != round || !node_client.in_round) {
     if (stream != nullptr) stream->close();
     return;
   }
-  if (stream == nullptr) return fail(asker, why);
-  asker.stream = stream;
-  stream->owner = &asker;
+  if (stream == nullptr) return fail(node_client, why);
+  node_client.stream = stream;
+  stream->owner = &node_client;
   stream->tune(0);
-  const config::PoolSettings& settings = asker.pool->settings;
+  const config::PoolSettings& settings = node_client.pool->settings;
   const config::Login server =
-      config::login_for(settings, {asker.address.host, asker.address.port});
-  const bool cluster = asker.pool->is_cluster();
+      config::login_for(settings, {node_client.address.host, node_client.address.port});
+  const bool cluster = node_client.pool->is_cluster();
   const auto greeting = redis::greeting(
       link::Flavor::kResp2, {.user = cluster ? server.user : settings.sentinel_user,
                              .password = cluster ? server.password : settings.sentinel_password});
-  asker.link.on_connected(chunks_, greeting.bytes, greeting.replies);
+  node_client.link.on_connected(chunks_, greeting.bytes, greeting.replies);
   stream->want_reading(true);
-  send(asker);
+  send(node_client);
 }
 
-void Discoverer::send_questions(Asker& asker) {
+void Discoverer::send_questions(NodeClient& node_client) {
   std::string bytes;
-  if (asker.pool->is_cluster()) {
+  if (node_client.pool->is_cluster()) {
     wire::append_command(bytes, {"CLUSTER", "INFO"});
     wire::append_command(bytes, {"CLUSTER", "SLOTS"});
     wire::append_command(bytes, {"CLUSTER", "NODES"});
   } else {
-    const std::string& name = asker.pool->settings.sentinel_name;
+    const std::string& name = node_client.pool->settings.sentinel_name;
     // During a failover, MASTER names the old primary until all replicas are reconfigured.
     wire::append_command(bytes, {"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name});
     wire::append_command(bytes, {"SENTINEL", "MASTER", name});
     wire::append_command(bytes, {"SENTINEL", "REPLICAS", name});
   }
-  queue_requests(asker.link, chunks_, bytes, kQuestions);
-  send(asker);
+  queue_requests(node_client.link, chunks_, bytes, kQuestions);
+  send(node_client);
 }
 
-/// Returns false, and fails the asker, if the write fails.
-bool Discoverer::send(Asker& asker) {
-  std::string bytes = unsent_bytes(asker.link);
+/// Returns false, and fails the node_client, if the write fails.
+bool Discoverer::send(NodeClient& node_client) {
+  std::string bytes = unsent_bytes(node_client.link);
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
-  const ssize_t written = asker.stream->is_writing() ? 0 : asker.stream->try_write(&buffer, 1);
+  const ssize_t written =
+      node_client.stream->is_writing() ? 0 : node_client.stream->try_write(&buffer, 1);
   // A socket that cannot take a few bytes counts as a failed server.
   if (written != static_cast<ssize_t>(bytes.size())) {
-    fail(asker, "cannot write");
+    fail(node_client, "cannot write");
     return false;
   }
-  asker.link.on_sent(chunks_, bytes.size());
+  node_client.link.on_sent(chunks_, bytes.size());
   return true;
 }
 
 void Discoverer::on_read(io::Stream& stream, const char* bytes, size_t count) {
-  auto& asker = *static_cast<Asker*>(stream.owner);
-  const uint64_t number = asker.number;
+  auto& node_client = *static_cast<NodeClient*>(stream.owner);
+  const uint64_t number = node_client.number;
   const auto on_piece = [&](const link::ReplyPiece& piece) {
-    asker.partial.append(piece.bytes, piece.size);
-    if (asker.partial.size() > limits::kDiscoveryAnswerBytes) {
-      fail(asker, "the reply is too large");
+    node_client.partial.append(piece.bytes, piece.size);
+    if (node_client.partial.size() > limits::kDiscoveryAnswerBytes) {
+      fail(node_client, "the reply is too large");
       return AfterPiece::kClosed;
     }
     if (!piece.last) return AfterPiece::kReadOn;
-    take(asker, std::exchange(asker.partial, {}));
-    // The reply may have closed the connection or removed the asker.
-    const bool is_open = askers_.contains(number) && asker.stream == &stream;
+    take(node_client, std::exchange(node_client.partial, {}));
+    // The reply may have closed the connection or removed the node_client.
+    const bool is_open = node_clients_.contains(number) && node_client.stream == &stream;
     return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
   };
-  if (!read_replies(asker.link, chunks_, {bytes, count}, on_piece)) {
-    fail(asker, "does not speak RESP");
+  if (!read_replies(node_client.link, chunks_, {bytes, count}, on_piece)) {
+    fail(node_client, "does not speak RESP");
   }
 }
 
-void Discoverer::take(Asker& asker, std::string reply) {
-  link::Link& link = asker.link;
+void Discoverer::take(NodeClient& node_client, std::string reply) {
+  link::Link& link = node_client.link;
   if (link.state() == link::LinkState::kHandshake) {
     const auto verdict = redis::judge_greeting_reply(link.flavor(), reply);
-    if (!verdict.refusal.empty()) return fail(asker, verdict.refusal);
+    if (!verdict.refusal.empty()) return fail(node_client, verdict.refusal);
     link.greeting_answered();
     if (link.greeting_replies_left() != 0) return;
     link.become_ready();
-    return send_questions(asker);
+    return send_questions(node_client);
   }
-  if (link.pendings().empty()) return fail(asker, "unexpected reply");
+  if (link.pendings().empty()) return fail(node_client, "unexpected reply");
   link.pop();
-  asker.replies.push_back(std::move(reply));
-  if (asker.replies.size() < kQuestions) return;
-  finish(asker,
-         asker.pool->is_cluster()
-             ? read_cluster(asker.address, asker.replies[0], asker.replies[1], asker.replies[2])
-             : read_sentinel(asker.replies[0], asker.replies[1], asker.replies[2]));
+  node_client.replies.push_back(std::move(reply));
+  if (node_client.replies.size() < kQuestions) return;
+  finish(node_client, node_client.pool->is_cluster()
+                          ? read_cluster(node_client.address, node_client.replies[0],
+                                         node_client.replies[1], node_client.replies[2])
+                          : read_sentinel(node_client.replies[0], node_client.replies[1],
+                                          node_client.replies[2]));
 }
 
-void Discoverer::fail(Asker& asker, std::string problem) {
-  drop(asker);
+void Discoverer::fail(NodeClient& node_client, std::string problem) {
+  drop(node_client);
   DiscoveryAnswer answer;
   answer.problem = std::move(problem);
-  finish(asker, std::move(answer));
+  finish(node_client, std::move(answer));
 }
 
-void Discoverer::finish(Asker& asker, DiscoveryAnswer answer) {
-  if (!asker.in_round) return;
-  asker.in_round = false;
-  uv_timer_stop(&asker.timer);
-  Pool& pool = *asker.pool;
-  const bool changed = pool.discovery.on_answer(asker.address, std::move(answer));
+void Discoverer::finish(NodeClient& node_client, DiscoveryAnswer answer) {
+  if (!node_client.in_round) return;
+  node_client.in_round = false;
+  uv_timer_stop(&node_client.timer);
+  Pool& pool = *node_client.pool;
+  const bool changed = pool.discovery.on_answer(node_client.address, std::move(answer));
   schedule(pool);
   if (changed) on_found_(pool.settings.name);
 }
 
-void Discoverer::drop(Asker& asker) {
-  if (asker.stream != nullptr) asker.stream->close();
-  asker.stream = nullptr;
-  asker.link.close(chunks_);
+void Discoverer::drop(NodeClient& node_client) {
+  if (node_client.stream != nullptr) node_client.stream->close();
+  node_client.stream = nullptr;
+  node_client.link.close(chunks_);
 }
 
 void Discoverer::on_end(io::Stream& stream, int status) {
-  auto& asker = *static_cast<Asker*>(stream.owner);
-  fail(asker, client::why_server_ended(stream, status));
+  auto& node_client = *static_cast<NodeClient*>(stream.owner);
+  fail(node_client, client::why_server_ended(stream, status));
 }
 
 void Discoverer::close() {

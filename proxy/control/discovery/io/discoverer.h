@@ -46,29 +46,30 @@ class Discoverer : public io::Stream::Listener {
 
  private:
   struct Pool;
-  struct Asker;
+  struct NodeClient;
 
   void begin_round(Pool& pool);
   void close(Pool& pool);
   void schedule(Pool& pool);
   void ask(Pool& pool, const ServerAddress& address);
-  void on_dialed(Asker& asker, uint64_t round, io::Stream* stream, const std::string& why);
-  void send_questions(Asker& asker);
-  bool send(Asker& asker);
-  void take(Asker& asker, std::string reply);
-  void finish(Asker& asker, DiscoveryAnswer answer);
-  void fail(Asker& asker, std::string problem);
-  void drop(Asker& asker);
+  void on_dialed(NodeClient& node_client, uint64_t round, io::Stream* stream,
+                 const std::string& why);
+  void send_questions(NodeClient& node_client);
+  bool send(NodeClient& node_client);
+  void take(NodeClient& node_client, std::string reply);
+  void finish(NodeClient& node_client, DiscoveryAnswer answer);
+  void fail(NodeClient& node_client, std::string problem);
+  void drop(NodeClient& node_client);
   void forget_unasked(Pool& pool, const std::vector<ServerAddress>& asked);
-  static void free_asker(Asker* asker);
+  static void free_node_client(NodeClient* node_client);
 
   uv_loop_t* loop_;
   io::Dialer dialer_;
   base::ChunkPool chunks_;
   OnFound on_found_;
   std::map<std::string, std::unique_ptr<Pool>> pools_;
-  std::map<uint64_t, Asker*> askers_;  // by number, so that a late dial finds nothing
-  uint64_t next_asker_ = 0;
+  std::map<uint64_t, NodeClient*> node_clients_;  // by number, so that a late dial finds nothing
+  uint64_t next_node_client_ = 0;
 };
 
 }  // namespace quorate::control

@@ -47,7 +47,7 @@ void Resolver::on_tick(member::Membership& membership, base::Instant now) {
   if (!settings_.cluster.grouped()) {
     if (auto of_file = next_change_of_file()) change = std::move(of_file);
   }
-  if (change && membership.standing().leads) propose(membership, std::move(*change), now);
+  if (change && membership.member_status().leads) propose(membership, std::move(*change), now);
 }
 
 void Resolver::look_up_names(base::Instant now) {
@@ -151,11 +151,11 @@ void Resolver::propose(member::Membership& membership, cluster::Change change, b
   });
 }
 
-std::string Resolver::objection_to(const OperatorCommand& command) const {
+std::string Resolver::refusal_for(const OperatorCommand& command) const {
   for (const group::Request& step : command.steps) {
     const auto* change = std::get_if<cluster::Change>(&step);
     if (change == nullptr) continue;
-    std::string why = dns_objection(settings_, names_, topology_.map(), *change);
+    std::string why = dns_refusal(settings_, names_, topology_.map(), *change);
     if (!why.empty()) return why;
   }
   return {};

@@ -62,8 +62,8 @@ struct Prober::Probe {
   Outage outage;
   bool has_missed = false;             // a round or connection failed since the last reply
   base::Instant asked = base::kNever;  // send time of the unanswered request
-  enum class Knock : uint8_t { kNotTried, kTried, kAccepted } knock = Knock::kNotTried;
-  bool is_accepting = false;  // a knock has succeeded while a TLS connection was being made
+  enum class TcpCheck : uint8_t { kNotTried, kTried, kAccepted } tcp_check = TcpCheck::kNotTried;
+  bool is_accepting = false;  // a TCP check has succeeded while a TLS connection was being made
 
   bool lacks_dns = false;   // the last dial has ended in its lookup, perhaps after its round
   bool reconnects = false;  // true if the next round opens a new connection
@@ -192,7 +192,7 @@ void Prober::begin_round(Probe& probe) {
   probe.began = common::monotonic_now();
   schedule_expiry(probe, probe.target.timeout);
   if (probe.asked != base::kNever) {
-    if (probe.knock != Probe::Knock::kAccepted) knock(probe);
+    if (probe.tcp_check != Probe::TcpCheck::kAccepted) tcp_check(probe);
     return;
   }
   if (std::exchange(probe.reconnects, false)) {
@@ -203,7 +203,7 @@ void Prober::begin_round(Probe& probe) {
 }
 
 void Prober::on_round_expired(Probe& probe) {
-  if (probe.stream == nullptr ? !probe.is_accepting : probe.knock == Probe::Knock::kTried) {
+  if (probe.stream == nullptr ? !probe.is_accepting : probe.tcp_check == Probe::TcpCheck::kTried) {
     return miss(
         probe, Symptom::kUnreachable,
         probe.lacks_dns ? std::string(io::kDnsTimedOut) : "no answer to a new connection in time");
@@ -222,8 +222,8 @@ void Prober::ping(Probe& probe) {
 }
 
 /// Dials the IP address of the open connection: DNS may be slow, or may have changed.
-void Prober::knock(Probe& probe) {
-  probe.knock = Probe::Knock::kTried;
+void Prober::tcp_check(Probe& probe) {
+  probe.tcp_check = Probe::TcpCheck::kTried;
   const relay::BackendPlan& backend = *probe.target.backend;
   const auto done = [this, id = backend.id, asked = probe.asked](io::Stream* stream,
                                                                  const std::string& why) {
@@ -232,7 +232,7 @@ void Prober::knock(Probe& probe) {
     if (stream != nullptr) stream->close();
     const auto found = probes_.find(id);
     if (may_live && found != probes_.end() && found->second->asked == asked) {
-      found->second->knock = Probe::Knock::kAccepted;
+      found->second->tcp_check = Probe::TcpCheck::kAccepted;
     }
   };
   dialer_.dial_backend(
@@ -240,7 +240,7 @@ void Prober::knock(Probe& probe) {
       probe.target.timeout * kRoundsToConnect, done);
 }
 
-void Prober::knock_during_dial(Probe& probe) {
+void Prober::tcp_check_during_dial(Probe& probe) {
   schedule_expiry(probe, probe.began + probe.target.timeout - common::monotonic_now());
   if (probe.stream != nullptr || probe.is_accepting) return;
   io::Endpoint port = client::endpoint_of(*probe.target.backend);
@@ -263,7 +263,7 @@ void Prober::dial(Probe& probe) {
     schedule(probe, probe.began + probe.target.timeout / 2 - common::monotonic_now(),
              [](uv_timer_t* timer) {
                auto& slow = *static_cast<Probe*>(timer->data);
-               slow.prober->knock_during_dial(slow);
+               slow.prober->tcp_check_during_dial(slow);
              });
   }
   dialer_.dial_backend(
@@ -288,7 +288,7 @@ void Prober::on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream
   }
   probe.stream = stream;
   probe.asked = common::monotonic_now();
-  probe.knock = Probe::Knock::kAccepted;
+  probe.tcp_check = Probe::TcpCheck::kAccepted;
   probe.link().open(probe.asked, round);
   stream->owner = &probe;
   stream->tune(0);
@@ -361,7 +361,7 @@ void Prober::judge(Probe& probe, std::string_view reply) {
     std::string why = std::exchange(probe.busy_reply, {});
     if (reply.starts_with("-UNKILLABLE ")) why = kUnkillable;
     probe.asked = base::kNever;
-    probe.knock = Probe::Knock::kNotTried;
+    probe.tcp_check = Probe::TcpCheck::kNotTried;
     return miss(probe, Symptom::kSilent, std::move(why));
   }
   // NOPERM counts as healthy: the server replied, although the user may not run PING.
@@ -417,7 +417,7 @@ void Prober::disconnect(Probe& probe) {
   probe.link().close(chunks_);
   if (wants_login) probe.speaks_binary = !probe.speaks_binary;
   probe.asked = base::kNever;
-  probe.knock = Probe::Knock::kNotTried;
+  probe.tcp_check = Probe::TcpCheck::kNotTried;
   probe.run_id.clear();
   probe.busy_reply.clear();
   if (std::exchange(probe.awaits_run_id, false)) ++probe.unanswered;
@@ -434,7 +434,7 @@ void Prober::on_end(io::Stream& stream, int status) {
 
 void Prober::succeed(Probe& probe) {
   probe.asked = base::kNever;
-  probe.knock = Probe::Knock::kNotTried;
+  probe.tcp_check = Probe::TcpCheck::kNotTried;
   probe.outage.on_answer();
   if (std::exchange(probe.has_missed, false)) {
     on_news_(probe.target.backend->id, relay::BackendNews::kAnswers);
@@ -457,7 +457,7 @@ void Prober::miss(Probe& probe, Symptom symptom, std::string why) {
   const base::Duration grace = target.timeout * (probe.order != 0 ? 1 : 2);
   const bool failed =
       probe.outage.on_symptom(symptom, probe.began, now, {grace, target.busy_timeout});
-  if (probe.knock == Probe::Knock::kTried) {
+  if (probe.tcp_check == Probe::TcpCheck::kTried) {
     if (probe.outage.failures() >= kFailuresUntilUnreachable) {
       disconnect(probe);
       on_news_(target.backend->id, relay::BackendNews::kUnreachable);

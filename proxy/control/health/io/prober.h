@@ -5,8 +5,8 @@
 // An unanswered request stays on its connection for several rounds, because a busy server replies
 // later. Meanwhile the prober opens and closes one more connection, the *knock*. The host of a busy
 // server accepts the knock; a dead host does not. More knocks would fill the listen queue.
-// A knock never has TLS, because a busy server does not shake hands. For the same reason, a TLS
-// connection that is not made in half a round is followed by a knock.
+// A TCP check never has TLS, because a busy server does not shake hands. For the same reason, a TLS
+// connection that is not made in half a round is followed by a TCP check.
 #pragma once
 
 #include <uv.h>
@@ -87,8 +87,8 @@ class Prober : public io::Stream::Listener {
   void on_round_expired(Probe& probe);
   void dial(Probe& probe);
   void on_dialed(cluster::BackendId id, uint64_t round, io::Stream* stream, std::string why);
-  void knock(Probe& probe);
-  void knock_during_dial(Probe& probe);
+  void tcp_check(Probe& probe);
+  void tcp_check_during_dial(Probe& probe);
   static void schedule_expiry(Probe& probe, base::Duration wait);
   void ping(Probe& probe);
   void send(Probe& probe);

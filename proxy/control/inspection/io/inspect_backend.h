@@ -10,16 +10,16 @@
 
 #include "backends/tls/peer.h"
 #include "consensus/base/time.h"
-#include "consensus/failover/sighting.h"
+#include "consensus/failover/server_state.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
 
 namespace quorate::control {
 
 /// What decides whether a Redis server can follow another one.
-struct ShardFacts {
-  std::optional<failover::Sighting> seen;  ///< not empty if Inspection::ok()
-  bool follows_with_tls = false;           ///< tls-replication
+struct ShardServerInfo {
+  std::optional<failover::ServerState> seen;  ///< not empty if Inspection::ok()
+  bool follows_with_tls = false;              ///< tls-replication
   /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
   std::optional<bool> leads_with_tls;
 };
@@ -32,7 +32,7 @@ struct Inspection {
   std::string role;             ///< redis: "master", "slave", "sentinel"
   std::string eviction_policy;  ///< redis: "noeviction", "allkeys-lru", …
   FoundServers servers;         ///< the servers that a seed has named
-  ShardFacts shard;             ///< only for RedisRole::kShardServer
+  ShardServerInfo shard;        ///< only for RedisRole::kShardServer
   tls::Peer peer;               ///< empty without TLS
 
   bool ok() const { return problem.empty(); }

@@ -7,7 +7,7 @@
 #include "backends/redis/identity.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/requirements.h"
-#include "backends/redis/shard_look.h"
+#include "backends/redis/shard_poll.h"
 #include "consensus/failover/admission.h"
 #include "proxy/client/server_connection.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
@@ -34,9 +34,9 @@ failover::Capabilities try_commands(client::ServerConnection& connection, cluste
 
 /// The file does not know the cluster's id, so only the names are compared. A name that the file
 /// lacks is no problem: a shard keeps the name of a first server that was replaced.
-std::string objection_to_origin(const config::PoolSettings& pool,
-                                const config::BackendSettings& backend,
-                                const cluster::Origin& found) {
+std::string refusal_for_origin(const config::PoolSettings& pool,
+                               const config::BackendSettings& backend,
+                               const cluster::Origin& found) {
   const bool is_of_other = std::ranges::any_of(pool.backends, [&](const auto& other) {
     return other.shard_name() == found.part && found.part != backend.shard_name();
   });
@@ -54,21 +54,21 @@ std::string first_of(std::initializer_list<std::string> problems) {
 
 std::string inspect_shard_server(client::ServerConnection& connection,
                                  const config::PoolSettings& pool,
-                                 const config::BackendSettings& backend, ShardFacts& facts) {
+                                 const config::BackendSettings& backend, ShardServerInfo& facts) {
   const redis::CommandNames names{pool.rename_commands};
   if (!backend.replicate_from) facts.leads_with_tls = static_cast<bool>(backend.address.tls);
   facts.follows_with_tls =
       connection.ask({names("CONFIG"), "GET", "tls-replication"}).ends_with("\r\nyes\r\n");
-  auto look =
-      redis::read_look({}, ask_all(connection, redis::commands_of(failover::Look(), names)));
-  if (!look.ok()) return look.error();
-  failover::Sighting& seen = facts.seen.emplace(std::move(look).value().sighting);
+  auto poll =
+      redis::read_poll({}, ask_all(connection, redis::commands_of(failover::Poll(), names)));
+  if (!poll.ok()) return poll.error();
+  failover::ServerState& seen = facts.seen.emplace(std::move(poll).value().server_state);
   seen.view = seen.mark.view;
   if (seen.software.release < 602) return "is too old: a shard needs Redis 6.2 or newer";
   seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
   return first_of({seen.capabilities.refusal,
-                   seen.complaint.empty() ? "" : "refuses " + seen.complaint,
-                   objection_to_role(seen), objection_to_origin(pool, backend, seen.mark.origin)});
+                   seen.first_error.empty() ? "" : "refuses " + seen.first_error,
+                   refusal_for_role(seen), refusal_for_origin(pool, backend, seen.mark.origin)});
 }
 
 /// Release 0.2.0 has left a fence on its servers, but no mark.
@@ -93,8 +93,8 @@ std::string inspect_quorum_server(client::ServerConnection& connection,
   const bool has_other_keys =
       who.keys > (mark.origin ? 1 : 0) && (mark.view != 0 || !has_fence(connection));
   return first_of(
-      {objection_to(who), try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
-       objection_to_origin(pool, backend, mark.origin),
+      {refusal_for(who), try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
+       refusal_for_origin(pool, backend, mark.origin),
        has_other_keys ? "has keys, and a quorum pool needs empty servers: use another server, or " +
                             cluster::advice_to_flush(who.all_keys - (mark.origin ? 1 : 0))
                       : ""});
@@ -116,7 +116,7 @@ std::string inspect_cache_server(client::ServerConnection& connection,
   }
   const std::string reply = lines_of("get " + std::string(memcached::kOriginMark) + "\r\n");
   const auto mark = cluster::parse_mark(memcached::value_in(reply).value_or(""));
-  return mark ? objection_to_origin(pool, backend, mark->origin) : "";
+  return mark ? refusal_for_origin(pool, backend, mark->origin) : "";
 }
 
 void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
@@ -129,7 +129,7 @@ void inspect_replica(const config::PoolSettings& pool, const config::BackendSett
     inspection.problem = inspect_cache_server(connection, pool, backend);
     return;
   }
-  inspection.problem = pool.versioned()
+  inspection.problem = pool.is_quorum()
                            ? inspect_quorum_server(connection, pool, backend)
                            : inspect_shard_server(connection, pool, backend, inspection.shard);
   if (!connection.ok()) inspection.problem = connection.problem();
@@ -144,7 +144,7 @@ Inspection inspect_server(const config::PoolSettings& pool,
   Inspection found = pool.protocol == config::Protocol::kRedis
                          ? inspect_redis(backend, role, timeout)
                          : inspect_memcached(backend, timeout);
-  if (found.ok() && (pool.has_shards() || pool.versioned())) inspect_replica(pool, backend, found);
+  if (found.ok() && (pool.has_shards() || pool.is_quorum())) inspect_replica(pool, backend, found);
   return found;
 }
 

@@ -26,8 +26,8 @@ Inspection& primary_among(std::span<Inspection* const> servers) {
   Inspection* primary = servers.front();
   for (Inspection* one : servers) {
     if (!one->shard.seen || one->shard.seen->is_replica) continue;
-    const failover::Sighting& seen = *one->shard.seen;
-    const std::optional<failover::Sighting>& best = primary->shard.seen;
+    const failover::ServerState& seen = *one->shard.seen;
+    const std::optional<failover::ServerState>& best = primary->shard.seen;
     const bool is_better = best && !best->is_replica
                                ? seen.view > best->view || (!best->has_data() && seen.keys != 0)
                                : seen.view != 0;
@@ -38,16 +38,16 @@ Inspection& primary_among(std::span<Inspection* const> servers) {
 
 /// After a failover the two servers have each other's role.
 void compare_backwards(Inspection& primary, Inspection& replica) {
-  const failover::Sighting& promoted = *replica.shard.seen;
-  const failover::Sighting& former = *primary.shard.seen;
+  const failover::ServerState& promoted = *replica.shard.seen;
+  const failover::ServerState& former = *primary.shard.seen;
   if (promoted.settings.priority == 0) {
     replica.note = "has replica-priority 0, and is never promoted";
     return;
   }
   const std::string after = "would be the only copy after a failover, as the other server then ";
-  if (auto words = objection_to_memory(promoted.settings, former.settings); !words.empty()) {
+  if (auto words = refusal_for_memory(promoted.settings, former.settings); !words.empty()) {
     replica.problem = after + words;
-  } else if (words = objection_to_software(promoted, former); !words.empty()) {
+  } else if (words = refusal_for_software(promoted, former); !words.empty()) {
     replica.note = after + words;  // this is the right order of an upgrade
   }
 }
@@ -60,13 +60,13 @@ void compare_servers_of_shard(std::span<Inspection* const> servers, Inspection* 
   }
   Inspection& primary = known_primary != nullptr ? *known_primary : primary_among(servers);
   if (!primary.shard.seen) return;
-  failover::Sighting source = *primary.shard.seen;
+  failover::ServerState source = *primary.shard.seen;
   if (primary.ok() && source.is_replica && source.view == 0) {
     primary.problem = "is a replica: list the primary first in its shard";
     return;
   }
   // The primary's own line tells its problems.
-  source.capabilities.refusal = source.complaint = {};
+  source.capabilities.refusal = source.first_error = {};
   source.has_sentinel = source.is_cluster = false;
   const cluster::Shard shard{.view = cluster::kMaxShardNumber};
   for (Inspection* server : servers) {
@@ -75,7 +75,7 @@ void compare_servers_of_shard(std::span<Inspection* const> servers, Inspection* 
     server->problem = found && source.mark.origin && found != source.mark.origin
                           ? "has the data of " + to_string(found, source.mark.origin.cluster) +
                                 ", unlike its primary"
-                          : objection_to_join(shard, source, {}, *server->shard.seen);
+                          : refusal_for_join(shard, source, {}, *server->shard.seen);
     if (server->ok() && primary.ok() && known_primary == nullptr)
       compare_backwards(primary, *server);
   }

@@ -32,12 +32,12 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
 
 void FilePools::on_tick(member::Membership& membership, const config::Settings& settings,
                         base::Instant now) {
-  const member::Standing standing = membership.standing();
-  if (!standing.leads) next_transfer_ = now + kLeadBeforeTransfer;
-  const bool has_log = standing.role == "voter" || standing.role == "learner";
-  if (!has_log || !standing.in_touch || is_requesting_) return;
+  const member::MemberStatus member_status = membership.member_status();
+  if (!member_status.leads) next_transfer_ = now + kLeadBeforeTransfer;
+  const bool has_log = member_status.role == "voter" || member_status.role == "learner";
+  if (!has_log || !member_status.has_leader || is_requesting_) return;
   const auto map = membership.map();
-  const auto self = map->members.find(cluster::MemberId{standing.id});
+  const auto self = map->members.find(cluster::MemberId{member_status.id});
   if (self == map->members.end()) return;
   cluster::NotePools note{self->first, pools_in_file(settings, *map)};
   if (!self->second.has_named_pools || self->second.pools != note.pools) {

@@ -9,7 +9,7 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
   // The plan does not depend on members. Sessions matter only as owners of slots.
   return before->pools != map_->pools || before->backends != map_->backends ||
-         before->rules != map_->rules || before->cluster != map_->cluster ||
+         before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
          (before->sessions != map_->sessions && has_replicas());
 }
 
@@ -25,7 +25,7 @@ void Topology::build_plan(const config::Settings& settings,
 
 bool Topology::has_replicas() const {
   return std::ranges::any_of(map_->pools,
-                             [](const auto& entry) { return entry.second.rules.versioned(); });
+                             [](const auto& entry) { return entry.second.rules.is_quorum(); });
 }
 
 const relay::BackendPlan* Topology::find_backend(cluster::BackendId id) const {
@@ -49,8 +49,8 @@ std::string Topology::pool_of(cluster::BackendId id) const {
   return backend != nullptr ? plan_->pools[backend->pool]->name : "?";
 }
 
-member::Standing Topology::standing(const member::Membership& membership) const {
-  member::Standing result = membership.standing();
+member::MemberStatus Topology::member_status(const member::Membership& membership) const {
+  member::MemberStatus result = membership.member_status();
   result.applied = std::max(result.applied, map_->index);
   return result;
 }

@@ -10,7 +10,7 @@
 #include <string>
 #include <utility>
 
-#include "proxy/control/faults/canary_pass.h"
+#include "proxy/control/faults/canary_access.h"
 #include "proxy/control/plan/plan_builder.h"
 #include "proxy/member/membership.h"
 
@@ -40,9 +40,9 @@ class Topology {
     return builder_.plan_for_workers();
   }
   const PlanBuilder& builder() const { return builder_; }
-  PoolRoster& roster() { return builder_.roster(); }
+  PoolRegistry& registry() { return builder_.registry(); }
 
-  /// Returns true if the map has a replicated pool.
+  /// Returns true if the map has a quorum pool.
   bool has_replicas() const;
   /// Returns nullptr if the plan has no such backend.
   const relay::BackendPlan* find_backend(cluster::BackendId id) const;
@@ -53,11 +53,11 @@ class Topology {
   std::string pool_of(cluster::BackendId id) const;
   /// Returns the membership's standing, with at least the index of the map that is served. After a
   /// restart, the map from the disk can be ahead of the membership.
-  member::Standing standing(const member::Membership& membership) const;
+  member::MemberStatus member_status(const member::Membership& membership) const;
 
  private:
   PlanBuilder builder_;
-  CanaryPass canary_pass_;
+  CanaryAccess canary_pass_;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
 };

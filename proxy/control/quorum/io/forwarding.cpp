@@ -41,11 +41,12 @@ void Forwarding::deliver(std::vector<relay::Forward> forwards) {
   mailbox_.post([this, others = std::move(others)]() mutable { send(others); });
 }
 
-void Forwarding::deliver_notices(std::vector<relay::Notice> notices) {
-  std::vector<std::vector<relay::Notice>> by_worker(workers_.size());
-  for (relay::Notice& notice : notices) by_worker[notice.to.worker].push_back(std::move(notice));
+void Forwarding::deliver_invalidations(std::vector<relay::RemoteInvalidation> invalidations) {
+  std::vector<std::vector<relay::RemoteInvalidation>> by_worker(workers_.size());
+  for (relay::RemoteInvalidation& remote : invalidations)
+    by_worker[remote.to.worker].push_back(std::move(remote));
   for (size_t i = 0; i < by_worker.size(); ++i) {
-    if (!by_worker[i].empty()) workers_[i]->take_notices(std::move(by_worker[i]));
+    if (!by_worker[i].empty()) workers_[i]->take_invalidations(std::move(by_worker[i]));
   }
 }
 
@@ -58,9 +59,9 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
     relay::encode(forward, encoded_);
     if (forward.is_reply) {
       const bool is_long = !forward.more.empty();
-      if (!membership_->reply_forward(forward.way_back, encoded_, std::move(forward.more)) &&
+      if (!membership_->reply_forward(forward.reply_to, encoded_, std::move(forward.more)) &&
           is_long) {
-        reply(forward.header, forward.way_back, redis::Forwards::too_long());
+        reply(forward.header, forward.reply_to, redis::Forwards::too_long());
       }
       continue;
     }
@@ -86,14 +87,14 @@ void Forwarding::send(std::vector<relay::Forward>& forwards) {
   }
 }
 
-void Forwarding::reply(const relay::ForwardHeader& to, uint64_t way_back, std::string how) {
+void Forwarding::reply(const relay::ForwardHeader& to, uint64_t reply_to, std::string how) {
   if (membership_ == nullptr) return;
   relay::Forward reply;
   reply.header = to;
   reply.bytes = std::move(how);
   encoded_.clear();
   relay::encode(reply, encoded_);
-  membership_->reply_forward(way_back, encoded_, {});
+  membership_->reply_forward(reply_to, encoded_, {});
 }
 
 void Forwarding::give_back(const relay::Forward& forward, std::string why) {
@@ -104,25 +105,25 @@ void Forwarding::give_back(const relay::Forward& forward, std::string why) {
   workers_[forward.header.worker]->take_forwards({std::move(reply)});
 }
 
-bool Forwarding::on_request(uint64_t way_back, std::string_view bytes, member::Pieces more) {
+bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::Pieces more) {
   auto forward = relay::decode_forward(bytes);
   if (!forward) return false;
   forward->more = std::move(more);
-  forward->way_back = way_back;
-  forward->is_restricted = membership_ == nullptr || membership_->is_restricted(way_back);
+  forward->reply_to = reply_to;
+  forward->is_restricted = membership_ == nullptr || membership_->is_restricted(reply_to);
   // A forged term would depose the slot's owner. The owner learns a real term from the servers.
   if (forward->is_restricted) forward->header.seen = {};
   if (forward->header.pool == cluster::PoolSerial{} && !forward->is_restricted &&
       calls_.on_question) {
-    calls_.on_question(way_back, forward->header);
+    calls_.on_question(reply_to, forward->header);
     return true;
   }
   if (workers_.empty()) {  // the request was meant for this proxy before its restart
-    reply(forward->header, way_back, redis::Forwards::not_delivered());
+    reply(forward->header, reply_to, redis::Forwards::not_delivered());
     return true;
   }
-  if (membership_ != nullptr && !membership_->takes_replies(way_back)) {
-    reply(forward->header, way_back, redis::Forwards::no_room());
+  if (membership_ != nullptr && !membership_->takes_replies(reply_to)) {
+    reply(forward->header, reply_to, redis::Forwards::no_room());
     return true;
   }
   const auto workers = static_cast<uint32_t>(workers_.size());
@@ -149,8 +150,8 @@ void Forwarding::admit_reply(relay::Forward& forward) {
   auto room = std::make_shared<base::Reservation>();
   room->resize(budget_.reserved, size * kCopiesOfReply);
   // A busy worker's mailbox can collect many modest replies before that worker sheds a client.
-  const size_t most = budget_.is_modest(room->bytes()) ? budget_.limit.load() : budget_.full_mark();
-  if (budget_.use() <= most) {
+  const size_t max = budget_.is_modest(room->bytes()) ? budget_.limit.load() : budget_.full_mark();
+  if (budget_.use() <= max) {
     forward.room = std::move(room);
     return;
   }

@@ -1,4 +1,4 @@
-// Forwarding: carries commands of replicated pools (relay/shared/forward.h) to a slot's owner.
+// Forwarding: carries commands of quorum pools (relay/shared/forward.h) to a slot's owner.
 // Commands go directly to another worker, and over the peer connections to another process.
 //
 // A request that cannot be delivered fails as "certainly not executed". A reply waits for room on
@@ -32,18 +32,18 @@ class Forwarding {
 
   /// A forward for no pool is a call between the members themselves (process/upgrade/rest_calls.h).
   struct Calls {
-    std::function<void(uint64_t way_back, const relay::ForwardHeader&)> on_question;
+    std::function<void(uint64_t reply_to, const relay::ForwardHeader&)> on_question;
     std::function<void(raft::MemberId from, const relay::ForwardHeader&)> on_answer;
   };
   void set_calls(Calls calls) { calls_ = std::move(calls); }
 
   /// Workers call these two methods on their own threads.
   void deliver(std::vector<relay::Forward> forwards);
-  void deliver_notices(std::vector<relay::Notice> notices);
+  void deliver_invalidations(std::vector<relay::RemoteInvalidation> invalidations);
 
   // Input from other members, on the control loop. on_request() and on_reply() return false for an
   // invalid message. Messages wait for deliver_incoming(), so that a batch wakes a worker once.
-  bool on_request(uint64_t way_back, std::string_view bytes, member::Pieces more);
+  bool on_request(uint64_t reply_to, std::string_view bytes, member::Pieces more);
   bool on_reply(raft::MemberId from, std::string_view bytes, member::Pieces more);
   void deliver_incoming();
   void on_member_lost(raft::MemberId member);
@@ -51,7 +51,7 @@ class Forwarding {
 
  private:
   void send(std::vector<relay::Forward>& forwards);
-  void reply(const relay::ForwardHeader& to, uint64_t way_back, std::string how);
+  void reply(const relay::ForwardHeader& to, uint64_t reply_to, std::string how);
   void give_back(const relay::Forward& forward, std::string why);
   bool put(uint32_t worker, relay::Forward forward);
   /// Reserves room for a reply to a worker of this process, or replaces the reply by an error.

@@ -42,7 +42,7 @@ void drop_old_files(const fs::path& newest) {
     const uint64_t size = fs::file_size(files[i].second, error);
     if (error) continue;
     bytes += size;
-    if (i >= kMostLostFiles || bytes > kMostLostFolderBytes) fs::remove(files[i].second, error);
+    if (i >= kMaxLostFiles || bytes > kMaxLostFolderBytes) fs::remove(files[i].second, error);
   }
 }
 

@@ -14,9 +14,9 @@
 
 namespace quorate::control {
 
-inline constexpr uint64_t kMostLostFileBytes = 256 * limits::kMiB;
-inline constexpr uint64_t kMostLostFolderBytes = 1024 * limits::kMiB;
-inline constexpr size_t kMostLostFiles = 1000;
+inline constexpr uint64_t kMaxLostFileBytes = 256 * limits::kMiB;
+inline constexpr uint64_t kMaxLostFolderBytes = 1024 * limits::kMiB;
+inline constexpr size_t kMaxLostFiles = 1000;
 inline constexpr std::string_view kLostFileSuffix = ".resp";
 
 class LostFile {

@@ -15,12 +15,12 @@ constexpr base::Duration kWatchTimeout = std::chrono::seconds(5);
 constexpr base::Duration kIdleWatchTimeout = std::chrono::minutes(1);
 constexpr base::Duration kWatchDialPause = std::chrono::milliseconds(250);
 /// Keeps a proxy below 500 looks a second.
-constexpr base::Duration kTimeForOneLook = std::chrono::milliseconds(2);
+constexpr base::Duration kTimeForOnePoll = std::chrono::milliseconds(2);
 
 }  // namespace
 
 void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, base::Instant now) {
-  const base::Duration needed = kTimeForOneLook * static_cast<int64_t>(watched_.size());
+  const base::Duration needed = kTimeForOnePoll * static_cast<int64_t>(watched_.size());
   if (now - last_round_ < std::max(interval, needed)) return;
   last_round_ = now;
   std::map<cluster::BackendSerial, Watched> left = std::exchange(watched_, {});
@@ -36,34 +36,35 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     watched_.insert(left.extract(server->serial));
     Watched& watched = watched_[server->serial];
     const std::string& address = agreed->second.rules.address;
-    if (watched.address != address) visitor_.end(watched.visit);
-    look(*server, watched, now);
+    if (watched.address != address) async_client_.end(watched.connection);
+    poll(*server, watched, now);
     watched.address = address;
   }
-  for (const auto& [serial, gone] : left) visitor_.end(gone.visit);
+  for (const auto& [serial, gone] : left) async_client_.end(gone.connection);
   book_.keep_only(topology.map());
 }
 
-void ProgressWatch::look(const relay::BackendPlan& server, Watched& watched, base::Instant now) {
+void ProgressWatch::poll(const relay::BackendPlan& server, Watched& watched, base::Instant now) {
   const cluster::BackendSerial serial = server.serial;
-  if (!visitor_.is_open(watched.visit)) {
+  if (!async_client_.is_open(watched.connection)) {
     if (now < watched.next_dial) return;
     const auto on_failure = [this, serial](const std::string&) {
       book_.missed(serial, common::monotonic_now());
     };
-    watched = {.visit = visitor_.open_redis(server, kWatchTimeout, on_failure),
+    watched = {.connection = async_client_.open_redis(server, kWatchTimeout, on_failure),
                .next_dial = now + kWatchDialPause};
   }
   if (std::exchange(watched.is_asked, true)) return;
-  visitor_.set_timeout(watched.visit, kWatchTimeout);
-  visitor_.ask(watched.visit, redis::kAskProgress, 2,
-               [this, serial, now](const client::Visitor::Replies& replies) {
-                 Watched& answered = watched_.at(serial);
-                 answered.is_asked = false;
-                 visitor_.set_timeout(answered.visit, kIdleWatchTimeout);
-                 redis::ServerProgress progress = redis::read_progress(replies[0] + replies[1]);
-                 if (!progress.run_id.empty()) book_.saw(serial, std::move(progress), now);
-               });
+  async_client_.set_timeout(watched.connection, kWatchTimeout);
+  async_client_.ask(watched.connection, redis::kAskProgress, 2,
+                    [this, serial, now](const client::AsyncClient::Replies& replies) {
+                      Watched& answered = watched_.at(serial);
+                      answered.is_asked = false;
+                      async_client_.set_timeout(answered.connection, kIdleWatchTimeout);
+                      redis::ServerProgress progress =
+                          redis::read_progress(replies[0] + replies[1]);
+                      if (!progress.run_id.empty()) book_.saw(serial, std::move(progress), now);
+                    });
 }
 
 }  // namespace quorate::control

@@ -1,5 +1,5 @@
 // ProgressWatch: asks each Redis server of a shard for INFO in rounds, and keeps the answers in a
-// ProgressBook. Every proxy does so: each can then show the lag, and a member that becomes the
+// ProgressTable. Every proxy does so: each can then show the lag, and a member that becomes the
 // leader can estimate a loss that happened before.
 //
 // A server has one connection, and at most one unanswered look. Runs on the control loop.
@@ -9,34 +9,34 @@
 
 #include <map>
 
-#include "proxy/client/visitor.h"
+#include "proxy/client/async_client.h"
 #include "proxy/control/plan/io/topology.h"
-#include "proxy/control/shards/progress_book.h"
+#include "proxy/control/shards/progress_table.h"
 
 namespace quorate::control {
 
 class ProgressWatch {
  public:
-  ProgressWatch(uv_loop_t* loop, io::ReadBuffer& buffer) : visitor_(loop, buffer) {}
+  ProgressWatch(uv_loop_t* loop, io::ReadBuffer& buffer) : async_client_(loop, buffer) {}
 
   /// Begins a round if the last one is `interval` old. Many servers make the interval longer.
   void on_tick(const Topology& topology, base::Duration interval, base::Instant now);
-  void close() { visitor_.close(); }
+  void close() { async_client_.close(); }
 
-  const ProgressBook& book() const { return book_; }
+  const ProgressTable& book() const { return book_; }
 
  private:
   struct Watched {
-    client::VisitId visit{};
+    client::ConnectionId connection{};
     bool is_asked = false;
     base::Instant next_dial{};
     std::string address{};  ///< `pool adopt` may give the backend another one
   };
 
-  void look(const relay::BackendPlan& server, Watched& watched, base::Instant now);
+  void poll(const relay::BackendPlan& server, Watched& watched, base::Instant now);
 
-  client::Visitor visitor_;
-  ProgressBook book_;
+  client::AsyncClient async_client_;
+  ProgressTable book_;
   std::map<cluster::BackendSerial, Watched> watched_;
   base::Instant last_round_{};
 };

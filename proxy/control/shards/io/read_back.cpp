@@ -7,7 +7,7 @@
 #include <optional>
 
 #include "backends/redis/server_progress.h"
-#include "backends/redis/shard_look.h"
+#include "backends/redis/shard_poll.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/client/server_connection.h"
 #include "proxy/common/clock.h"
@@ -35,7 +35,7 @@ ReadBack refusal(const client::ServerConnection& connection, std::string_view re
   if (!connection.ok()) return {ReadBack::End::kInterrupted, connection.problem()};
   return {ReadBack::End::kInterrupted,
           fmt::format("the former primary answers {} with {}", request,
-                      redis::without_echo(
+                      redis::without_arguments(
                           reply.substr(reply.starts_with('-') ? 1 : 0, reply.find('\r') - 1)))};
 }
 
@@ -119,7 +119,7 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
   reply = connection.ask({"PSYNC", seen.stream, std::to_string(begin)});
   if (!reply.starts_with("+CONTINUE")) return refusal(connection, "PSYNC", reply);
 
-  redis::StreamTail tail(tail_offset - begin, server.database, kMostLostFileBytes);
+  redis::StreamTail tail(tail_offset - begin, server.database, kMaxLostFileBytes);
   LostFile lost(file);
   std::string commands;
   std::string first_commands;

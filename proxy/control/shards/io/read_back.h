@@ -1,4 +1,4 @@
-// Reads back the writes that a former primary has not shipped, as a follower would ask for them:
+// Reads back the writes that a former primary has not shipped, as a replica would ask for them:
 //
 //   WATCH ~q:view ─► INFO ─► min-replicas-to-write 99 ─► INFO ─► PSYNC ─► StreamTail ─► LostFile
 //

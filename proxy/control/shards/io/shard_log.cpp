@@ -27,18 +27,18 @@ void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
   if (before.primary.backend != shard.primary.backend) {
     log(common::log_info, "primary changed", shard.primary.backend);
   }
-  for (const cluster::Follower& was : before.followers) {
+  for (const cluster::ShardReplica& was : before.replicas) {
     const cluster::BackendSerial backend = was.server.backend;
-    if (backend != shard.primary.backend && shard.find_follower(backend) == nullptr) {
-      log(common::log_warn, "follower dropped", backend);
+    if (backend != shard.primary.backend && shard.find_replica(backend) == nullptr) {
+      log(common::log_warn, "replica dropped", backend);
     }
   }
-  for (const cluster::Follower& is : shard.followers) {
-    const cluster::Follower* was = before.find_follower(is.server.backend);
-    if (is.stage != cluster::FollowerStage::kCounts) {
-      if (was == nullptr) log(common::log_info, "follower joins", is.server.backend);
+  for (const cluster::ShardReplica& is : shard.replicas) {
+    const cluster::ShardReplica* was = before.find_replica(is.server.backend);
+    if (is.stage != cluster::ReplicaStage::kInSync) {
+      if (was == nullptr) log(common::log_info, "replica joins", is.server.backend);
     } else if (was == nullptr || *was != is) {
-      log(common::log_info, "follower counts", is.server.backend);
+      log(common::log_info, "replica in sync", is.server.backend);
     }
   }
 }
@@ -87,18 +87,18 @@ ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const clus
     if (index_ && (is_first_news || was->second != stage)) log_failover(pool, loss, is_first_news);
   }
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.obstacle.text.empty()) continue;
-    now.obstacles[serial] = backend.obstacle;
-    const auto was = before.obstacles.find(serial);
-    if (was != before.obstacles.end() &&
-        base::differ_only_in_digits(was->second.text, backend.obstacle.text) &&
-        was->second.failed_joins == backend.obstacle.failed_joins) {
+    if (backend.pool != pool.serial || backend.join_refusal.text.empty()) continue;
+    now.join_refusals[serial] = backend.join_refusal;
+    const auto was = before.join_refusals.find(serial);
+    if (was != before.join_refusals.end() &&
+        base::differ_only_in_digits(was->second.text, backend.join_refusal.text) &&
+        was->second.failed_joins == backend.join_refusal.failed_joins) {
       continue;
     }
     common::log_warn("server cannot follow", {{"pool", name},
                                               {"backend", backend.rules.address},
-                                              {"why", backend.obstacle.text},
-                                              {"failed_joins", backend.obstacle.failed_joins}});
+                                              {"why", backend.join_refusal.text},
+                                              {"failed_joins", backend.join_refusal.failed_joins}});
   }
   return now;
 }

@@ -1,5 +1,5 @@
 // ShardLog: writes the changes of shards to this proxy's log, by comparing each map with the last.
-// The first map is history: only its obstacles, which still last, are logged.
+// The first map is history: only its refusals, which still last, are logged.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class ShardLog {
   struct KnownPool {
     std::map<std::string, cluster::Shard> shards;
     std::map<uint64_t, cluster::LossStage> losses;
-    std::map<cluster::BackendSerial, cluster::Obstacle> obstacles;
+    std::map<cluster::BackendSerial, cluster::JoinRefusal> join_refusals;
   };
 
   KnownPool compare(const cluster::ClusterMap& map, const cluster::Pool& pool,

@@ -4,8 +4,8 @@
 //   every proxy    ProgressWatch   looks at the servers, for the lag and for estimates
 //                  ShardLog        logs what changes in the map
 //                  ShardFacts      go to the workers, for QUORATE STATUS
-//   the leader     LossKeeper      finds out what each failover has lost
-//                  obstacles       go into the map when they change, so every proxy can show them
+//   the leader     LossTracker      finds out what each failover has lost
+//                  refusals       go into the map when they change, so every proxy can show them
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
 #pragma once
@@ -17,8 +17,8 @@
 #include <map>
 
 #include "consensus/failover/report.h"
-#include "proxy/control/incidents/backend_book.h"
-#include "proxy/control/shards/io/loss_keeper.h"
+#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/shards/io/loss_tracker.h"
 #include "proxy/control/shards/io/progress_watch.h"
 #include "proxy/control/shards/io/shard_log.h"
 #include "proxy/relay/shared/process_facts.h"
@@ -35,27 +35,27 @@ class ShardWatch {
              const Topology& topology, relay::ProcessFacts& facts, ReportOf report_of);
 
   /// Without `has_caught_up`, the map is history.
-  void on_tick(member::Membership& membership, const BackendBook& backends, bool has_caught_up);
+  void on_tick(member::Membership& membership, const BackendTracker& backends, bool has_caught_up);
   /// The loop must keep running until the handles are closed.
   void close();
 
-  const ProgressBook& progress() const { return progress_.book(); }
-  const LossKeeper& losses() const { return losses_; }
+  const ProgressTable& progress() const { return progress_.book(); }
+  const LossTracker& losses() const { return losses_; }
 
  private:
-  void publish_facts(const BackendBook& backends, base::Instant now);
-  void note_obstacles(member::Membership& membership, base::Instant now, uint64_t unix_seconds);
+  void publish_facts(const BackendTracker& backends, base::Instant now);
+  void note_join_refusals(member::Membership& membership, base::Instant now, uint64_t unix_seconds);
 
   const Topology& topology_;
   relay::ProcessFacts& facts_;
   ReportOf report_of_;
   ProgressWatch progress_;
-  LossKeeper losses_;
+  LossTracker losses_;
   ShardLog log_;
   cluster::Index facts_index_ = 0;
   base::Instant next_facts_{};
   base::Instant not_leading_at_{};
-  /// The earliest time of a server's next NoteObstacle. Times in the past are dropped.
+  /// The earliest time of a server's next NoteJoinRefusal. Times in the past are dropped.
   std::map<cluster::BackendSerial, base::Instant> next_notes_;
 };
 

@@ -11,16 +11,16 @@ namespace {
 
 TEST_CASE("only a server from 1.6.10 on gets meta commands") {
   for (const char* version : {"1.6.10", "1.6.18", "1.6.21-rc1", "1.7.0", "2.0"}) {
-    CHECK(speech_of(version) == Speech::kMeta);
+    CHECK(command_set_of(version) == CommandSet::kMeta);
   }
   for (const char* version : {"1.6.9", "1.5.22 Ubuntu", "1.4.39", "", "unknown"}) {
-    CHECK(speech_of(version) == Speech::kText);
+    CHECK(command_set_of(version) == CommandSet::kText);
   }
 }
 
 TEST_CASE("quorate's binary requests are well-formed") {
   std::string bytes;
-  append_set(bytes, Speech::kBinary, "key", "value", 10);
+  append_set(bytes, CommandSet::kBinary, "key", "value", 10);
   wire::BinaryRequest request;
   REQUIRE(wire::frame_binary_request(bytes.data(), bytes.data() + bytes.size(), {}, request) ==
           wire::MemcachedStatus::kComplete);

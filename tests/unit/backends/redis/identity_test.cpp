@@ -36,23 +36,23 @@ TEST_CASE("INFO tells who a server is, as a bulk and as a verbatim text") {
     CHECK(who.evicted_keys == 0);
     CHECK(who.keys == 12);
     CHECK_FALSE(who.loading);
-    CHECK(objection_to(who).empty());
+    CHECK(refusal_for(who).empty());
   }
 }
 
 TEST_CASE("a server that evicts, follows, loads or hides may hold no replicas") {
-  const auto objection = [](std::string_view from, std::string_view to) {
-    return objection_to(read_identity(with(from, to)));
+  const auto refusal = [](std::string_view from, std::string_view to) {
+    return refusal_for(read_identity(with(from, to)));
   };
-  CHECK(objection("noeviction", "allkeys-lru").find("evicts keys") != std::string::npos);
-  CHECK(objection("noeviction", "volatile-lru").empty());  // no key of ours has a TTL
-  CHECK(objection("evicted_keys:0", "evicted_keys:7").find("has evicted 7 keys") !=
+  CHECK(refusal("noeviction", "allkeys-lru").find("evicts keys") != std::string::npos);
+  CHECK(refusal("noeviction", "volatile-lru").empty());  // no key of ours has a TTL
+  CHECK(refusal("evicted_keys:0", "evicted_keys:7").find("has evicted 7 keys") !=
         std::string::npos);
-  CHECK(objection("role:master", "role:slave").find("is a slave") != std::string::npos);
-  CHECK(objection("replid2:0", "replid2:a").empty());  // admission empties the server
-  CHECK(objection("\nloading:0", "\nloading:1").find("loading") != std::string::npos);
-  CHECK(objection("run_id", "other").find("run_id") != std::string::npos);
-  CHECK_FALSE(objection_to(read_identity("-NOPERM no\r\n")).empty());
+  CHECK(refusal("role:master", "role:slave").find("is a slave") != std::string::npos);
+  CHECK(refusal("replid2:0", "replid2:a").empty());  // admission empties the server
+  CHECK(refusal("\nloading:0", "\nloading:1").find("loading") != std::string::npos);
+  CHECK(refusal("run_id", "other").find("run_id") != std::string::npos);
+  CHECK_FALSE(refusal_for(read_identity("-NOPERM no\r\n")).empty());
 }
 
 TEST_CASE("only the process that was admitted is the one") {

@@ -25,16 +25,16 @@ struct Replay {
 };
 
 /// Returns the result for the pool's database 7, which must be the same for pieces of every size.
-Replay replay_of(const std::string& lead_in, const std::string& tail, uint64_t most = 1 << 20) {
+Replay replay_of(const std::string& lead_in, const std::string& tail, uint64_t max = 1 << 20) {
   const std::string stream = lead_in + tail;
   std::optional<Replay> first;
   for (size_t piece = 1; piece <= stream.size(); ++piece) {
-    StreamTail parser(lead_in.size(), 7, most);
+    StreamTail parser(lead_in.size(), 7, max);
     Replay replay;
     for (size_t at = 0; at < stream.size(); at += piece) {
       replay.is_valid = parser.feed(stream.substr(at, piece), replay.commands);
     }
-    REQUIRE(replay.commands.size() <= most);
+    REQUIRE(replay.commands.size() <= max);
     replay.commands.resize(parser.kept().bytes);
     replay.found = parser.found().writes;
     replay.kept = parser.kept().writes;

@@ -144,7 +144,7 @@ class Ends {
   }
 
   void open(std::string_view bytes, std::string& plain) {
-    std::vector<char> out(bytes.size() + kMostRecordBytes);
+    std::vector<char> out(bytes.size() + kMaxRecordBytes);
     plain.append(out.data(), records_->open(bytes, out.data()));
     if (!records_->has_ended() && random_.next() % 4 == 0) {
       records_ = Records::restore(records_->save());  // as in an upgrade
@@ -181,8 +181,8 @@ TEST_CASE("each cipher carries data to and from OpenSSL, however the bytes are c
       ends.receive();
       CHECK(ends.records().has_ended());
       CHECK(ends.records().failure() == nullptr);
-      char alert[Records::kGoodbyeBytes];
-      ends.give({alert, ends.records().seal_goodbye(alert)});
+      char alert[Records::kCloseNotifyBytes];
+      ends.give({alert, ends.records().seal_close_notify(alert)});
       CHECK(SSL_shutdown(ends.theirs()) == 1);
     }
   }
@@ -205,7 +205,7 @@ TEST_CASE("a client that asks for small records gets them") {
     Ends ends(true, version, version == TLS1_3_VERSION ? kCipher13 : kCipher12, 2);
     SSL_set_tlsext_max_fragment_length(ends.theirs(), TLSEXT_max_fragment_length_512);
     ends.shake_hands();
-    CHECK(ends.handshake().keys().most_plain_bytes == 512);
+    CHECK(ends.handshake().keys().max_plain_bytes == 512);
     ends.exchange(200000);
   }
 }

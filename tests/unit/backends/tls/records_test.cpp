@@ -22,7 +22,7 @@ std::string sealed_by(Records& records, std::string plain) {
 }
 
 std::string opened_by(Records& records, std::string_view bytes) {
-  std::vector<char> out(bytes.size() + kMostRecordBytes);
+  std::vector<char> out(bytes.size() + kMaxRecordBytes);
   return {out.data(), records.open(bytes, out.data())};
 }
 
@@ -45,7 +45,7 @@ TEST_CASE("no changed, repeated, lost or reflected record gives a byte") {
       Records own(server);
       CHECK(read(sealed_by(own, "reflected"), true).empty());
       for (size_t bit = 0; bit < 8 * first.size(); ++bit) {
-        std::string changed = first + second + std::string(kMostRecordBytes, 'x');
+        std::string changed = first + second + std::string(kMaxRecordBytes, 'x');
         changed[bit / 8] = static_cast<char>(changed[bit / 8] ^ 1 << bit % 8);
         CHECK(read(changed, true).empty());
       }
@@ -81,7 +81,7 @@ TEST_CASE("an end that has the keys must still keep the rules of TLS 1.3") {
   CHECK(why_after({"\1\x5a\x15", "\x17"}, 5) == "too many records in a row are warnings");
   CHECK(why_after({"\1\x5a\x15", "\x17", "data\x17"}, 100).empty());
   CHECK(why_after({"\1\x14"}) == "a record has an unexpected type");
-  CHECK(why_after({std::string(kMostPlainBytes + 1, 'x') + "\x17"}) == "a record is too long");
+  CHECK(why_after({std::string(kMaxPlainBytes + 1, 'x') + "\x17"}) == "a record is too long");
   CHECK(why_after({"\2\x74\x15"}).starts_with("the other end needs a client certificate"));
 }
 

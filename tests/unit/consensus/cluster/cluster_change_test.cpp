@@ -179,7 +179,7 @@ TEST_CASE("what cannot be is refused with its reason") {
   CHECK(refused(map, RemovePool{PoolSerial{77}}) == RefusalKind::kNotFound);
   CHECK(refused(map, EjectBackend{.backend = BackendSerial{77}}) == RefusalKind::kNotFound);
   EjectBackend unseen = eject(map, "a");
-  unseen.witnesses.clear();
+  unseen.agreeing_voters.clear();
   CHECK(refused(map, unseen) == RefusalKind::kInvalid);
 }
 

@@ -24,10 +24,10 @@ ClusterMap full_map() {
 TEST_CASE("a map survives its bytes, under all rules") {
   ClusterMap map = full_map();
   CHECK(decode_map(encode(map)).value() == map);
-  done(map, RaiseRules{2});
+  done(map, RaiseVersion{2});
   done(map, NoteRelease{MemberId{1}, "0.2.0"});
   CHECK(decode_map(encode(map)).value() == map);
-  done(map, RaiseRules{3});
+  done(map, RaiseVersion{3});
   done(map, OpenSession{.nonce = {8, 8}, .member = MemberId{1}, .zone = "z"});
   done(map, BeginDrill{{5, 5}, 0, 1000, "drill"});
   done(map, BeginFault{{6, 6}, 1, 1000, "fault"});
@@ -39,21 +39,21 @@ TEST_CASE("a map survives its bytes, under all rules") {
 TEST_CASE("a change is refused until the cluster uses its rules, and the rules only rise") {
   ClusterMap map = full_map();
   const Change note = NoteRelease{MemberId{1}, "0.2.0"};
-  CHECK(validate(map, note).value().kind == RefusalKind::kRules);
-  CHECK(validate(map, RaiseRules{kNewestRules + 1}));
-  done(map, RaiseRules{2});
+  CHECK(validate(map, note).value().kind == RefusalKind::kClusterVersion);
+  CHECK(validate(map, RaiseVersion{kNewestClusterVersion + 1}));
+  done(map, RaiseVersion{2});
   CHECK_FALSE(validate(map, note));
-  CHECK(validate(map, RaiseRules{1}).value().kind == RefusalKind::kConflict);
+  CHECK(validate(map, RaiseVersion{1}).value().kind == RefusalKind::kConflict);
 }
 
-TEST_CASE("a pool with libmemcached's unweighted ketama needs rules 2") {
+TEST_CASE("a pool with libmemcached's unweighted ketama needs cluster version 2") {
   ClusterMap map = full_map();
   DefinePool pool{.rules = {.name = "pages"}, .backends = {{.name = "m", .address = "m:1"}}};
   pool.rules.placement.distribution = ring::Distribution::kLibmemcachedKetama;
   CHECK_FALSE(validate(map, pool));
   pool.rules.placement.distribution = ring::Distribution::kLibmemcachedConsistent;
-  CHECK(validate(map, pool).value().kind == RefusalKind::kRules);
-  done(map, RaiseRules{2});
+  CHECK(validate(map, pool).value().kind == RefusalKind::kClusterVersion);
+  done(map, RaiseVersion{2});
   done(map, decode_change(encode(Change(pool))).value());
   CHECK(decode_map(encode(map)).value().find_pool("pages")->rules == pool.rules);
 }
@@ -86,18 +86,18 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       EndMove{PoolSerial{1}, {{2, 3}, {4, 5}}, true},
       DismissBackend{BackendSerial{1}, {1, 2}},
       ThawSlots{PoolSerial{1}, {{BackendSerial{2}, "x"}, {BackendSerial{3}, "y"}}},
-      RaiseRules{2},
+      RaiseVersion{2},
       NoteRelease{MemberId{1}, "r"},
       SetShard{PoolSerial{1},
                {.name = "s",
                 .view = 2,
                 .since = 1,
                 .primary = {BackendSerial{1}, "x"},
-                .followers = {{{BackendSerial{2}, "y"}, FollowerStage::kCounts}}}},
+                .replicas = {{{BackendSerial{2}, "y"}, ReplicaStage::kInSync}}}},
       RemoveShard{PoolSerial{1}, "s"},
       NoteLoss{PoolSerial{1}, 2, {.stage = LossStage::kCounted, .writes = 3, .file = "f"}},
-      NoteObstacle{BackendSerial{1},
-                   {"why", 2, 3, {4, 5, {{6, 7}, PoolSerial{8}, "p", "s"}, 9}, "w"}},
+      NoteJoinRefusal{BackendSerial{1},
+                      {"why", 2, 3, {4, 5, {{6, 7}, PoolSerial{8}, "p", "s"}, 9}, "w"}},
       AdoptServers{PoolSerial{1}, {BackendSerial{2}}},
       BeginDrill{{1, 2}, 3, 4, "w"},
       BeginFault{{1, 2}, 3, 4, "w"},
@@ -130,7 +130,7 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
 
 TEST_CASE("another version and another kind are named as such, not guessed") {
   std::string bytes = encode(Change{RemovePool{PoolSerial{1}}});
-  bytes[0] = kNewestRules + 1;
+  bytes[0] = kNewestClusterVersion + 1;
   CHECK(decode_change(bytes).error() == DecodeError::kUnknownVersion);
   bytes[0] = 2;
   CHECK(decode_change(bytes).error() == DecodeError::kMalformed);

@@ -13,7 +13,7 @@ namespace {
 struct TwoShards {
   TwoShards() {
     done(map, FoundCluster{{7, 7}});
-    done(map, RaiseRules{3});
+    done(map, RaiseVersion{3});
     done(map, DefinePool{{.name = "cache", .consistency = Consistency::kAll},
                          {{.name = "a", .address = "a:1"},
                           {.name = "b", .address = "b:1", .shard = "a"},
@@ -35,7 +35,7 @@ struct TwoShards {
     done(map, SetShard{pool().serial, next});
   }
   void find_at(const std::string& name, const Origin& found) {
-    done(map, NoteObstacle{named(map, name), {.text = "is foreign", .foreign = {5, 0, found}}});
+    done(map, NoteJoinRefusal{named(map, name), {.text = "is foreign", .foreign = {5, 0, found}}});
   }
   AdoptServers adoption() const { return {pool().serial, foreign_servers(map, pool().serial)}; }
 

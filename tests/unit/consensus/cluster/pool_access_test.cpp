@@ -8,12 +8,12 @@
 namespace quorate::cluster {
 namespace {
 
-/// Three voters with sessions, and the replicated pool.
+/// Three voters with sessions, and the quorum pool.
 struct Files {
   ClusterMap map;
 
   Files() {
-    done(map, RaiseRules{3});
+    done(map, RaiseVersion{3});
     raft::Configuration voters;
     for (uint64_t id = 1; id <= 3; ++id) {
       voters.voters.push_back(MemberId{id});

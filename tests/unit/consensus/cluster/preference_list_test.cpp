@@ -1,4 +1,4 @@
-// The members that hold a key of a replicated pool, in ring order and spread over zones.
+// The members that hold a key of a quorum pool, in ring order and spread over zones.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -13,7 +13,7 @@
 namespace quorate::cluster {
 namespace {
 
-using PlacementMembers = std::vector<ring::PlacementMember>;
+using PlacementMembers = std::vector<ring::RingNode>;
 
 PlacementMembers members_in(const std::vector<std::string>& zones) {
   PlacementMembers members;

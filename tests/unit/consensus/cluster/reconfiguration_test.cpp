@@ -19,7 +19,9 @@ std::vector<Change> next(const ClusterMap& map, uint32_t moving_slots = kMovingS
   return reconfiguration.next(map, store(map), moving_slots, answers);
 }
 
-PoolMotion motion(const ClusterMap& map) { return reconfiguration.motion_of(map, store(map)); }
+RebalanceStatus motion(const ClusterMap& map) {
+  return reconfiguration.rebalance_status_of(map, store(map));
+}
 
 BackendSerial add(ClusterMap& map, const std::string& name, uint32_t weight = 1) {
   return BackendSerial{static_cast<uint32_t>(

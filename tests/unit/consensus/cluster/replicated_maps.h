@@ -1,4 +1,4 @@
-// Maps with one replicated pool, "store", whose backends a, b, c … are admitted.
+// Maps with one quorum pool, "store", whose backends a, b, c … are admitted.
 #pragma once
 
 #include <string>

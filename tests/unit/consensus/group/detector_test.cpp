@@ -28,7 +28,7 @@ struct Watcher {
   void answer(const ProbeOrder& order, bool answered) {
     detector.on_result({.probe = order.probe, .answered = answered}, now);
   }
-  Sight sight() const { return detector.sights(now).front(); }
+  ProbeSummary summary() const { return detector.summaries(now).front(); }
 };
 
 TEST_CASE("probes are an interval apart, and each failure and each answer begins a new count") {
@@ -37,14 +37,14 @@ TEST_CASE("probes are an interval apart, and each failure and each answer begins
   CHECK(watcher.now <= Instant{1s} + 200ms);
   for (uint32_t i = 1; i < 4; ++i) {
     watcher.answer(order, false);
-    CHECK(watcher.sight().failures == i);
+    CHECK(watcher.summary().failures == i);
     const Instant before = watcher.now;
     order = watcher.next();
     CHECK(watcher.now == before + 200ms);
   }
   watcher.answer(order, true);
-  CHECK(watcher.sight().failures == 0);
-  CHECK(watcher.sight().answers == 1);
+  CHECK(watcher.summary().failures == 0);
+  CHECK(watcher.summary().answers == 1);
   CHECK(watcher.detector.take_news().size() == 1);
 }
 
@@ -64,7 +64,7 @@ TEST_CASE("a voter whose timers are often late needs more failures to accuse a b
   watcher.detector.set_multiplier(7);
   for (uint32_t i = 1; i <= 14; ++i) {
     watcher.answer(watcher.next(), false);
-    CHECK(watcher.sight().failures == i / 7);
+    CHECK(watcher.summary().failures == i / 7);
   }
 }
 
@@ -73,9 +73,9 @@ TEST_CASE("a probe without an answer fails at its deadline, and a late answer ch
   const ProbeOrder order = watcher.next();
   watcher.now = order.deadline;
   watcher.detector.on_time(watcher.now);
-  CHECK(watcher.sight().failures == 1);
+  CHECK(watcher.summary().failures == 1);
   watcher.answer(order, true);
-  CHECK(watcher.sight().failures == 1);
+  CHECK(watcher.summary().failures == 1);
 }
 
 TEST_CASE("an undecided probe is no evidence, also if it is told late") {
@@ -83,13 +83,13 @@ TEST_CASE("an undecided probe is no evidence, also if it is told late") {
   watcher.answer(watcher.next(), true);
   const uint64_t prompt = watcher.next().probe;
   watcher.detector.on_result({.probe = prompt, .undecided = true}, watcher.now);
-  CHECK(watcher.sight().failures == 0);
-  CHECK(watcher.sight().answers == 1);
-  CHECK(watcher.sight().age == 200ms);
+  CHECK(watcher.summary().failures == 0);
+  CHECK(watcher.summary().answers == 1);
+  CHECK(watcher.summary().age == 200ms);
   const uint64_t late = watcher.next().probe;
   watcher.next();
   watcher.detector.on_result({.probe = late, .undecided = true}, watcher.now);
-  CHECK(watcher.sight().failures == 0);
+  CHECK(watcher.summary().failures == 0);
 }
 
 TEST_CASE("traffic that fails brings the next probe forward, but not again and again") {
@@ -100,7 +100,7 @@ TEST_CASE("traffic that fails brings the next probe forward, but not again and a
   watcher.detector.on_traffic(BackendSerial{1}, watcher.now);
   watcher.answer(watcher.next(), true);
   CHECK(watcher.now == before + 50ms);
-  CHECK(watcher.sight().failures == 0);
+  CHECK(watcher.summary().failures == 0);
 }
 
 TEST_CASE("a backend that is removed or moved is not probed as the one it was") {
@@ -109,7 +109,7 @@ TEST_CASE("a backend that is removed or moved is not probed as the one it was") 
   watcher.map.backends.at(BackendSerial{1}).rules.address = "elsewhere:1";
   watcher.detector.follow(watcher.map, watcher.now);
   watcher.answer(order, false);
-  CHECK(watcher.detector.sights(watcher.now).empty());
+  CHECK(watcher.detector.summaries(watcher.now).empty());
 }
 
 }  // namespace

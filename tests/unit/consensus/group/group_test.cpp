@@ -6,8 +6,8 @@
 #include <algorithm>
 
 #include "consensus/cluster/cluster_codec.h"
-#include "consensus/group/follower.h"
 #include "consensus/group/messages.h"
+#include "consensus/group/observer_core.h"
 #include "consensus/group/observer_rights.h"
 #include "consensus/raft/jumps.h"
 
@@ -31,8 +31,8 @@ raft::Durable founded() {
 class Alone {
  public:
   explicit Alone(const raft::Durable& disk = founded(), Options options = {})
-      : group(kSelf, Self{.name = "one", .address = "one:1", .nonce = {1, 1}}, options, disk, 1,
-              now) {
+      : group(kSelf, ProcessInfo{.name = "one", .address = "one:1", .nonce = {1, 1}}, options, disk,
+              1, now) {
     settle();
   }
 
@@ -192,9 +192,9 @@ TEST_CASE("a lease ends when its time is over, unless it is renewed") {
   CHECK_FALSE(alone.group.map().leases.contains(id));
 }
 
-/// Returns a change of a kind that no release has, with the rules version `rules`.
-std::string unknown_change(cluster::RulesVersion rules) {
-  return {static_cast<char>(rules), '\0', '\xff'};
+/// Returns a change of a kind that no release has, with the cluster version `rules`.
+std::string unknown_change(cluster::ClusterVersion cluster_version) {
+  return {static_cast<char>(cluster_version), '\0', '\xff'};
 }
 
 raft::Durable with_entry(const std::string& change) {
@@ -205,7 +205,7 @@ raft::Durable with_entry(const std::string& change) {
 }
 
 TEST_CASE("a committed change of newer rules than the cluster uses is refused, known or not") {
-  for (const std::string& change : {unknown_change(cluster::kNewestRules + 1),
+  for (const std::string& change : {unknown_change(cluster::kNewestClusterVersion + 1),
                                     cluster::encode(cluster::NoteRelease{kSelf, "early"})}) {
     Alone alone(with_entry(change));
     CHECK_FALSE(alone.group.outdated());
@@ -216,8 +216,8 @@ TEST_CASE("a committed change of newer rules than the cluster uses is refused, k
 
 TEST_CASE("a member goes on without applying after a committed change that it does not know") {
   for (const std::string& change :
-       {unknown_change(cluster::kFirstRules),
-        cluster::encode(cluster::RaiseRules{cluster::kNewestRules + 1})}) {
+       {unknown_change(cluster::kFirstClusterVersion),
+        cluster::encode(cluster::RaiseVersion{cluster::kNewestClusterVersion + 1})}) {
     Alone alone(with_entry(change));
     alone.pass(1s);
     CHECK_FALSE(alone.fatal);
@@ -233,7 +233,7 @@ TEST_CASE("a member goes on without applying after a committed change that it do
 }
 
 TEST_CASE("an outdated voter sends its observers away, with a reason that they can read") {
-  Alone alone(with_entry(unknown_change(cluster::kFirstRules)));
+  Alone alone(with_entry(unknown_change(cluster::kFirstClusterVersion)));
   alone.group.on_observer_connected(ConnectionId{1}, {}, alone.now);
   alone.group.on_observer_connected(ConnectionId{2}, cluster::Program::first(), alone.now);
   alone.settle();
@@ -269,7 +269,7 @@ TEST_CASE(
   Alone first;
   first.define_pool();
   const Instant start{};
-  Group group(kSelf, Self{.name = "one", .address = "one:1"}, {}, first.durable, 2, start);
+  Group group(kSelf, ProcessInfo{.name = "one", .address = "one:1"}, {}, first.durable, 2, start);
   bool has_asked = false;
   std::vector<RequestEnd> ended;
   for (Instant now = start; now < start + 1s && ended.empty(); now += 1ms) {
@@ -365,7 +365,8 @@ TEST_CASE("restricted observers open sessions at a bounded rate, and leave room 
   }
   CHECK(rights.judge(kLine, open, map, {}));
   CHECK_FALSE(rights.judge(kLine, open, map, Instant(1s)));
-  for (uint32_t id = 1; id <= ObserverRights::kMostSessions; ++id) map.sessions[SessionId{id}] = {};
+  for (uint32_t id = 1; id <= ObserverRights::kMaxObserverSessions; ++id)
+    map.sessions[SessionId{id}] = {};
   CHECK(rights.judge(kLine, open, map, Instant(2s)));
 }
 
@@ -386,7 +387,7 @@ class Pair {
  public:
   explicit Pair(Options options = {})
       : voter(founded(), options),
-        follower(Self{.name = "side", .nonce = {2, 2}}, options, {"one:1"}, 1, voter.now) {}
+        core(ProcessInfo{.name = "side", .nonce = {2, 2}}, options, {"one:1"}, 1, voter.now) {}
 
   void settle() {
     for (bool more = true; more;) {
@@ -394,19 +395,19 @@ class Pair {
       voter.settle();
       for (const std::string& bytes : std::exchange(voter.to_observer, {})) {
         if (!linked) continue;
-        CHECK(follower.on_message(bytes, voter.now));
+        CHECK(core.on_message(bytes, voter.now));
         more = true;
       }
-      FollowerOutput output = follower.take_output();
+      ObserverOutput output = core.take_output();
       if (output.disconnect) drop();
       if (output.connect && reachable) {
         line = ConnectionId{++lines};
         linked = true;
         voter.group.on_observer_connected(line, {}, voter.now);
-        follower.on_connected({}, {}, voter.now);
+        core.on_connected({}, {}, voter.now);
         more = true;
       } else if (output.connect) {
-        follower.on_lost(voter.now);
+        core.on_lost(voter.now);
         more = true;
       }
       for (const Bytes& bytes : output.send) {
@@ -423,13 +424,13 @@ class Pair {
     const Instant end = voter.now + time;
     while (voter.now < end) {
       voter.pass(std::min<Duration>(5ms, end - voter.now));
-      if (voter.now >= follower.next_deadline()) follower.on_time(voter.now);
+      if (voter.now >= core.next_deadline()) core.on_time(voter.now);
       settle();
     }
   }
 
   Alone voter;
-  Follower follower;
+  ObserverCore core;
   ConnectionId line{};
   uint64_t lines = 0;
   bool linked = false;
@@ -441,12 +442,12 @@ TEST_CASE("an observer is sent a snapshot, then each change, and has a session")
   Pair pair;
   pair.voter.define_pool();
   pair.pass(50ms);
-  CHECK(pair.follower.map() == pair.voter.group.map());
-  CHECK(pair.follower.status(pair.voter.now).session == SessionId{2});
+  CHECK(pair.core.map() == pair.voter.group.map());
+  CHECK(pair.core.status(pair.voter.now).session == SessionId{2});
   pair.voter.ask(cluster::TakeLease{.nonce = {5, 5}, .ttl_ms = 60'000});
   pair.settle();
-  CHECK(pair.follower.map() == pair.voter.group.map());
-  CHECK(pair.follower.status(pair.voter.now).behind_since == base::kNever);
+  CHECK(pair.core.map() == pair.voter.group.map());
+  CHECK(pair.core.status(pair.voter.now).behind_since == base::kNever);
 }
 
 TEST_CASE("an observer knows the leader and is current, however fast the changes come") {
@@ -454,7 +455,7 @@ TEST_CASE("an observer knows the leader and is current, however fast the changes
   for (uint64_t turn = 1; turn <= 60; ++turn) {
     pair.voter.ask(cluster::TakeLease{.nonce = {5, turn}, .ttl_ms = 60'000});
     pair.pass(50ms);
-    const FollowerStatus status = pair.follower.status(pair.voter.now);
+    const ObserverCoreStatus status = pair.core.status(pair.voter.now);
     REQUIRE(status.leader == kSelf);
     REQUIRE(status.behind_since == base::kNever);
   }
@@ -467,13 +468,13 @@ TEST_CASE("a snapshot in many pieces arrives whole") {
   Pair pair(options);
   pair.voter.define_pool();
   pair.pass(50ms);
-  CHECK(pair.follower.map() == pair.voter.group.map());
+  CHECK(pair.core.map() == pair.voter.group.map());
 }
 
 TEST_CASE("an observer forwards what it is asked, and is told the end") {
   Pair pair;
   pair.pass(50ms);
-  pair.follower.request(RequestId{5}, cluster::AddMember{"x", "x:1"}, pair.voter.now);
+  pair.core.request(RequestId{5}, cluster::AddMember{"x", "x:1"}, pair.voter.now);
   pair.settle();
   REQUIRE(pair.ended.size() == 1);
   CHECK(pair.ended.front().id == RequestId{5});
@@ -485,26 +486,26 @@ TEST_CASE("an observer that loses its voter serves on, knows since when, and cat
   pair.pass(50ms);
   pair.reachable = false;
   pair.drop();
-  pair.follower.on_lost(pair.voter.now);
+  pair.core.on_lost(pair.voter.now);
   const Instant lost = pair.voter.now;
   pair.pass(300ms);
   pair.voter.define_pool();
-  CHECK(pair.follower.map().pools.empty());
-  CHECK(pair.follower.status(pair.voter.now).behind_since == lost);
+  CHECK(pair.core.map().pools.empty());
+  CHECK(pair.core.status(pair.voter.now).behind_since == lost);
   pair.reachable = true;
   pair.pass(2s);
-  CHECK(pair.follower.map() == pair.voter.group.map());
-  CHECK(pair.follower.status(pair.voter.now).behind_since == base::kNever);
+  CHECK(pair.core.map() == pair.voter.group.map());
+  CHECK(pair.core.status(pair.voter.now).behind_since == base::kNever);
 }
 
 TEST_CASE("a request under way when the connection is lost ends as unknown") {
   Pair pair;
   pair.pass(50ms);
-  pair.follower.request(RequestId{5}, cluster::AddMember{"x", "x:1"}, pair.voter.now);
-  (void)pair.follower.take_output();  // sent, and lost with the connection
+  pair.core.request(RequestId{5}, cluster::AddMember{"x", "x:1"}, pair.voter.now);
+  (void)pair.core.take_output();  // sent, and lost with the connection
   pair.reachable = false;
   pair.drop();
-  pair.follower.on_lost(pair.voter.now);
+  pair.core.on_lost(pair.voter.now);
   pair.settle();
   REQUIRE(pair.ended.size() == 1);
   CHECK(std::holds_alternative<Unknown>(pair.ended.front().outcome));
@@ -578,19 +579,19 @@ TEST_CASE("an observer whose map is not known here is sent one that is not older
 TEST_CASE("an observer that is sent a change or a map it does not know keeps its map") {
   Pair pair;
   pair.pass(50ms);
-  const cluster::ClusterMap before = pair.follower.map();
+  const cluster::ClusterMap before = pair.core.map();
   const auto changes = [&](const std::string& change) {
     return Changes{before.index, before.index + 1, {{before.index + 1, change}}};
   };
   VoterMessage message;
-  SUBCASE("a kind") { message = changes(unknown_change(cluster::kNewestRules)); }
+  SUBCASE("a kind") { message = changes(unknown_change(cluster::kNewestClusterVersion)); }
   SUBCASE("a raise") {
-    message = changes(cluster::encode(cluster::RaiseRules{cluster::kNewestRules + 1}));
+    message = changes(cluster::encode(cluster::RaiseVersion{cluster::kNewestClusterVersion + 1}));
   }
   SUBCASE("a map") { message = Piece{0, 2, "\x09\x09"}; }
-  CHECK(pair.follower.on_message(encode(message), pair.voter.now));
-  CHECK(pair.follower.map() == before);
-  CHECK(pair.follower.status(pair.voter.now).outdated.find("upgrade quorate") != std::string::npos);
+  CHECK(pair.core.on_message(encode(message), pair.voter.now));
+  CHECK(pair.core.map() == before);
+  CHECK(pair.core.status(pair.voter.now).outdated.find("upgrade quorate") != std::string::npos);
 }
 
 }  // namespace

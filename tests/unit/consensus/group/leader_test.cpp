@@ -1,4 +1,4 @@
-// The Jury's proposals during a leadership transfer among three voters.
+// The EjectionVote's proposals during a leadership transfer among three voters.
 #include <doctest/doctest.h>
 
 #include <map>
@@ -28,7 +28,7 @@ class Three {
     const raft::Persist order = raft::founding(three);
     const raft::Durable disk{*order.hard_state, nullptr, order.entries};
     for (const MemberId id : kMembers) {
-      const Self self{.name = three.addresses[id], .address = three.addresses[id]};
+      const ProcessInfo self{.name = three.addresses[id], .address = three.addresses[id]};
       groups_[id] = std::make_unique<Group>(id, self, Options{}, disk, raft::number(id), now_);
     }
     pass(2s);

@@ -24,7 +24,7 @@ struct CutFleet {
   uint32_t dead = 0;
 
   explicit CutFleet(uint32_t count) : voters(count) {
-    cluster::done(map, cluster::RaiseRules{3});
+    cluster::done(map, cluster::RaiseVersion{3});
     for (uint32_t id = 1; id <= voters; ++id) {
       configuration.voters.push_back(raft::MemberId{id});
       configuration.addresses[raft::MemberId{id}] = "m:" + std::to_string(id);
@@ -113,10 +113,10 @@ struct CutFleet {
 
 void check_cut_fleet(CutFleet fleet, uint32_t dead) {
   fleet.kill(dead);
-  uint32_t most = 0;
-  for (uint32_t id = 1; id <= fleet.voters; ++id) most = std::max(most, fleet.serving({id}));
-  CHECK(fleet.run(750) <= (most == 0 ? 0 : 1));
-  CHECK(fleet.serving(fleet.owners()) == most);
+  uint32_t max = 0;
+  for (uint32_t id = 1; id <= fleet.voters; ++id) max = std::max(max, fleet.serving({id}));
+  CHECK(fleet.run(750) <= (max == 0 ? 0 : 1));
+  CHECK(fleet.serving(fleet.owners()) == max);
   CHECK(fleet.run(250) == 0);
   fleet.now += std::chrono::minutes(1);
   CHECK(fleet.run(250) == 0);

@@ -26,7 +26,9 @@ raft::Durable founded_by_three() {
 /// One of three voters. The test plays the other two.
 class Voter {
  public:
-  Voter() : group_(kMe, Self{.name = "one", .address = "one:1"}, {}, founded_by_three(), 1, now_) {}
+  Voter()
+      : group_(kMe, ProcessInfo{.name = "one", .address = "one:1"}, {}, founded_by_three(), 1,
+               now_) {}
 
   void hear(MemberId from, raft::Term term) {
     REQUIRE(group_.on_message(from, {}, encode(MemberMessage(raft::Message(raft::Heartbeat{term}))),

@@ -30,7 +30,7 @@ class Fleet {
   }
   /// Starts no member.
   explicit Fleet(size_t members) {
-    options_.rules_delay = 2s;
+    options_.version_delay = 2s;
     options_.snapshot_every = 8;
     options_.raft.trailing_entries = 100;
     raft::Configuration founders;
@@ -48,7 +48,8 @@ class Fleet {
   void start(uint64_t id, const Program& program) {
     Node& node = nodes_.at(id);
     const std::string name = "m" + std::to_string(id);
-    const Self self{.name = name, .address = name, .nonce = {id, ++starts_}, .program = program};
+    const ProcessInfo self{
+        .name = name, .address = name, .nonce = {id, ++starts_}, .program = program};
     node.program = program;
     node.group = std::make_unique<Group>(MemberId{id}, self, options_, node.disk, starts_, now_);
   }
@@ -91,7 +92,7 @@ class Fleet {
 
   Group& operator[](uint64_t id) { return *nodes_.at(id).group; }
   const raft::Durable& disk(uint64_t id) const { return nodes_.at(id).disk; }
-  cluster::RulesVersion rules() { return (*this)[1].map().rules; }
+  cluster::ClusterVersion cluster_version() { return (*this)[1].map().cluster_version; }
 
  private:
   struct Node {
@@ -144,7 +145,7 @@ class Fleet {
 
 TEST_CASE("a new cluster uses the newest rules at once, and notes the release of each member") {
   Fleet fleet({kNewProgram, kNewProgram, {2, "newer"}});
-  CHECK(fleet.rules() == 2);
+  CHECK(fleet.cluster_version() == 2);
   CHECK(fleet[2].map().members.at(MemberId{3}).release == "newer");
 }
 
@@ -159,7 +160,7 @@ TEST_CASE("a new cluster has the newest rules as soon as its last founder has a 
     while (!fleet[3].map().cluster) fleet.pass(10ms);
     fleet.stop(3);
     fleet.pass(1s);
-    CHECK(fleet.rules() == 2);
+    CHECK(fleet.cluster_version() == 2);
   }
 }
 
@@ -168,7 +169,7 @@ TEST_CASE("a new leader takes an operator's raise at once") {
   fleet.start(3, kNewProgram);
   fleet.pass(1200ms);
   REQUIRE(std::holds_alternative<Done>(fleet.ask(2, TransferLeadership{MemberId{2}})));
-  CHECK(std::holds_alternative<Done>(fleet.ask(2, cluster::RaiseRules{2})));
+  CHECK(std::holds_alternative<Done>(fleet.ask(2, cluster::RaiseVersion{2})));
 }
 
 TEST_CASE("the rules rise a while after the last voter or learner was upgraded") {
@@ -177,17 +178,18 @@ TEST_CASE("the rules rise a while after the last voter or learner was upgraded")
     programs[last - 1] = kOldProgram;
     Fleet fleet(programs);
     fleet.pass(5s);
-    CHECK(fleet.rules() == 1);
-    const std::string who = "member m" + std::to_string(last) + " (release old with rules 1)";
-    CHECK(fleet[1].rules_wait_for() == Texts{who});
-    CHECK(std::get<Refused>(fleet.ask(2, cluster::RaiseRules{2})).text ==
-          "every member must know rules 2 first: " + who);
+    CHECK(fleet.cluster_version() == 1);
+    const std::string who =
+        "member m" + std::to_string(last) + " (release old with cluster version 1)";
+    CHECK(fleet[1].version_waits_for() == Texts{who});
+    CHECK(std::get<Refused>(fleet.ask(2, cluster::RaiseVersion{2})).text ==
+          "every member must know cluster version 2 first: " + who);
     fleet.start(last, kNewProgram);
     fleet.pass(1500ms);
-    CHECK(fleet.rules() == 1);
+    CHECK(fleet.cluster_version() == 1);
     fleet.pass(1500ms);
-    CHECK(fleet.rules() == 2);
-    CHECK(fleet[1].rules_wait_for().empty());
+    CHECK(fleet.cluster_version() == 2);
+    CHECK(fleet[1].version_waits_for().empty());
   }
 }
 
@@ -197,14 +199,14 @@ TEST_CASE("a member that is down or downgraded holds the rules, whatever it ran 
   fleet.pass(500ms);
   fleet.stop(3);
   fleet.pass(5s);
-  CHECK(fleet[1].rules_wait_for() == Texts{"member m3 (does not answer)"});
+  CHECK(fleet[1].version_waits_for() == Texts{"member m3 (does not answer)"});
   fleet.start(3, kOldProgram);
   fleet.pass(5s);
-  CHECK(fleet.rules() == 1);
+  CHECK(fleet.cluster_version() == 1);
   fleet.stop(3);
   REQUIRE(std::holds_alternative<Done>(fleet.ask(1, raft::Change{raft::Remove{MemberId{3}}})));
   fleet.pass(3s);
-  CHECK(fleet.rules() == 2);
+  CHECK(fleet.cluster_version() == 2);
 }
 
 TEST_CASE("an old observer of any member holds the rules, until it leaves or an operator decides") {
@@ -212,42 +214,45 @@ TEST_CASE("an old observer of any member holds the rules, until it leaves or an 
   fleet.observe(2, Program::first());
   fleet.start(3, kNewProgram);
   fleet.pass(5s);
-  CHECK(fleet.rules() == 1);
-  CHECK(fleet[1].rules_wait_for() == Texts{"observer side? (release 0.1.0 with rules 1)"});
+  CHECK(fleet.cluster_version() == 1);
+  CHECK(fleet[1].version_waits_for() ==
+        Texts{"observer side? (release 0.1.0 with cluster version 1)"});
   SUBCASE("it moves to another member") {
     fleet.end_observer();
     fleet.pass(1s);
     fleet.observe(3, Program::first());
     fleet.pass(5s);
-    CHECK(fleet.rules() == 1);
+    CHECK(fleet.cluster_version() == 1);
   }
   SUBCASE("it leaves") {
     fleet.end_observer();
     fleet.pass(3s);
-    CHECK(fleet.rules() == 2);
+    CHECK(fleet.cluster_version() == 2);
   }
   SUBCASE("an operator decides") {
-    CHECK(std::holds_alternative<Done>(fleet.ask(3, cluster::RaiseRules{2})));
-    CHECK(fleet.rules() == 2);
+    CHECK(std::holds_alternative<Done>(fleet.ask(3, cluster::RaiseVersion{2})));
+    CHECK(fleet.cluster_version() == 2);
   }
 }
 
 TEST_CASE("a request is not sent to a leader that could not read it") {
   Fleet fleet({kOldProgram, kNewProgram, kNewProgram});
-  CHECK(std::get<Refused>(fleet.ask(2, cluster::RaiseRules{2})).text ==
-        "every member must know rules 2 first: one of the voters runs release old with rules 1");
+  CHECK(std::get<Refused>(fleet.ask(2, cluster::RaiseVersion{2})).text ==
+        "every member must know cluster version 2 first: one of the voters runs release old with "
+        "cluster version 1");
 }
 
 TEST_CASE("a proxy that is too old is refused, unless it is a voter that can go on voting") {
   Fleet fleet(std::vector<Program>(4, kNewProgram));
-  CHECK(fleet[1].objection_to(MemberId{2}, Program::first()) ==
-        "release 0.1.0 with rules 1 is too old for this cluster, which uses rules 2: upgrade "
+  CHECK(fleet[1].refusal_for(MemberId{2}, Program::first()) ==
+        "release 0.1.0 with cluster version 1 is too old for this cluster, which uses cluster "
+        "version 2: upgrade "
         "quorate");
-  CHECK_FALSE(fleet[1].objection_to(MemberId{2}, kOldProgram));
-  CHECK(fleet[1].objection_to(MemberId{4}, kOldProgram));
-  CHECK(fleet[1].objection_to(MemberId{}, kOldProgram));
-  CHECK_FALSE(fleet[1].objection_to(MemberId{}, kNewProgram));
-  CHECK_FALSE(fleet[1].objection_to(MemberId{}, {3, "future"}));
+  CHECK_FALSE(fleet[1].refusal_for(MemberId{2}, kOldProgram));
+  CHECK(fleet[1].refusal_for(MemberId{4}, kOldProgram));
+  CHECK(fleet[1].refusal_for(MemberId{}, kOldProgram));
+  CHECK_FALSE(fleet[1].refusal_for(MemberId{}, kNewProgram));
+  CHECK_FALSE(fleet[1].refusal_for(MemberId{}, {3, "future"}));
 }
 
 TEST_CASE("an outdated voter keeps the quorum, gives way as leader, and catches up when upgraded") {

@@ -12,8 +12,8 @@
 namespace quorate::ring {
 namespace {
 
-size_t points_of(const std::vector<RingPoint>& points, uint32_t member) {
-  return static_cast<size_t>(std::ranges::count(points, member, &RingPoint::member));
+size_t points_of(const std::vector<RingPoint>& points, uint32_t node) {
+  return static_cast<size_t>(std::ranges::count(points, node, &RingPoint::node));
 }
 
 TEST_CASE("the words of an MD5 are the four hashes of ketama") {
@@ -25,13 +25,13 @@ TEST_CASE("three equal servers have 160 points each, at twemproxy's places") {
   const auto points = ketama_points(
       std::vector<KetamaServer>{{"server1", 1, 0}, {"server2", 1, 1}, {"server3", 1, 2}});
   REQUIRE(points.size() == 480);
-  for (uint32_t member = 0; member < 3; ++member) CHECK(points_of(points, member) == 160);
+  for (uint32_t node = 0; node < 3; ++node) CHECK(points_of(points, node) == 160);
   CHECK(ketama_token(points[0].token) == 9796559);
-  CHECK(points[0].member == 2);
+  CHECK(points[0].node == 2);
   CHECK(ketama_token(points[1].token) == 10686546);
-  CHECK(points[1].member == 1);
+  CHECK(points[1].node == 1);
   CHECK(ketama_token(points[2].token) == 26495822);
-  CHECK(points[2].member == 0);
+  CHECK(points[2].node == 0);
   CHECK(std::ranges::is_sorted(points, {}, &RingPoint::token));
 }
 
@@ -62,8 +62,8 @@ TEST_CASE("where two points coincide, that of the earlier server comes first") {
   REQUIRE(points.size() == 320);
   for (size_t i = 0; i < points.size(); i += 2) {
     REQUIRE(points[i].token == points[i + 1].token);
-    CHECK(points[i].member == 5);
-    CHECK(points[i + 1].member == 2);
+    CHECK(points[i].node == 5);
+    CHECK(points[i + 1].node == 2);
   }
 }
 

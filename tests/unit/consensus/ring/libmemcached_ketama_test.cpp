@@ -70,17 +70,17 @@ class Oracle {
 Placement build(const std::vector<Server>& servers, Distribution distribution, HashKind hash) {
   // The library's modula follows the order of its servers, and ignores their weights.
   const bool is_modula = distribution == Distribution::kModula;
-  std::vector<PlacementMember> members;
-  members.reserve(servers.size());
+  std::vector<RingNode> nodes;
+  nodes.reserve(servers.size());
   for (const Server& server : servers) {
-    members.push_back({.name = is_modula ? std::to_string(members.size())
-                                         : ring_name(distribution, address_of(server)),
-                       .weight = is_modula ? 1 : server.weight,
-                       .on_ring = true,
-                       .zone = ""});
+    nodes.push_back({.name = is_modula ? std::to_string(nodes.size())
+                                       : ring_name(distribution, address_of(server)),
+                     .weight = is_modula ? 1 : server.weight,
+                     .on_ring = true,
+                     .zone = ""});
   }
   return Placement::build(
-      {.hash = hash, .distribution = distribution, .hash_tag = "", .points = 160}, members);
+      {.hash = hash, .distribution = distribution, .hash_tag = "", .points = 160}, nodes);
 }
 
 void check_keys(const std::vector<Server>& servers, Distribution distribution, HashKind ours,

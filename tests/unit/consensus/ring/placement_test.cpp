@@ -14,7 +14,7 @@
 namespace quorate::ring {
 namespace {
 
-using PlacementMembers = std::vector<PlacementMember>;
+using PlacementMembers = std::vector<RingNode>;
 
 constexpr std::array kAllDistributions = {Distribution::kRing,
                                           Distribution::kKetama,
@@ -23,14 +23,14 @@ constexpr std::array kAllDistributions = {Distribution::kRing,
                                           Distribution::kLibmemcachedKetama,
                                           Distribution::kLibmemcachedConsistent};
 
-PlacementMember member(std::string name, uint32_t weight = 1, bool on_ring = true) {
+RingNode node(std::string name, uint32_t weight = 1, bool on_ring = true) {
   return {.name = std::move(name), .weight = weight, .on_ring = on_ring, .zone = ""};
 }
 
 PlacementMembers numbered(size_t count) {
-  PlacementMembers members;
-  for (size_t i = 1; i <= count; ++i) members.push_back(member("server" + std::to_string(i)));
-  return members;
+  PlacementMembers nodes;
+  for (size_t i = 1; i <= count; ++i) nodes.push_back(node("server" + std::to_string(i)));
+  return nodes;
 }
 
 PlacementRules rules(Distribution distribution, HashKind hash = HashKind::kFnv1a_64,
@@ -39,37 +39,37 @@ PlacementRules rules(Distribution distribution, HashKind hash = HashKind::kFnv1a
       .hash = hash, .distribution = distribution, .hash_tag = std::move(hash_tag), .points = 160};
 }
 
-std::string name_of_owner(const Placement& placement, const PlacementMembers& members,
+std::string name_of_owner(const Placement& placement, const PlacementMembers& nodes,
                           std::string_view key) {
   base::Random random(1);
-  return members[placement.owner(key, random)].name;
+  return nodes[placement.owner(key, random)].name;
 }
 
 std::string key_number(size_t i) { return "key:" + std::to_string(i); }
 
 TEST_CASE("twemproxy's ketama puts keys where twemproxy puts them") {
-  const PlacementMembers members = numbered(3);
-  const auto placement = Placement::build(rules(Distribution::kKetama), members);
-  CHECK(name_of_owner(placement, members, "foo") == "server1");
-  CHECK(name_of_owner(placement, members, "bar") == "server2");
-  CHECK(name_of_owner(placement, members, "user:1000") == "server1");
-  CHECK(name_of_owner(placement, members, "{tag}:a") == "server2");
+  const PlacementMembers nodes = numbered(3);
+  const auto placement = Placement::build(rules(Distribution::kKetama), nodes);
+  CHECK(name_of_owner(placement, nodes, "foo") == "server1");
+  CHECK(name_of_owner(placement, nodes, "bar") == "server2");
+  CHECK(name_of_owner(placement, nodes, "user:1000") == "server1");
+  CHECK(name_of_owner(placement, nodes, "{tag}:a") == "server2");
 }
 
-TEST_CASE("crc32, which has 15 bits, sends practically every key of a ketama ring to one member") {
-  const PlacementMembers members = numbered(3);
-  const auto placement = Placement::build(rules(Distribution::kKetama, HashKind::kCrc32), members);
+TEST_CASE("crc32, which has 15 bits, sends practically every key of a ketama ring to one node") {
+  const PlacementMembers nodes = numbered(3);
+  const auto placement = Placement::build(rules(Distribution::kKetama, HashKind::kCrc32), nodes);
   std::set<std::string> owners;
   for (size_t i = 0; i < 20'000; ++i) {
-    owners.insert(name_of_owner(placement, members, key_number(i)));
+    owners.insert(name_of_owner(placement, nodes, key_number(i)));
   }
   CHECK(owners.size() == 1);
 }
 
-TEST_CASE("modula takes the members by name, short names first, each as often as it weighs") {
+TEST_CASE("modula takes the nodes by name, short names first, each as often as it weighs") {
   // Twemproxy's order is b, c, aa, so the slots are b, b, c, aa, aa, aa.
-  const PlacementMembers members = {member("aa", 3), member("c", 1), member("b", 2)};
-  const auto placement = Placement::build(rules(Distribution::kModula, HashKind::kCrc32a), members);
+  const PlacementMembers nodes = {node("aa", 3), node("c", 1), node("b", 2)};
+  const auto placement = Placement::build(rules(Distribution::kModula, HashKind::kCrc32a), nodes);
   const std::vector<uint32_t> slots = {2, 2, 1, 0, 0, 0};
   base::Random random(1);
   for (size_t i = 0; i < 1000; ++i) {
@@ -78,9 +78,9 @@ TEST_CASE("modula takes the members by name, short names first, each as often as
   }
 }
 
-TEST_CASE("modula without a member that is off the ring divides by the weights of the others") {
-  const PlacementMembers members = {member("a", 2), member("b", 5, false), member("c", 1)};
-  const auto placement = Placement::build(rules(Distribution::kModula, HashKind::kCrc32a), members);
+TEST_CASE("modula without a node that is off the ring divides by the weights of the others") {
+  const PlacementMembers nodes = {node("a", 2), node("b", 5, false), node("c", 1)};
+  const auto placement = Placement::build(rules(Distribution::kModula, HashKind::kCrc32a), nodes);
   const std::vector<uint32_t> slots = {0, 0, 2};
   base::Random random(1);
   for (size_t i = 0; i < 1000; ++i) {
@@ -90,8 +90,8 @@ TEST_CASE("modula without a member that is off the ring divides by the weights o
 }
 
 TEST_CASE("random asks neither key nor weights, and passes by who is off the ring") {
-  const PlacementMembers members = {member("a", 1), member("b", 9, false), member("c", 1000)};
-  const auto placement = Placement::build(rules(Distribution::kRandom), members);
+  const PlacementMembers nodes = {node("a", 1), node("b", 9, false), node("c", 1000)};
+  const auto placement = Placement::build(rules(Distribution::kRandom), nodes);
   base::Random random(7);
   std::map<uint32_t, int> drawn;
   for (int i = 0; i < 10'000; ++i) ++drawn[placement.owner("one key", random)];
@@ -100,32 +100,31 @@ TEST_CASE("random asks neither key nor weights, and passes by who is off the rin
   CHECK(drawn[2] == doctest::Approx(5000).epsilon(0.05));
 }
 
-TEST_CASE("ketama with a member off the ring is ketama of the others alone") {
+TEST_CASE("ketama with a node off the ring is ketama of the others alone") {
   for (const auto distribution : {Distribution::kKetama, Distribution::kLibmemcachedKetama}) {
-    PlacementMembers members =
+    PlacementMembers nodes =
         numbered(26);  // the others are 25, which have 156 points each and not 160
-    members[3].on_ring = false;
-    PlacementMembers others = members;
+    nodes[3].on_ring = false;
+    PlacementMembers others = nodes;
     others.erase(others.begin() + 3);
-    const auto placement = Placement::build(rules(distribution), members);
+    const auto placement = Placement::build(rules(distribution), nodes);
     const auto alone = Placement::build(rules(distribution), others);
     for (size_t i = 0; i < 5000; ++i) {
-      REQUIRE(name_of_owner(placement, members, key_number(i)) ==
+      REQUIRE(name_of_owner(placement, nodes, key_number(i)) ==
               name_of_owner(alone, others, key_number(i)));
     }
   }
 }
 
-TEST_CASE("the order in which members are listed does not matter, but to libmemcached") {
+TEST_CASE("the order in which nodes are listed does not matter, but to libmemcached") {
   for (const auto distribution :
        {Distribution::kRing, Distribution::kKetama, Distribution::kModula}) {
-    const PlacementMembers members = {member("a", 3), member("bb", 1), member("c", 2),
-                                      member("ab", 2)};
-    PlacementMembers reversed(members.rbegin(), members.rend());
-    const auto one = Placement::build(rules(distribution), members);
+    const PlacementMembers nodes = {node("a", 3), node("bb", 1), node("c", 2), node("ab", 2)};
+    PlacementMembers reversed(nodes.rbegin(), nodes.rend());
+    const auto one = Placement::build(rules(distribution), nodes);
     const auto other = Placement::build(rules(distribution), reversed);
     for (size_t i = 0; i < 5000; ++i) {
-      REQUIRE(name_of_owner(one, members, key_number(i)) ==
+      REQUIRE(name_of_owner(one, nodes, key_number(i)) ==
               name_of_owner(other, reversed, key_number(i)));
     }
   }
@@ -133,12 +132,11 @@ TEST_CASE("the order in which members are listed does not matter, but to libmemc
 
 TEST_CASE("quorate's own ring stays what it was: names, weights and XXH3 decide, nothing else") {
   // If this fails, a new version would look for every user's keys in other places.
-  const PlacementMembers members = {member("10.0.0.1:6379"), member("10.0.0.2:6379", 2),
-                                    member("c")};
-  const auto placement = Placement::build(rules(Distribution::kRing, HashKind::kXxh3), members);
+  const PlacementMembers nodes = {node("10.0.0.1:6379"), node("10.0.0.2:6379", 2), node("c")};
+  const auto placement = Placement::build(rules(Distribution::kRing, HashKind::kXxh3), nodes);
   const auto check = [&placement](std::string_view key, uint64_t token, uint32_t owner) {
     CHECK(placement.explain(key).token == token);
-    CHECK(placement.explain(key).member == owner);
+    CHECK(placement.explain(key).node == owner);
   };
   check("apple", 5927258685658548220, 1);
   check("zebra", 9817855172463461627U, 0);
@@ -149,43 +147,42 @@ TEST_CASE("quorate's own ring stays what it was: names, weights and XXH3 decide,
 TEST_CASE("with a hash tag, keys of one tag lie together, and where their tag alone would") {
   for (const auto distribution : {Distribution::kRing, Distribution::kKetama, Distribution::kModula,
                                   Distribution::kLibmemcachedKetama}) {
-    const PlacementMembers members = numbered(7);
-    const auto tagged = Placement::build(rules(distribution, HashKind::kMd5, "{}"), members);
-    const auto plain = Placement::build(rules(distribution, HashKind::kMd5), members);
+    const PlacementMembers nodes = numbered(7);
+    const auto tagged = Placement::build(rules(distribution, HashKind::kMd5, "{}"), nodes);
+    const auto plain = Placement::build(rules(distribution, HashKind::kMd5), nodes);
     for (size_t i = 0; i < 200; ++i) {
       const std::string tag = std::to_string(i);
-      const std::string owner = name_of_owner(tagged, members, "user:{" + tag + "}:name");
-      CHECK(owner == name_of_owner(tagged, members, "{" + tag + "}"));
-      CHECK(owner == name_of_owner(plain, members, tag));
-      CHECK(name_of_owner(tagged, members, "{}" + tag) ==
-            name_of_owner(plain, members, "{}" + tag));
+      const std::string owner = name_of_owner(tagged, nodes, "user:{" + tag + "}:name");
+      CHECK(owner == name_of_owner(tagged, nodes, "{" + tag + "}"));
+      CHECK(owner == name_of_owner(plain, nodes, tag));
+      CHECK(name_of_owner(tagged, nodes, "{}" + tag) == name_of_owner(plain, nodes, "{}" + tag));
     }
   }
 }
 
 TEST_CASE("the empty key has hash 0 in twemproxy's placements, and its hash in the others") {
   for (const auto distribution : kAllDistributions) {
-    const PlacementMembers members = numbered(5);
-    const auto placement = Placement::build(rules(distribution, HashKind::kMd5), members);
+    const PlacementMembers nodes = numbered(5);
+    const auto placement = Placement::build(rules(distribution, HashKind::kMd5), nodes);
     const bool twemproxy =
         distribution == Distribution::kKetama || distribution == Distribution::kModula;
     CHECK(placement.explain("").hash == (twemproxy ? 0 : hash_of(HashKind::kMd5, "")));
     base::Random random(1);
-    CHECK(placement.owner("", random) < members.size());
+    CHECK(placement.owner("", random) < nodes.size());
   }
-  const PlacementMembers members = {member("b"), member("a")};
-  const auto modula = Placement::build(rules(Distribution::kModula, HashKind::kMd5), members);
-  CHECK(name_of_owner(modula, members, "") == "a");
+  const PlacementMembers nodes = {node("b"), node("a")};
+  const auto modula = Placement::build(rules(Distribution::kModula, HashKind::kMd5), nodes);
+  CHECK(name_of_owner(modula, nodes, "") == "a");
 }
 
-TEST_CASE("one member owns every key") {
+TEST_CASE("one node owns every key") {
   for (const auto distribution : kAllDistributions) {
     for (uint8_t hash = 0; hash < kHashKinds; ++hash) {
-      const PlacementMembers members = {member("gone", 1, false), member("only", 3)};
+      const PlacementMembers nodes = {node("gone", 1, false), node("only", 3)};
       const auto placement =
-          Placement::build(rules(distribution, static_cast<HashKind>(hash)), members);
+          Placement::build(rules(distribution, static_cast<HashKind>(hash)), nodes);
       for (const char* key : {"", "a", "apple", "{}"}) {
-        CHECK(name_of_owner(placement, members, key) == "only");
+        CHECK(name_of_owner(placement, nodes, key) == "only");
       }
     }
   }
@@ -193,16 +190,16 @@ TEST_CASE("one member owns every key") {
 
 TEST_CASE("nobody on the ring, or nobody at all, is an empty placement that explains no owner") {
   for (const auto distribution : kAllDistributions) {
-    for (const PlacementMembers& members :
-         {PlacementMembers{}, PlacementMembers{member("a", 1, false), member("b", 2, false)}}) {
-      const auto placement = Placement::build(rules(distribution), members);
+    for (const PlacementMembers& nodes :
+         {PlacementMembers{}, PlacementMembers{node("a", 1, false), node("b", 2, false)}}) {
+      const auto placement = Placement::build(rules(distribution), nodes);
       CHECK(placement.empty());
       CHECK_FALSE(placement.has_successors());
       const Explanation told = placement.explain("key");
       CHECK(told.hashed == "key");
       CHECK(told.hash == hash_of(HashKind::kFnv1a_64, "key"));
       CHECK_FALSE(told.token.has_value());
-      CHECK_FALSE(told.member.has_value());
+      CHECK_FALSE(told.node.has_value());
     }
   }
   CHECK(Placement().empty());
@@ -219,7 +216,7 @@ TEST_CASE("the explanation of a key names its owner, and a token that its hash c
         const Explanation told = placement.explain(key);
         CHECK(told.hashed == std::to_string(i));
         CHECK(told.hash == hash_of(hash, told.hashed));
-        REQUIRE(told.member == placement.owner(key, random));
+        REQUIRE(told.node == placement.owner(key, random));
         REQUIRE(told.token.has_value());
         if (distribution == Distribution::kModula) CHECK(*told.token == told.hash % 4);
       }
@@ -232,28 +229,28 @@ TEST_CASE("the token of a ketama explanation is the 32 bits that twemproxy would
   // The empty key has hash 0, so its token is the first one of the ring.
   const Explanation told = placement.explain("");
   CHECK(told.token == 9796559);
-  CHECK(told.member == 2);
+  CHECK(told.node == 2);
 }
 
 TEST_CASE("the explanation of a random placement names neither token nor owner") {
   const auto placement = Placement::build(rules(Distribution::kRandom), numbered(3));
   CHECK_FALSE(placement.explain("key").token.has_value());
-  CHECK_FALSE(placement.explain("key").member.has_value());
+  CHECK_FALSE(placement.explain("key").node.has_value());
 }
 
 TEST_CASE("what cannot be placed is named before it is built") {
   const auto ring = rules(Distribution::kRing);
   CHECK_FALSE(problem_with(ring, PlacementMembers{}).has_value());
   CHECK_FALSE(problem_with(ring, numbered(3)).has_value());
-  CHECK(problem_with(ring, PlacementMembers{member("")}) == "a member has no name");
-  CHECK(problem_with(ring, PlacementMembers{member("a"), member("a", 2)}) ==
-        "two members are named \"a\"");
-  CHECK(problem_with(ring, PlacementMembers{member("a", 0)}) ==
+  CHECK(problem_with(ring, PlacementMembers{node("")}) == "a node has no name");
+  CHECK(problem_with(ring, PlacementMembers{node("a"), node("a", 2)}) ==
+        "two nodes are named \"a\"");
+  CHECK(problem_with(ring, PlacementMembers{node("a", 0)}) ==
         "the weight of \"a\" is not in 1..1000");
-  CHECK(problem_with(ring, PlacementMembers{member("a", 1001)}).has_value());
-  CHECK(problem_with(rules(Distribution::kKetama), PlacementMembers{member("a", 1001)}) ==
+  CHECK(problem_with(ring, PlacementMembers{node("a", 1001)}).has_value());
+  CHECK(problem_with(rules(Distribution::kKetama), PlacementMembers{node("a", 1001)}) ==
         std::nullopt);
-  CHECK(problem_with(rules(Distribution::kKetama), PlacementMembers{member("a", 1'000'001)})
+  CHECK(problem_with(rules(Distribution::kKetama), PlacementMembers{node("a", 1'000'001)})
             .has_value());
   CHECK(problem_with(rules(Distribution::kRing, HashKind::kXxh3, "{"), PlacementMembers{})
             .has_value());
@@ -262,8 +259,8 @@ TEST_CASE("what cannot be placed is named before it is built") {
 
   PlacementRules many = ring;
   many.points = kMaxPointsPerWeight;
-  CHECK_FALSE(problem_with(many, PlacementMembers{member("a", 1000)}).has_value());
-  CHECK(problem_with(many, PlacementMembers{member("a", 1000), member("b", 700)}) ==
+  CHECK_FALSE(problem_with(many, PlacementMembers{node("a", 1000)}).has_value());
+  CHECK(problem_with(many, PlacementMembers{node("a", 1000), node("b", 700)}) ==
         "the weights times 10000 points make more than 16777216 points");
   many.points = kMaxPointsPerWeight + 1;
   CHECK(problem_with(many, PlacementMembers{}) == "the number of points is not in 1..10000");

@@ -44,7 +44,7 @@ void check_against_binary_search(const std::vector<RingPoint>& points,
     if (expected == points.end()) expected = points.begin();
     CAPTURE(place);
     REQUIRE(ring.successor(place) == static_cast<size_t>(expected - points.begin()));
-    REQUIRE(ring.owner(place) == expected->member);
+    REQUIRE(ring.owner(place) == expected->node);
   }
 }
 

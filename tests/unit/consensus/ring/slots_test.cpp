@@ -8,16 +8,15 @@
 namespace quorate::ring {
 namespace {
 
-TEST_CASE("every slot belongs to whom a table with each member as often as it weighs would give") {
+TEST_CASE("every slot belongs to whom a table with each node as often as it weighs would give") {
   for (uint32_t a = 1; a <= 4; ++a) {
     for (uint32_t b = 1; b <= 4; ++b) {
       for (uint32_t c = 1; c <= 4; ++c) {
         Slots slots;
         std::vector<uint32_t> table;
-        for (const auto& [member, weight] :
-             {std::pair{9u, a}, std::pair{4u, b}, std::pair{7u, c}}) {
-          slots.add(member, weight);
-          table.insert(table.end(), weight, member);
+        for (const auto& [node, weight] : {std::pair{9u, a}, std::pair{4u, b}, std::pair{7u, c}}) {
+          slots.add(node, weight);
+          table.insert(table.end(), weight, node);
         }
         REQUIRE(slots.count() == table.size());
         for (uint32_t slot = 0; slot < slots.count(); ++slot) {
@@ -37,7 +36,7 @@ TEST_CASE("a hash falls into the slot that is left over when it is divided, of 3
   }
 }
 
-TEST_CASE("without members there are no slots") {
+TEST_CASE("without nodes there are no slots") {
   CHECK(Slots().empty());
   CHECK(Slots().count() == 0);
 }

@@ -3,32 +3,32 @@
 #include <set>
 #include <string>
 
+#include "proxy/cli/playground/event_formatter.h"
 #include "proxy/cli/playground/keys.h"
-#include "proxy/cli/playground/narrator.h"
 #include "proxy/cli/playground/screen.h"
 
 namespace quorate::cli::playground {
 
 namespace {
 
-Scene whole_scene(size_t leader) {
-  Scene scene{.headline = "All is well", .state = "well", .is_whole = true};
+Scene healthy_scene(size_t leader) {
+  Scene scene{.headline = "All is well", .state = "well", .is_healthy = true};
   for (size_t i = 0; i < 5; ++i) {
-    scene.actors.push_back({.name = std::to_string(i + 1), .zone = i % kZones});
+    scene.instances.push_back({.name = std::to_string(i + 1), .zone = i % kZones});
   }
   for (size_t zone = 0; zone < kZones; ++zone) {
-    scene.actors.push_back({.is_proxy = true,
-                            .name = std::string(1, static_cast<char>('a' + zone)),
-                            .zone = zone,
-                            .leads = zone == leader});
+    scene.instances.push_back({.is_proxy = true,
+                               .name = std::string(1, static_cast<char>('a' + zone)),
+                               .zone = zone,
+                               .is_leader = zone == leader});
   }
   return scene;
 }
 
 size_t zones_away(const Scene& scene, bool proxies) {
   std::set<size_t> zones;
-  for (const Actor& actor : scene.actors) {
-    if (actor.is_proxy == proxies && !actor.is_well()) zones.insert(actor.zone);
+  for (const Instance& instance : scene.instances) {
+    if (instance.is_proxy == proxies && !instance.is_well()) zones.insert(instance.zone);
   }
   return zones.size();
 }
@@ -38,16 +38,16 @@ void press_every_key(const Scene& scene, size_t turn, int depth) {
   REQUIRE(zones_away(scene, true) <= 1);
   if (depth == 0) return;
   for (const char key : {'k', 'p', 'z', 'n'}) {
-    const Blow blow = choose_blow(key, scene, turn);
+    const Disruption disruption = choose_disruption(key, scene, turn);
     Scene next = scene;
-    for (const size_t index : blow.kills) next.actors[index].runs = false;
-    if (blow.cuts_off) next.actors[*blow.cuts_off].is_cut_off = true;
+    for (const size_t index : disruption.kills) next.instances[index].runs = false;
+    if (disruption.cuts_off) next.instances[*disruption.cuts_off].is_cut_off = true;
     bool has_leader = false;
-    for (Actor& actor : next.actors) {
-      actor.leads = actor.is_proxy && actor.is_well() && !has_leader;
-      has_leader = has_leader || actor.leads;
+    for (Instance& instance : next.instances) {
+      instance.is_leader = instance.is_proxy && instance.is_well() && !has_leader;
+      has_leader = has_leader || instance.is_leader;
     }
-    if (!blow.is_refused()) press_every_key(next, turn + 1, depth - 1);
+    if (!disruption.is_refused()) press_every_key(next, turn + 1, depth - 1);
   }
 }
 
@@ -57,38 +57,38 @@ TEST_CASE("no order of the playground's keys takes a majority away") {
   for (size_t leader = 0; leader < kZones; ++leader) {
     for (size_t turn = 0; turn < 24; ++turn) {
       for (const char key : {'k', 'p', 'z', 'n'}) {
-        CHECK_FALSE(choose_blow(key, whole_scene(leader), turn).is_refused());
+        CHECK_FALSE(choose_disruption(key, healthy_scene(leader), turn).is_refused());
       }
-      press_every_key(whole_scene(leader), turn, 5);
+      press_every_key(healthy_scene(leader), turn, 5);
     }
   }
 }
 
 TEST_CASE("the playground kills no other zone while a server is being filled") {
-  Scene scene = whole_scene(0);
-  scene.is_whole = false;
-  scene.actors[2].counts = false;
-  CHECK(choose_blow('k', scene, 0).kills == std::vector<size_t>{2});
-  scene.actors[2].runs = false;
-  CHECK(choose_blow('k', scene, 0).text ==
+  Scene scene = healthy_scene(0);
+  scene.is_healthy = false;
+  scene.instances[2].is_in_service = false;
+  CHECK(choose_disruption('k', scene, 0).kills == std::vector<size_t>{2});
+  scene.instances[2].runs = false;
+  CHECK(choose_disruption('k', scene, 0).text ==
         "not now: server 3 is away, and a majority must stay; press r first");
 }
 
 TEST_CASE("the playground tells an event once, with the time since the key") {
-  Narrator narrator({{"127.0.0.1:6373", "3"}}, 1000);
-  narrator.on_key(2000);
-  Happening event{
+  EventFormatter formatter({{"127.0.0.1:6373", "3"}}, 1000);
+  formatter.on_key(2000);
+  PolledEvent event{
       .time_ms = 2052, .kind = "ejected", .backend = "127.0.0.1:6373", .seen_by = {"a", "c"}};
-  CHECK(narrator.tell(event) == "server 3 is out after 52 ms: proxies a and c saw it fail");
+  CHECK(formatter.tell(event) == "server 3 is out after 52 ms: proxies a and c saw it fail");
   event.time_ms += 3;  // another proxy's timeline
-  CHECK(narrator.tell(event).empty());
+  CHECK(formatter.tell(event).empty());
 }
 
 TEST_CASE("the playground's screen has as many lines as the terminal") {
-  const Scene scene = whole_scene(1);
-  const std::deque<std::string> story(50, "a line");
+  const Scene scene = healthy_scene(1);
+  const std::deque<std::string> event_log(50, "a line");
   for (size_t rows = 0; rows < 80; ++rows) {
-    CHECK(render_screen({scene, "http://x/", {{"ls", ""}}, story}, rows, true).size() == rows);
+    CHECK(render_screen({scene, "http://x/", {{"ls", ""}}, event_log}, rows, true).size() == rows);
   }
 }
 

@@ -25,9 +25,9 @@ size_t byte_of(const std::string& text, uint32_t line, uint32_t column) {
 }
 
 /// Returns the text that a place covers.
-std::string slice(const std::string& text, const Place& place) {
-  const size_t begin = byte_of(text, place.line, place.column);
-  const size_t end = byte_of(text, place.end_line, place.end_column);
+std::string slice(const std::string& text, const Location& location) {
+  const size_t begin = byte_of(text, location.line, location.column);
+  const size_t end = byte_of(text, location.end_line, location.end_column);
   REQUIRE(begin <= end);
   return text.substr(begin, end - begin);
 }
@@ -40,7 +40,7 @@ struct Seen {
 void check_places(const std::string& text, const Table& table, Seen& seen);
 
 void check_place(const std::string& text, const Value& value, Seen& seen) {
-  const std::string written = slice(text, value.place);
+  const std::string written = slice(text, value.location);
   ++seen.values;
   if (const auto* string = std::get_if<std::string>(&value.content)) {
     CHECK((written == toml_string(*string) || written == "'" + *string + "'"));
@@ -59,16 +59,16 @@ void check_place(const std::string& text, const Value& value, Seen& seen) {
 }
 
 void check_places(const std::string& text, const Table& table, Seen& seen) {
-  Place last;
+  Location last;
   for (const Entry& entry : table.entries) {
-    const std::string written = slice(text, entry.key_place);
+    const std::string written = slice(text, entry.key_location);
     INFO("key: " << entry.key);
     ++seen.keys;
     CHECK((written == entry.key || written == toml_string(entry.key) ||
            written == "'" + entry.key + "'"));
-    CHECK((entry.key_place.line > last.line ||
-           (entry.key_place.line == last.line && entry.key_place.column > last.column)));
-    last = entry.key_place;
+    CHECK((entry.key_location.line > last.line ||
+           (entry.key_location.line == last.line && entry.key_location.column > last.column)));
+    last = entry.key_location;
     check_place(text, entry.value, seen);
   }
 }
@@ -113,17 +113,17 @@ TEST_CASE("places count characters after non-ASCII text on the same line") {
   REQUIRE(document.ok());
   const Array& list = *document.value().table.find("a")->value.array();
   REQUIRE(list.size() == 3);
-  CHECK(list[1].place == Place{1, 12, 1, 13});
-  CHECK(list[2].place == Place{1, 15, 1, 18});
+  CHECK(list[1].location == Location{1, 12, 1, 13});
+  CHECK(list[2].location == Location{1, 15, 1, 18});
 }
 
 TEST_CASE("line ends may be CRLF, and a byte order mark counts for nothing") {
   const std::string text = "\xEF\xBB\xBFworkers = 1\r\n[log]\r\nlevel = 2\r\n";
   const auto document = parse_document(text);
   REQUIRE(document.ok());
-  CHECK(document.value().table.find("workers")->key_place == Place{1, 1, 1, 8});
+  CHECK(document.value().table.find("workers")->key_location == Location{1, 1, 1, 8});
   const Table& log = *document.value().table.find("log")->value.table();
-  CHECK(log.find("level")->value.place == Place{3, 9, 3, 10});
+  CHECK(log.find("level")->value.location == Location{3, 9, 3, 10});
 }
 
 TEST_CASE("entries come in the order of the file, not of the alphabet") {
@@ -169,8 +169,8 @@ TEST_CASE("what is not UTF-8 is refused at its place") {
     const auto document = parse_document(broken.text);
     REQUIRE(!document.ok());
     CHECK(document.error().front().message == "syntax: this is not UTF-8");
-    CHECK(document.error().front().place.line == broken.line);
-    CHECK(document.error().front().place.column == broken.column);
+    CHECK(document.error().front().location.line == broken.line);
+    CHECK(document.error().front().location.column == broken.column);
   }
 }
 
@@ -192,10 +192,10 @@ TEST_CASE("letters other than ASCII keep their bytes and their places") {
   const Entry& first = document.value().table.entries[0];
   CHECK(first.key == "\xC3\xA4");
   CHECK(std::get<std::string>(first.value.content) == "\xC3\xB6\\");
-  CHECK(first.value.place == Place{2, 7, 2, 11});
+  CHECK(first.value.location == Location{2, 7, 2, 11});
   const Entry& second = document.value().table.entries[1];
   CHECK(std::get<std::string>(second.value.content) == "\xE2\x82\xAC\\\n");
-  CHECK(second.key_place == Place{3, 1, 3, 2});
+  CHECK(second.key_location == Location{3, 1, 3, 2});
 }
 
 TEST_CASE("a key that is set twice is told and left out, and the rest is read") {
@@ -205,7 +205,7 @@ TEST_CASE("a key that is set twice is told and left out, and the rest is read") 
   REQUIRE(document.ok());
   std::vector<std::string> told;
   for (const SyntaxError& one : document.value().repetitions) {
-    told.push_back(std::to_string(one.place.line) + " " + one.message);
+    told.push_back(std::to_string(one.location.line) + " " + one.message);
   }
   CHECK(told == std::vector<std::string>{"2 \"a\" is set twice", "5 \"b\" is set twice",
                                          "7 \"c\" is set twice", "10 \"d.e\" is set twice"});
@@ -223,7 +223,7 @@ TEST_CASE("a syntax error behind a key that is set twice is told, too, and many 
   const auto broken = parse_document("a = 1\na = 2\nb = \n");
   REQUIRE(!broken.ok());
   REQUIRE(broken.error().size() == 2);
-  CHECK(broken.error()[1].place.line == 3);
+  CHECK(broken.error()[1].location.line == 3);
   std::string many = "a = 1\n";
   for (int i = 0; i < 1000; ++i) many += "a = 1\n";
   CHECK(!parse_document(many).ok());
@@ -242,7 +242,7 @@ TEST_CASE("absurd documents are refused, not recursed into") {
   CHECK(!lists.ok());
   const auto large = parse_document(std::string(kLargestDocument + 1, '\n'));
   REQUIRE(!large.ok());
-  CHECK(large.error().front().place == Place{});
+  CHECK(large.error().front().location == Location{});
   CHECK(parse_document(std::string(kLargestDocument, '\n')).ok());
 }
 

@@ -29,7 +29,7 @@ class Draw {
 
   bool coin() { return random_.below(2) == 0; }
   uint64_t number(const Range& range);
-  std::string text(size_t most);
+  std::string text(size_t max);
 
   void value(const KeyTraits&, bool& target) { target = coin(); }
   void value(const KeyTraits& traits, uint32_t& target) {
@@ -45,7 +45,7 @@ class Draw {
   }
   void value(const KeyTraits& traits, std::string& target) {
     target = text(20);
-    if (traits.rule != nullptr && !traits.rule(target).empty()) target.clear();
+    if (traits.validator != nullptr && !traits.validator(target).empty()) target.clear();
   }
   template <class Enumeration>
   requires std::is_enum_v<Enumeration>
@@ -62,7 +62,7 @@ class Draw {
   void value(const KeyTraits&, std::optional<Address>&) {}
   void value(const KeyTraits&, std::vector<Address>&) {}
   void value(const KeyTraits&, std::vector<BackendSettings>&) {}
-  void value(const KeyTraits&, std::vector<Founder>&) {}
+  void value(const KeyTraits&, std::vector<BootstrapMember>&) {}
   void value(const KeyTraits&, std::vector<RuleSettings>&) {}
 
   base::Random& random_;
@@ -72,16 +72,16 @@ class Draw {
 uint64_t Draw::number(const Range& range) {
   if (range.zero && random_.below(4) == 0) return 0;
   if (random_.below(4) == 0) return range.least;
-  if (random_.below(4) == 0) return range.most;
-  return range.least + random_.below(range.most - range.least + 1);
+  if (random_.below(4) == 0) return range.max;
+  return range.least + random_.below(range.max - range.least + 1);
 }
 
-std::string Draw::text(size_t most) {
+std::string Draw::text(size_t max) {
   constexpr std::array<std::string_view, 18> kPieces{"a", "B",  "0",        "-",   "_",  " ",
                                                      "#", "\"", "\\",       "'",   "${", "$${",
                                                      "}", "=",  "\xC3\xA9", "$$$", "\n", "\x7F"};
   std::string drawn;
-  for (size_t i = random_.below(most); i > 0; --i) drawn += kPieces[random_.below(kPieces.size())];
+  for (size_t i = random_.below(max); i > 0; --i) drawn += kPieces[random_.below(kPieces.size())];
   return drawn;
 }
 
@@ -113,8 +113,8 @@ BackendSettings Draw::backend(const PoolSettings& pool, size_t index) {
   backend.shard.clear();
   backend.tls.clear();
   backend.replicate_from.reset();
-  if (index == 1 || pool.versioned()) backend.spare = false;
-  if (pool.versioned()) backend.db = 0;
+  if (index == 1 || pool.is_quorum()) backend.spare = false;
+  if (pool.is_quorum()) backend.db = 0;
   backend.weight = std::min(backend.weight, ring::max_weight(pool.distribution));
   if (pool.protocol == Protocol::kMemcached) backend.db = 0;
   if (backend.password.empty()) backend.user.clear();
@@ -191,7 +191,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
     pool.sentinel_name.clear();
   }
 
-  if (pool.versioned() || pool.discovery != Discovery::kNone) pool.resolve = Resolve::kOne;
+  if (pool.is_quorum() || pool.discovery != Discovery::kNone) pool.resolve = Resolve::kOne;
   pool.points = std::min(pool.points, 1000u);
   const auto regular = std::ranges::count(pool.backends, false, &BackendSettings::spare);
   pool.min_up = std::min(pool.min_up, static_cast<uint32_t>(regular));

@@ -156,15 +156,15 @@ TEST_CASE("ranges that the reference file states are those that are checked") {
     const size_t comment = line.find("# ", 2);
     if (name.empty() || comment == std::string::npos) continue;
     unsigned least = 0;
-    unsigned most = 0;
-    if (std::sscanf(line.c_str() + comment, "# %u..%u.", &least, &most) != 2) continue;
+    unsigned max = 0;
+    if (std::sscanf(line.c_str() + comment, "# %u..%u.", &least, &max) != 2) continue;
     seen.insert(name);
     const auto check = [&](auto keys) {
       for (const auto& key : keys) {
         if (key.name != name) continue;
         INFO("key: " << name);
         CHECK(key.traits.range.least == least);
-        CHECK(key.traits.range.most == most);
+        CHECK(key.traits.range.max == max);
       }
     };
     check(keys_of<Settings>());

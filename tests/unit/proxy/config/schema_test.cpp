@@ -48,12 +48,12 @@ TEST_CASE("every number, duration and size has a range, and its default lies in 
     }
     INFO("key: " << key.name);
     const Range& range = key.traits.range;
-    CHECK(range.most < std::numeric_limits<uint64_t>::max());
-    CHECK(range.least <= range.most);
+    CHECK(range.max < std::numeric_limits<uint64_t>::max());
+    CHECK(range.least <= range.max);
     CHECK(range.holds(number));
     // The range must fit the member's type.
-    if constexpr (std::is_same_v<T, uint32_t>) CHECK(range.most <= UINT32_MAX);
-    if constexpr (std::is_same_v<T, Duration>) CHECK(range.most <= INT64_MAX);
+    if constexpr (std::is_same_v<T, uint32_t>) CHECK(range.max <= UINT32_MAX);
+    if constexpr (std::is_same_v<T, Duration>) CHECK(range.max <= INT64_MAX);
     ++ranged;
   });
   CHECK(ranged == 43);
@@ -63,10 +63,10 @@ TEST_CASE("every text has a rule, and its default obeys it") {
   each_key_of_every_table([&](const auto& key, const auto& value) {
     if constexpr (std::is_same_v<std::remove_cvref_t<decltype(value)>, std::string>) {
       INFO("key: " << key.name);
-      const bool has_rule = key.traits.rule != nullptr;
+      const bool has_rule = key.traits.validator != nullptr;
       REQUIRE(has_rule);
       // A backend's name has no default of its own.
-      if (key.name != "name") CHECK(key.traits.rule(value).empty());
+      if (key.name != "name") CHECK(key.traits.validator(value).empty());
     }
   });
 }

@@ -45,7 +45,7 @@ std::string with(std::string_view settings) {
 
 struct Placed {
   ring::PlacementRules rules;
-  std::vector<ring::PlacementMember> members;
+  std::vector<ring::RingNode> members;
 };
 
 /// Returns the placement that the TOML describes.

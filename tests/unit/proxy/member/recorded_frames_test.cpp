@@ -7,12 +7,12 @@
 #include <set>
 #include <sstream>
 
-#include "backends/redis/quorum/replicated_command.h"
+#include "backends/redis/quorum/quorum_command.h"
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/group/messages.h"
 #include "consensus/raft/crc32c.h"
+#include "proxy/member/clock_sync.h"
 #include "proxy/member/joining.h"
-#include "proxy/member/timekeeper.h"
 #include "proxy/peer/connection.h"
 #include "proxy/quorum/output.h"
 #include "proxy/relay/shared/forward.h"
@@ -75,7 +75,7 @@ void read_voter_message(const std::string& bytes) {
 void read_forward(const std::string& bytes) {
   auto forward = relay::decode_forward(bytes);
   REQUIRE(forward);
-  redis::ReplicatedCommand command;
+  redis::QuorumCommand command;
   REQUIRE(command.decode(forward->bytes));
   CHECK(command.is_allowed_to_clients());  // compares the command's number with its name
   forward->bytes.clear();
@@ -102,7 +102,7 @@ void read_recorded_frame(const std::string& name, const std::string& bytes) {
         (is_refusal || decode_registered(bytes) || !decode_admitted(bytes) || decode_table(bytes)));
   } else {
     std::atomic<int64_t> offset_us;
-    CHECK(Timekeeper(true, offset_us).on_answer(raft::MemberId{2}, bytes));
+    CHECK(ClockSync(true, offset_us).on_answer(raft::MemberId{2}, bytes));
   }
 }
 
@@ -133,7 +133,7 @@ TEST_CASE("the frames of every recorded release are read, and written in the sam
 // A forward names its command by the position in the command table. A table that is generated from
 // a newer Redis has other positions, and another release would then run GETDEL for GET. So the
 // released commands must keep their positions. New commands go to the end, and may be forwarded
-// only under new rules (consensus/cluster/rules.h).
+// only under new rules (consensus/cluster/cluster_version.h).
 TEST_CASE("the numbers of the released commands never change") {
   constexpr size_t kReleasedCommands = 366;
   std::string names;
@@ -154,11 +154,11 @@ TEST_CASE("the numbers of the released values of enums never change") {
     CHECK(count_from_zero(kSucceeded, kFailed, kUnknown, kNotOwner, kNotDelivered));
   }
   {
-    using enum wire::ReplicationClass;
+    using enum wire::QuorumClass;
     CHECK(count_from_zero(kRead, kBlind, kDelta, kRewrite, kState));
   }
   {
-    using enum redis::ReplicatedCommand::Kind;
+    using enum redis::QuorumCommand::Kind;
     CHECK(count_from_zero(kCommand, kTransaction, kScript));
   }
   {

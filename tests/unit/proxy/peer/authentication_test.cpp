@@ -60,7 +60,7 @@ TEST_CASE("a record counts once, in its place, in its direction and on its conne
   }
   pair.listener.on_bytes(forged, {});
   CHECK_FALSE(pair.listener.next_frame());
-  CHECK(pair.listener.offence() == Offence::kFrame);
+  CHECK(pair.listener.violation() == Violation::kFrame);
 }
 
 TEST_CASE("observer_secret makes a restricted connection") {

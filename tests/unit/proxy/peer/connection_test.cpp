@@ -118,7 +118,7 @@ TEST_CASE("a member with this member's own id is refused; two without any are no
 
 TEST_CASE("a version that is not spoken here is refused with both versions named") {
   Local future = member(1);
-  future.hello.least_version = 7;
+  future.hello.min_version = 7;
   future.hello.version = 9;
   Pair pair(future, member(2));
   check_refused(pair, "speaks versions 7 to 9 of the peer protocol, expected 3 to 3");

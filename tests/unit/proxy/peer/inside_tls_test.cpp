@@ -61,7 +61,7 @@ TEST_CASE("each side refuses a hello with a name that the certificate lacks") {
   Pair false_dialer(member(1), member(2), {}, holder_of("m2"), holder_of("m3"));
   false_dialer.settle();
   CHECK(false_dialer.listener.problem() == "the certificate \"CN=m3\" does not name member m1");
-  CHECK(false_dialer.listener.offence() == Offence::kName);
+  CHECK(false_dialer.listener.violation() == Violation::kName);
   Pair false_listener(member(1), member(2), {}, holder_of("m3"), holder_of("m1"));
   false_listener.settle();
   CHECK(false_listener.dialer.problem() == "the certificate \"CN=m3\" does not name member m2");
@@ -97,7 +97,7 @@ TEST_CASE("inside TLS, certificates suffice without a secret, and a secret must 
   CHECK(without.dialer.established());
   Pair lacking(member(1, ""), member(2), {}, holder_of("m2"), holder_of("m1"));
   lacking.settle();
-  CHECK(lacking.listener.offence() == Offence::kSecret);
+  CHECK(lacking.listener.violation() == Violation::kSecret);
 }
 
 TEST_CASE("a listener without TLS says so to a dialer with TLS, however the bytes are split") {

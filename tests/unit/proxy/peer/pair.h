@@ -55,11 +55,11 @@ class Pair {
     }
   }
 
-  static std::string take(Connection& from, size_t most) {
+  static std::string take(Connection& from, size_t max) {
     std::string bytes;
     from.visit_unsent([&](std::string_view part) {
-      bytes.append(part.substr(0, most - bytes.size()));
-      return bytes.size() < most;
+      bytes.append(part.substr(0, max - bytes.size()));
+      return bytes.size() < max;
     });
     from.on_sent(bytes.size());
     return bytes;

@@ -33,7 +33,7 @@ bool has_all(Scene& scene) {
   return scene.backend(kLagging).value_of("{k}") == scene.backend(0).value_of("{k}");
 }
 
-TEST_CASE("replicate: a large state comes in parts to a member that lags") {
+TEST_CASE("quorum: a large state comes in parts to a member that lags") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.flow(0, kLagging);
@@ -42,7 +42,7 @@ TEST_CASE("replicate: a large state comes in parts to a member that lags") {
   CHECK(scene.counters(0).copies == 1);
 }
 
-TEST_CASE("replicate: a large string comes in parts, too") {
+TEST_CASE("quorum: a large string comes in parts, too") {
   Scene scene(1, 3, 3, kPart);
   scene.cut(0, kLagging);
   REQUIRE(scene.call(0, {"set", "{k}", std::string(5 * kPart, 'x') + "end"}) == "ok +OK");
@@ -52,7 +52,7 @@ TEST_CASE("replicate: a large string comes in parts, too") {
   CHECK(scene.counters(0).copies == 1);
 }
 
-TEST_CASE("replicate: what is written beside a large state does not make it travel again") {
+TEST_CASE("quorum: what is written beside a large state does not make it travel again") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.hold(0, kLagging);
@@ -65,7 +65,7 @@ TEST_CASE("replicate: what is written beside a large state does not make it trav
   CHECK(scene.counters(0).copies == 1);
 }
 
-TEST_CASE("replicate: clients do not wait for a member to get a large state") {
+TEST_CASE("quorum: clients do not wait for a member to get a large state") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.flow(0, kLagging);
@@ -75,7 +75,7 @@ TEST_CASE("replicate: clients do not wait for a member to get a large state") {
   CHECK(has_all(scene));
 }
 
-TEST_CASE("replicate: a write ends the copy of its key, but not every time") {
+TEST_CASE("quorum: a write ends the copy of its key, but not every time") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.hold(0, kLagging);
@@ -97,7 +97,7 @@ TEST_CASE("replicate: a write ends the copy of its key, but not every time") {
   CHECK(has_all(scene));
 }
 
-TEST_CASE("replicate: what has come of a large state is not taken for all of it") {
+TEST_CASE("quorum: what has come of a large state is not taken for all of it") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.hold(0, kLagging);
@@ -113,7 +113,7 @@ TEST_CASE("replicate: what has come of a large state is not taken for all of it"
   CHECK(has_all(scene));
 }
 
-TEST_CASE("replicate: a large state that changes while it is copied is not copied on") {
+TEST_CASE("quorum: a large state that changes while it is copied is not copied on") {
   Scene scene(3, 3, 3, kPart);
   write_large(scene);
   scene.hold(0, kLagging);

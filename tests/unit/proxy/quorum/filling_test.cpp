@@ -9,10 +9,10 @@ namespace {
 using namespace std::chrono_literals;
 
 bool has_moved(const Scene& scene) {
-  return scene.wishes(quorum::Output::Wish::Kind::kEndMove) > 0;
+  return scene.slot_requests(quorum::Output::SlotRequest::Kind::kEndMove) > 0;
 }
 
-TEST_CASE("replicate: a slot has not moved while its one new member refuses a key") {
+TEST_CASE("quorum: a slot has not moved while its one new member refuses a key") {
   for (const uint64_t part_size : {uint64_t{1}, quorum::limits::kPartSize}) {
     Scene scene(1, 4, 3, part_size);
     REQUIRE(scene.call(0, {"rpush", "{k}", "a", "b", "c"}) == "ok :3");
@@ -30,7 +30,7 @@ TEST_CASE("replicate: a slot has not moved while its one new member refuses a ke
   }
 }
 
-TEST_CASE("replicate: a slot has not moved while its one new member is away") {
+TEST_CASE("quorum: a slot has not moved while its one new member is away") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 3);
@@ -40,7 +40,7 @@ TEST_CASE("replicate: a slot has not moved while its one new member is away") {
   CHECK(!has_moved(scene));
 }
 
-TEST_CASE("replicate: a copy during which the connection ends is told") {
+TEST_CASE("quorum: a copy during which the connection ends is told") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 1, 3});
@@ -55,7 +55,7 @@ TEST_CASE("replicate: a copy during which the connection ends is told") {
   CHECK(scene.copies(0).failures[cluster::BackendSerial{4}].starts_with("key '{k}': the copy did"));
 }
 
-TEST_CASE("replicate: a move mends a torn key from a whole copy, or gives it up") {
+TEST_CASE("quorum: a move repairs a torn key from a whole copy, or gives it up") {
   for (unsigned torn = 1; torn < 8; ++torn) {
     CAPTURE(torn);
     Scene scene(1, 4);
@@ -76,7 +76,7 @@ TEST_CASE("replicate: a move mends a torn key from a whole copy, or gives it up"
   }
 }
 
-TEST_CASE("replicate: a key that is torn everywhere is absent for reads and writes") {
+TEST_CASE("quorum: a key that is torn everywhere is absent for reads and writes") {
   for (const bool keeps_meta : {true, false}) {
     for (const bool reads : {true, false}) {
       Scene scene(1);
@@ -91,7 +91,7 @@ TEST_CASE("replicate: a key that is torn everywhere is absent for reads and writ
   }
 }
 
-TEST_CASE("replicate: a torn key is not given up while a member that may have it is away") {
+TEST_CASE("quorum: a torn key is not given up while a member that may have it is away") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).evict_data("{k}");
@@ -106,7 +106,7 @@ TEST_CASE("replicate: a torn key is not given up while a member that may have it
   CHECK(scene.counters(0).lost_keys == 0);
 }
 
-TEST_CASE("replicate: a torn write that was never chosen does not delete the chosen value") {
+TEST_CASE("quorum: a torn write that was never chosen does not delete the chosen value") {
   Scene scene(2);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.hold(0, 1);

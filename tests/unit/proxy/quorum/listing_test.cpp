@@ -1,4 +1,4 @@
-// Listing the keys of a replicated pool: which servers are scanned, and which keys are returned.
+// Listing the keys of a quorum pool: which servers are scanned, and which keys are returned.
 #include "proxy/quorum/reads/listing.h"
 
 #include <doctest/doctest.h>

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 bool has_succeeded(const std::string& end) { return end.starts_with("ok "); }
 
-TEST_CASE("replicate: what an owner had sent before it was deposed changes nothing any more") {
+TEST_CASE("quorum: what an owner had sent before it was deposed changes nothing any more") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "x"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
@@ -24,7 +24,7 @@ TEST_CASE("replicate: what an owner had sent before it was deposed changes nothi
   CHECK(scene.call(1, {"append", "{k}", "y"}) == "ok :2");
 }
 
-TEST_CASE("replicate: an owner that was deposed does not answer from what it remembers") {
+TEST_CASE("quorum: an owner that was deposed does not answer from what it remembers") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.give_to(1);
@@ -35,22 +35,22 @@ TEST_CASE("replicate: an owner that was deposed does not answer from what it rem
   CHECK(scene.end_of(id) == "ok +OK");
 }
 
-TEST_CASE("replicate: who has taken a slot asks for its record until it is there") {
+TEST_CASE("quorum: who has taken a slot asks for its record until it is there") {
   using quorum::Output;
   Scene scene;
   scene.lose_peer(1, 0);
   REQUIRE(scene.call(1, {"set", "{k}", "v"}) == "ok +OK");
-  REQUIRE(scene.wishes(Output::Wish::Kind::kRecordOwner) == 1);
+  REQUIRE(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) == 1);
   scene.pass(3s);
-  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 2);
+  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) == 2);
   scene.give_to(1);
   scene.tell_all();
   scene.pass(10s);
-  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 2);
+  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) == 2);
 }
 
 TEST_CASE(
-    "replicate: who is recorded as the owner late was perhaps outdone since, and takes a new "
+    "quorum: who is recorded as the owner late was perhaps outdone since, and takes a new "
     "term") {
   Scene scene;
   scene.lose_peer(1, 0);
@@ -67,7 +67,7 @@ TEST_CASE(
   CHECK(scene.call(1, {"append", "{k}", "x"}) == "ok :2");
 }
 
-TEST_CASE("replicate: an error of the command is told by a majority, not by one that lags") {
+TEST_CASE("quorum: an error of the command is told by a majority, not by one that lags") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.hold(1, 0);
@@ -80,7 +80,7 @@ TEST_CASE("replicate: an error of the command is told by a majority, not by one 
   CHECK(scene.end_of(id) == "ok :2");
 }
 
-TEST_CASE("replicate: an owner that gives a proposal up raises its term") {
+TEST_CASE("quorum: an owner that gives a proposal up raises its term") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"del", "{k}a"}) == "ok :0");
   for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
@@ -92,15 +92,15 @@ TEST_CASE("replicate: an owner that gives a proposal up raises its term") {
   scene.flow(0, 2);
   // After a write with a later counter, the backend can never accept the lost request.
   REQUIRE(scene.call(0, {"set", "{k}b", "y"}) == "ok +OK");
-  const base::Term before = scene.backend(1).floor_of(scene.slot());
+  const base::Term before = scene.backend(1).fence_term_of(scene.slot());
   scene.pass(1s);
   CHECK(scene.end_of(lost).starts_with("unknown "));
-  CHECK(scene.counters(0).self_bumps > 0);
-  CHECK(scene.backend(1).floor_of(scene.slot()) > before);
+  CHECK(scene.counters(0).term_bumps > 0);
+  CHECK(scene.backend(1).fence_term_of(scene.slot()) > before);
   CHECK(has_succeeded(scene.call(0, {"rpush", "{k}a", "z"})));
 }
 
-TEST_CASE("replicate: what one member runs, no other one runs by the same version") {
+TEST_CASE("quorum: what one member runs, no other one runs by the same version") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 1; i < 3; ++i) scene.cut(0, i);
@@ -118,7 +118,7 @@ TEST_CASE("replicate: what one member runs, no other one runs by the same versio
   CHECK(scene.backend(2).value_of("{k}") == scene.backend(0).value_of("{k}"));
 }
 
-TEST_CASE("replicate: a write whose only reply is lost or malformed ends unknown") {
+TEST_CASE("quorum: a write whose only reply is lost or malformed ends unknown") {
   Scene scene(1);
   scene.pass(100ms);
   scene.cut(0, 1);  // backend 1 lags, and will receive the state
@@ -139,7 +139,7 @@ TEST_CASE("replicate: a write whose only reply is lost or malformed ends unknown
   CHECK(scene.call(0, {"llen", "{k}"}) == "ok :1");
 }
 
-TEST_CASE("replicate: what outran a command is told its state, not the command again") {
+TEST_CASE("quorum: what outran a command is told its state, not the command again") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"del", "{k}a"}) == "ok :0");
   scene.cut(0, 2);
@@ -156,7 +156,7 @@ TEST_CASE("replicate: what outran a command is told its state, not the command a
   CHECK(scene.call(0, {"llen", "{k}a"}) == "ok :1");
 }
 
-TEST_CASE("replicate: an owner does not build on what an older one can still change") {
+TEST_CASE("quorum: an owner does not build on what an older one can still change") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 1; i < 3; ++i) scene.hold(0, i);
@@ -177,7 +177,7 @@ TEST_CASE("replicate: an owner does not build on what an older one can still cha
   CHECK(scene.call(1, {"get", "{k}"}) == "ok $2 vy");
 }
 
-TEST_CASE("replicate: a forward hops once") {
+TEST_CASE("quorum: a forward hops once") {
   Scene scene(3);
   scene.give_to(1);
   scene.tell(2);
@@ -189,7 +189,7 @@ TEST_CASE("replicate: a forward hops once") {
   CHECK(scene.end_of(id) == "ok +OK");
 }
 
-TEST_CASE("replicate: an owner to whom there is no room on the way keeps its slot") {
+TEST_CASE("quorum: an owner to whom there is no room on the way keeps its slot") {
   Scene scene;
   scene.give_room(1, false);
   const uint64_t id = scene.submit(1, {"set", "{k}", "v"});
@@ -209,7 +209,7 @@ TEST_CASE("replicate: an owner to whom there is no room on the way keeps its slo
 }
 
 TEST_CASE(
-    "replicate: a forwarded read whose reply is dropped has failed, and only a write is unknown") {
+    "quorum: a forwarded read whose reply is dropped has failed, and only a write is unknown") {
   Scene scene;
   scene.drop_replies(1);
   CHECK(scene.call(1, {"set", "{k}", "v"}).starts_with("unknown -INDETERMINATE"));
@@ -222,7 +222,7 @@ TEST_CASE(
   CHECK(scene.end_of(id).starts_with("failed -TRYAGAIN there was no room"));
 }
 
-TEST_CASE("replicate: a member without its memory does not count") {
+TEST_CASE("quorum: a member without its memory does not count") {
   Scene scene(1);
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
@@ -237,7 +237,7 @@ TEST_CASE("replicate: a member without its memory does not count") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("replicate: what a majority refuses for long is told at once, and was not applied") {
+TEST_CASE("quorum: what a majority refuses for long is told at once, and was not applied") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(redis::acceptor::Nack::kOutOfMemory);
@@ -249,7 +249,7 @@ void fill_majority(Scene& scene, acceptor::Nack nack = acceptor::Nack::kOutOfMem
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(nack);
 }
 
-TEST_CASE("replicate: a write that only a minority has room for fails, and frees its key") {
+TEST_CASE("quorum: a write that only a minority has room for fails, and frees its key") {
   for (unsigned variant = 0; variant < 4; ++variant) {
     CAPTURE(variant);
     const bool is_deleted = (variant & 1) != 0;
@@ -266,7 +266,7 @@ TEST_CASE("replicate: a write that only a minority has room for fails, and frees
   }
 }
 
-TEST_CASE("replicate: a refused write of a new key leaves nothing on the full servers") {
+TEST_CASE("quorum: a refused write of a new key leaves nothing on the full servers") {
   Scene scene(1);
   scene.pass(5s);  // the first sweep ends
   fill_majority(scene);
@@ -280,7 +280,7 @@ TEST_CASE("replicate: a refused write of a new key leaves nothing on the full se
   CHECK(scene.backend(0).value_of("{k}") == scene.backend(2).value_of("{k}"));
 }
 
-TEST_CASE("replicate: full servers with three states of a key do not keep its owner busy") {
+TEST_CASE("quorum: full servers with three states of a key do not keep its owner busy") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "u"}) == "ok +OK");
   scene.backend(0).set_nack(acceptor::Nack::kOutOfMemory);
@@ -294,7 +294,7 @@ TEST_CASE("replicate: full servers with three states of a key do not keep its ow
   CHECK(scene.counters(0).withdrawals == 1);
 }
 
-TEST_CASE("replicate: a new owner withdraws the write of a minority that full servers refuse") {
+TEST_CASE("quorum: a new owner withdraws the write of a minority that full servers refuse") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 2; ++i) scene.cut(0, i);
@@ -310,7 +310,7 @@ TEST_CASE("replicate: a new owner withdraws the write of a minority that full se
   CHECK(scene.end_of(id) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a write is not withdrawn while a lost request may still arrive") {
+TEST_CASE("quorum: a write is not withdrawn while a lost request may still arrive") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   fill_majority(scene);
@@ -327,7 +327,7 @@ TEST_CASE("replicate: a write is not withdrawn while a lost request may still ar
   CHECK(scene.end_of(pop) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a write ends unknown if its withdrawal is not chosen") {
+TEST_CASE("quorum: a write ends unknown if its withdrawal is not chosen") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   fill_majority(scene);
@@ -345,7 +345,7 @@ TEST_CASE("replicate: a write ends unknown if its withdrawal is not chosen") {
   CHECK(scene.end_of(id).starts_with("unknown "));
 }
 
-TEST_CASE("replicate: servers that are full get another owner, who can delete") {
+TEST_CASE("quorum: servers that are full get another owner, who can delete") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.backend(i).set_nack(redis::acceptor::Nack::kOutOfMemory);
@@ -355,8 +355,7 @@ TEST_CASE("replicate: servers that are full get another owner, who can delete") 
   CHECK(scene.call(1, {"del", "{k}"}) == "ok :1");
 }
 
-TEST_CASE(
-    "replicate: what one runs for all is run by the oldest server, whom the others can read") {
+TEST_CASE("quorum: what one runs for all is run by the oldest server, whom the others can read") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.note_release(0, 0, 702);
@@ -373,7 +372,7 @@ TEST_CASE(
   }
 }
 
-TEST_CASE("replicate: an owner that reaches no majority wishes that another one had the slot") {
+TEST_CASE("quorum: an owner that reaches no majority wishes that another one had the slot") {
   using quorum::Output;
   Scene scene(3);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
@@ -381,11 +380,12 @@ TEST_CASE("replicate: an owner that reaches no majority wishes that another one 
   const uint64_t stuck = scene.submit(0, {"append", "{k}", "w"});
   scene.pass(2s);
   CHECK(scene.end_of(stuck).starts_with("unknown "));
-  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 1);
+  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) == 1);
   const uint64_t in_vain = scene.submit(1, {"set", "{k}other", "w"});
   scene.pass(2s);
   CHECK(scene.end_of(in_vain).starts_with("failed -CLUSTERDOWN"));
-  CHECK(scene.wishes(Output::Wish::Kind::kRecordOwner) == 1);  // the wish is not repeated yet
+  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) ==
+        1);  // the wish is not repeated yet
   scene.give_to(1);
   scene.tell_all();
   CHECK(scene.call(1, {"append", "{k}", "x"}).starts_with("ok "));
@@ -394,7 +394,7 @@ TEST_CASE("replicate: an owner that reaches no majority wishes that another one 
   CHECK(scene.end_of(id).starts_with("ok "));
 }
 
-TEST_CASE("replicate: so does one that cannot even take the slot") {
+TEST_CASE("quorum: so does one that cannot even take the slot") {
   Scene scene(3);
   for (const uint32_t backend : {0u, 1u}) scene.cut(1, backend);
   scene.give_to(1);
@@ -402,10 +402,10 @@ TEST_CASE("replicate: so does one that cannot even take the slot") {
   const uint64_t in_vain = scene.submit(1, {"set", "{k}", "v"});
   scene.pass(2s);
   CHECK(scene.end_of(in_vain).starts_with("failed -CLUSTERDOWN no quorum"));
-  CHECK(scene.wishes(quorum::Output::Wish::Kind::kRecordOwner) == 1);
+  CHECK(scene.slot_requests(quorum::Output::SlotRequest::Kind::kRecordOwner) == 1);
 }
 
-TEST_CASE("replicate: what waited in vain behind a write that cannot end takes no room") {
+TEST_CASE("quorum: what waited in vain behind a write that cannot end takes no room") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (const uint32_t backend : {1u, 2u}) scene.hold(0, backend);
@@ -426,7 +426,7 @@ TEST_CASE("replicate: what waited in vain behind a write that cannot end takes n
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 w");
 }
 
-TEST_CASE("replicate: without a majority nothing is written, and the client is told so") {
+TEST_CASE("quorum: without a majority nothing is written, and the client is told so") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 0);

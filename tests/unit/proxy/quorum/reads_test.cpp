@@ -8,7 +8,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-TEST_CASE("replicate: a value that takes long is waited for, and not asked for without end") {
+TEST_CASE("quorum: a value that takes long is waited for, and not asked for without end") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.slow_values(150ms);  // on every backend
@@ -22,7 +22,7 @@ TEST_CASE("replicate: a value that takes long is waited for, and not asked for w
   CHECK(scene.end_of(taken) == "ok $1 v");
 }
 
-TEST_CASE("replicate: the value that is told is of the version that a majority has") {
+TEST_CASE("quorum: the value that is told is of the version that a majority has") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.hold(0, 2);
@@ -35,7 +35,7 @@ TEST_CASE("replicate: the value that is told is of the version that a majority h
   }
 }
 
-TEST_CASE("replicate: the owner waits for a server's reply to a read of an expired key") {
+TEST_CASE("quorum: the owner waits for a server's reply to a read of an expired key") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v", "px", "10"}) == "ok +OK");
   scene.pass(20ms);
@@ -45,7 +45,7 @@ TEST_CASE("replicate: the owner waits for a server's reply to a read of an expir
   CHECK(scene.end_of(read) == "ok :0");
 }
 
-TEST_CASE("replicate: a value is not waited for where nobody answers") {
+TEST_CASE("quorum: a value is not waited for where nobody answers") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t silent = 0; silent < 3; ++silent) {
@@ -59,7 +59,7 @@ TEST_CASE("replicate: a value is not waited for where nobody answers") {
   }
 }
 
-TEST_CASE("replicate: a member that does not answer fails no read of a key that is written") {
+TEST_CASE("quorum: a member that does not answer fails no read of a key that is written") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "a"}) == "ok +OK");
   for (uint32_t silent = 0; silent < 3; ++silent) {

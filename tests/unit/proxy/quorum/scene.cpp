@@ -82,7 +82,7 @@ uint64_t Scene::submit(uint32_t proxy, const std::vector<std::string>& words) {
   const std::vector<std::string_view> views(words.begin(), words.end());
   const wire::CommandLookup found = wire::look_up_command(views);
   ASSERT(found.spec != nullptr);
-  redis::ReplicatedCommand command;
+  redis::QuorumCommand command;
   const auto refused = command.assign(*found.spec, views, "p");
   ASSERT(!refused);
   return submit(proxy, command);
@@ -90,7 +90,7 @@ uint64_t Scene::submit(uint32_t proxy, const std::vector<std::string>& words) {
 
 uint64_t Scene::submit_script(uint32_t proxy, const std::string& key) {
   const std::string_view keys[] = {key};
-  redis::ReplicatedCommand command;
+  redis::QuorumCommand command;
   const auto refused = command.assign_script("return 1", keys, {}, false, "p");
   ASSERT(!refused);
   return submit(proxy, command);
@@ -99,7 +99,7 @@ uint64_t Scene::submit_script(uint32_t proxy, const std::string& key) {
 uint64_t Scene::submit_transaction(uint32_t proxy,
                                    const std::vector<std::vector<std::string>>& commands,
                                    const std::string& watched) {
-  redis::ReplicatedCommand command;
+  redis::QuorumCommand command;
   command.begin_transaction();
   for (const auto& words : commands) {
     const std::vector<std::string_view> views(words.begin(), words.end());
@@ -108,7 +108,7 @@ uint64_t Scene::submit_transaction(uint32_t proxy,
   }
   std::vector<redis::WatchedKey> keys;
   if (!watched.empty()) {
-    const auto seen = redis::ReplicatedCommand::watched_version(watched.substr(3) + "\r\n");
+    const auto seen = redis::QuorumCommand::watched_version(watched.substr(3) + "\r\n");
     ASSERT(seen);
     keys.push_back({"{k}", *seen});
   }
@@ -117,7 +117,7 @@ uint64_t Scene::submit_transaction(uint32_t proxy,
   return submit(proxy, command);
 }
 
-uint64_t Scene::submit(uint32_t index, const redis::ReplicatedCommand& command) {
+uint64_t Scene::submit(uint32_t index, const redis::QuorumCommand& command) {
   Proxy& proxy = proxies_[index];
   const uint64_t id = next_operation_++;
   proxy.ends[id] = "";
@@ -226,10 +226,10 @@ bool Scene::forward_one() {
     carry_out(forward.from);
     return true;
   }
-  const uint64_t guest = next_guest_++;
-  guests_[guest] = {forward.from, forward.id};
-  proxies_[forward.to].coordinator->on_forward(quorum::GuestId{guest}, forward.command,
-                                               forward.seen, now());
+  const uint64_t forwarded_command = next_forwarded_++;
+  forwarded_commands_[forwarded_command] = {forward.from, forward.id};
+  proxies_[forward.to].coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command},
+                                               forward.command, forward.seen, now());
   carry_out(forward.to);
   return true;
 }
@@ -267,25 +267,27 @@ void Scene::carry_out(uint32_t index) {
     forwards_.push_back({index, to, forwarded.id, *forwarded.command, forwarded.seen});
   }
   struct Told {
-    Guest guest;
+    ForwardedCommand forwarded_command;
     End end;
     std::string reply;
   };
   std::vector<Told> told;
-  for (const auto& ended : output.guests_ended) {
-    const auto found = guests_.find(static_cast<uint64_t>(ended.id));
-    ASSERT(found != guests_.end());
+  for (const auto& ended : output.forwarded_commands_ended) {
+    const auto found = forwarded_commands_.find(static_cast<uint64_t>(ended.id));
+    ASSERT(found != forwarded_commands_.end());
     told.push_back(proxies_[found->second.from].drops_replies
                        ? Told{found->second, End::kUnknown, "-INDETERMINATE no room\r\n"}
                        : Told{found->second, ended.end, std::string(ended.reply)});
-    guests_.erase(found);
+    forwarded_commands_.erase(found);
   }
   publications_ += output.published.size();
-  wishes_.insert(wishes_.end(), output.wishes.begin(), output.wishes.end());
+  slot_requests_.insert(slot_requests_.end(), output.slot_requests.begin(),
+                        output.slot_requests.end());
   proxy.coordinator->carried_out();
   for (const Told& one : told) {
-    proxies_[one.guest.from].coordinator->on_forward_reply(one.guest.id, one.end, one.reply, now());
-    carry_out(one.guest.from);
+    proxies_[one.forwarded_command.from].coordinator->on_forward_reply(one.forwarded_command.id,
+                                                                       one.end, one.reply, now());
+    carry_out(one.forwarded_command.from);
   }
 }
 
@@ -375,8 +377,8 @@ void Scene::give_to_new_session(uint32_t proxy) {
   give_to(proxy);
 }
 
-void Scene::set_duty(uint32_t proxy, quorum::Duty duty) {
-  proxies_[proxy].coordinator->set_duty(duty, now());
+void Scene::set_drain_stage(uint32_t proxy, quorum::DrainStage drain_stage) {
+  proxies_[proxy].coordinator->set_drain_stage(drain_stage, now());
   carry_out(proxy);
   deliver_all();
 }
@@ -435,8 +437,9 @@ void Scene::tell_all() {
   for (uint32_t i = 0; i < proxies_.size(); ++i) tell(i);
 }
 
-size_t Scene::wishes(quorum::Output::Wish::Kind kind) const {
-  return static_cast<size_t>(std::ranges::count(wishes_, kind, &quorum::Output::Wish::kind));
+size_t Scene::slot_requests(quorum::Output::SlotRequest::Kind kind) const {
+  return static_cast<size_t>(
+      std::ranges::count(slot_requests_, kind, &quorum::Output::SlotRequest::kind));
 }
 
 }  // namespace quorate::test

@@ -18,8 +18,8 @@
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/quorum/coordinator.h"
-#include "tests/simulation/replicate/acceptor_model.h"
-#include "tests/simulation/replicate/owned.h"
+#include "tests/simulation/quorum/acceptor_model.h"
+#include "tests/simulation/quorum/owned.h"
 
 namespace quorate::test {
 
@@ -107,13 +107,13 @@ class Scene {
   void outdo(uint32_t backend);
   void tell(uint32_t proxy);
   void tell_all();
-  void set_in_touch(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_in_touch(is); }
-  void set_duty(uint32_t proxy, quorum::Duty duty);
+  void set_has_leader(uint32_t proxy, bool is) { proxies_[proxy].coordinator->note_has_leader(is); }
+  void set_drain_stage(uint32_t proxy, quorum::DrainStage drain_stage);
 
   // ---- Inspection.
 
-  bool is_at_rest(uint32_t proxy) const {
-    return proxies_[proxy].coordinator->is_at_rest(quorum::Work::kSlots);
+  bool is_quiescent(uint32_t proxy) const {
+    return proxies_[proxy].coordinator->is_quiescent(quorum::OwnerWork::kSlots);
   }
   AcceptorModel& backend(uint32_t index) { return backends_[index].model; }
   const quorum::Counters& counters(uint32_t proxy) const {
@@ -128,7 +128,7 @@ class Scene {
   size_t publications() const { return publications_; }
   uint16_t slot() const { return slot_; }
   /// Returns the number of wishes of this kind so far.
-  size_t wishes(quorum::Output::Wish::Kind kind) const;
+  size_t slot_requests(quorum::Output::SlotRequest::Kind kind) const;
   bool is_sweeping(uint32_t proxy) const {
     return proxies_[proxy].coordinator->sweep_progress().is_under_way;
   }
@@ -166,10 +166,10 @@ class Scene {
     uint32_t from = 0;
     uint32_t to = 0;
     quorum::ForwardId id{};
-    redis::ReplicatedCommand command;
+    redis::QuorumCommand command;
     base::Term seen;
   };
-  struct Guest {
+  struct ForwardedCommand {
     uint32_t from = 0;
     quorum::ForwardId id{};
   };
@@ -178,7 +178,7 @@ class Scene {
     return links_[proxy * backends_.size() + backend];
   }
   quorum::Now now() const;
-  uint64_t submit(uint32_t proxy, const redis::ReplicatedCommand& command);
+  uint64_t submit(uint32_t proxy, const redis::QuorumCommand& command);
   void publish();
   cluster::SlotRun& run();
   uint16_t members_of(const std::vector<uint32_t>& backends);
@@ -194,11 +194,11 @@ class Scene {
   std::deque<SlowAnswer> slow_;
   Duration value_delay_{};
   std::deque<Forward> forwards_;
-  std::map<uint64_t, Guest> guests_;
-  std::vector<quorum::Output::Wish> wishes_;
+  std::map<uint64_t, ForwardedCommand> forwarded_commands_;
+  std::vector<quorum::Output::SlotRequest> slot_requests_;
   uint64_t next_operation_ = 1;
   size_t publications_ = 0;
-  uint64_t next_guest_ = 1;
+  uint64_t next_forwarded_ = 1;
   base::Instant now_{};
   uint16_t slot_ = 0;
   cluster::ClusterMap map_;

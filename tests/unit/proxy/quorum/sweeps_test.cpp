@@ -7,9 +7,9 @@ namespace quorate::test {
 namespace {
 
 using namespace std::chrono_literals;
-using Wish = quorum::Output::Wish::Kind;
+using SlotRequest = quorum::Output::SlotRequest::Kind;
 
-TEST_CASE("replicate: what comes late does not bring back what was deleted and forgotten") {
+TEST_CASE("quorum: what comes late does not bring back what was deleted and forgotten") {
   Scene scene(1);
   for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
   const uint64_t id = scene.submit(0, {"set", "{k}", "v"});
@@ -24,7 +24,7 @@ TEST_CASE("replicate: what comes late does not bring back what was deleted and f
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
 }
 
-TEST_CASE("replicate: a member that was not seen to have a key is not told the floor") {
+TEST_CASE("quorum: a member that was not seen to have a key is not told the floor") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
@@ -39,7 +39,7 @@ TEST_CASE("replicate: a member that was not seen to have a key is not told the f
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a delete is not forgotten where no floor stands for it") {
+TEST_CASE("quorum: a delete is not forgotten where no floor stands for it") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 2);
@@ -56,7 +56,7 @@ TEST_CASE("replicate: a delete is not forgotten where no floor stands for it") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
 }
 
-TEST_CASE("replicate: a delete that a pass has brought to a member is forgotten by the next one") {
+TEST_CASE("quorum: a delete that a pass has brought to a member is forgotten by the next one") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
@@ -69,7 +69,7 @@ TEST_CASE("replicate: a delete that a pass has brought to a member is forgotten 
   for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
-TEST_CASE("replicate: passes keep their pace while there are more tombstones than one can drop") {
+TEST_CASE("quorum: passes keep their pace while there are more tombstones than one can drop") {
   Scene scene(1, 3, 3, quorum::limits::kPartSize, 100);  // room for about two tombstones
   for (int i = 0; i < 30; ++i) {
     const std::string key = "{k}" + std::to_string(i);
@@ -82,7 +82,7 @@ TEST_CASE("replicate: passes keep their pace while there are more tombstones tha
   for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
-TEST_CASE("replicate: a member that has an older state, unnoticed, gets the newest in a while") {
+TEST_CASE("quorum: a member that has an older state, unnoticed, gets the newest in a while") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   const AcceptorModel before = scene.backend(2);
@@ -95,7 +95,7 @@ TEST_CASE("replicate: a member that has an older state, unnoticed, gets the newe
 }
 
 TEST_CASE(
-    "replicate: an owner that a session which has ended outdid takes its slot again, and mends") {
+    "quorum: an owner that a session which has ended outdid takes its slot again, and repairs") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.pass(1s);
@@ -106,7 +106,7 @@ TEST_CASE(
   CHECK(scene.backend(1).value_of("{k}") == scene.backend(0).value_of("{k}"));
 }
 
-TEST_CASE("replicate: a floor is above nothing that is under way") {
+TEST_CASE("quorum: a floor is above nothing that is under way") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
@@ -125,20 +125,20 @@ TEST_CASE("replicate: a floor is above nothing that is under way") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a slot has moved once its new members have its keys") {
+TEST_CASE("quorum: a slot has moved once its new members have its keys") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});
   scene.tell(0);
   scene.pass(300ms);
-  REQUIRE(scene.wishes(Wish::kEndMove) > 0);
+  REQUIRE(scene.slot_requests(SlotRequest::kEndMove) > 0);
   scene.end_move();
   scene.tell(0);
   scene.cut(0, 0);
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("replicate: a slot has not moved while its new members lack something") {
+TEST_CASE("quorum: a slot has not moved while its new members lack something") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});
@@ -146,16 +146,16 @@ TEST_CASE("replicate: a slot has not moved while its new members lack something"
   scene.hold(0, 3);
   scene.cut(0, 4);
   scene.pass(2s);
-  CHECK(scene.wishes(Wish::kEndMove) == 0);
+  CHECK(scene.slot_requests(SlotRequest::kEndMove) == 0);
 }
 
-TEST_CASE("replicate: a key is dropped at a former member, also if it took that long to refuse") {
+TEST_CASE("quorum: a key is dropped at a former member, also if it took that long to refuse") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 1, 3});
   scene.tell(0);
   scene.pass(300ms);
-  REQUIRE(scene.wishes(Wish::kEndMove) > 0);
+  REQUIRE(scene.slot_requests(SlotRequest::kEndMove) > 0);
   scene.hold(0, 2);
   scene.end_move();
   scene.tell(0);
@@ -169,7 +169,7 @@ TEST_CASE("replicate: a key is dropped at a former member, also if it took that 
   CHECK(scene.backend(2).metas().empty());
 }
 
-TEST_CASE("replicate: who has not heard of a move does not read at the old members") {
+TEST_CASE("quorum: who has not heard of a move does not read at the old members") {
   Scene scene(2, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});

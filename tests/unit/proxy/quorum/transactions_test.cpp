@@ -16,7 +16,7 @@ bool commits(Scene& scene, const std::string& watched) {
   return scene.end_of(exec) != "ok _";
 }
 
-TEST_CASE("replicate: WATCH notices a key that came and went") {
+TEST_CASE("quorum: WATCH notices a key that came and went") {
   for (unsigned variant = 0; variant < 16; ++variant) {
     CAPTURE(variant);
     const bool expires = (variant & 1) != 0;
@@ -28,7 +28,7 @@ TEST_CASE("replicate: WATCH notices a key that came and went") {
     REQUIRE(scene.call(0, {"set", "{k}", "5", "px", "50"}) == "ok +OK");
     if (!expires) REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
     scene.pass(is_forgotten ? 5000ms : 60ms);
-    if (is_forgotten) REQUIRE(scene.counters(0).forgotten >= 3);
+    if (is_forgotten) REQUIRE(scene.counters(0).tombstones_dropped >= 3);
     if (changes_owner) scene.give_to(1);
     scene.tell_all();
     if (is_watched_again) scene.call(0, {"watch", "{k}"});
@@ -37,14 +37,14 @@ TEST_CASE("replicate: WATCH notices a key that came and went") {
   }
 }
 
-TEST_CASE("replicate: WATCH notices a key that is set with a time that has passed") {
+TEST_CASE("quorum: WATCH notices a key that is set with a time that has passed") {
   Scene scene;
   const std::string watched = scene.call(1, {"watch", "{k}"});
   REQUIRE(scene.call(0, {"set", "{k}", "5", "pxat", "1"}) == "ok +OK");
   CHECK(!commits(scene, watched));
 }
 
-TEST_CASE("replicate: WATCH does not abort for a key that has stayed absent") {
+TEST_CASE("quorum: WATCH does not abort for a key that has stayed absent") {
   Scene scene;
   scene.call(0, {"set", "{k}", "5"});
   scene.call(0, {"del", "{k}"});
@@ -53,7 +53,7 @@ TEST_CASE("replicate: WATCH does not abort for a key that has stayed absent") {
     scene.call(0, {"set", "{k}other", "5"});
     scene.call(0, {"del", "{k}other"});
     scene.pass(5s);
-    REQUIRE(scene.counters(0).forgotten >= 6);
+    REQUIRE(scene.counters(0).tombstones_dropped >= 6);
   }
   SUBCASE("the slot has a new owner") {
     scene.give_to(1);
@@ -62,7 +62,7 @@ TEST_CASE("replicate: WATCH does not abort for a key that has stayed absent") {
   CHECK(commits(scene, watched));
 }
 
-TEST_CASE("replicate: a transaction with one read of the value makes no version") {
+TEST_CASE("quorum: a transaction with one read of the value makes no version") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "5"}) == "ok +OK");
   SUBCASE("the replicas agree") {}
@@ -76,7 +76,7 @@ TEST_CASE("replicate: a transaction with one read of the value makes no version"
   CHECK(scene.call(0, {"watch", "{k}"}) == watched);
 }
 
-TEST_CASE("replicate: a message is published when its change is chosen, and once") {
+TEST_CASE("quorum: a message is published when its change is chosen, and once") {
   for (const Fate fate : {Fate::kNever, Fate::kExecuted}) {
     for (uint32_t reached = 0; reached < 3; ++reached) {
       Scene scene;
@@ -94,7 +94,7 @@ TEST_CASE("replicate: a message is published when its change is chosen, and once
   }
 }
 
-TEST_CASE("replicate: a server cannot make the owner send anything but messages") {
+TEST_CASE("quorum: a server cannot make the owner send anything but messages") {
   for (const char* recorded : {"!", "!:", "!0:", "!09:x", "!018446744073709551615:x", "!0-1:x",
                                "!023:$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n"}) {
     std::string_view messages = redis::effects_of(recorded).messages;

@@ -6,7 +6,7 @@ namespace {
 
 ClusterMap map_for_drills() {
   ClusterMap map;
-  done(map, RaiseRules{3});
+  done(map, RaiseVersion{3});
   return map;
 }
 
@@ -42,11 +42,11 @@ TEST_CASE("a fault exists only within its drill") {
   CHECK_FALSE(map.drill_ending.empty());
 }
 
-TEST_CASE("drills and zones need rules 3") {
+TEST_CASE("drills and zones need cluster version 3") {
   ClusterMap map;
-  done(map, RaiseRules{2});
-  CHECK(refused(map, drill_with(1)) == RefusalKind::kRules);
-  CHECK(refused(map, OpenSession{.nonce = {1, 1}, .zone = "z"}) == RefusalKind::kRules);
+  done(map, RaiseVersion{2});
+  CHECK(refused(map, drill_with(1)) == RefusalKind::kClusterVersion);
+  CHECK(refused(map, OpenSession{.nonce = {1, 1}, .zone = "z"}) == RefusalKind::kClusterVersion);
 }
 
 TEST_CASE("a member gets its zone late, keeps it while it is down, and no observer changes it") {

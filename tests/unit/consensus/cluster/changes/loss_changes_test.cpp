@@ -5,10 +5,10 @@
 namespace quorate::cluster {
 namespace {
 
-/// A pool "cache" whose one shard has the primary a and the follower b, which counts.
+/// A pool "cache" whose one shard has the primary a and the replica b, which counts.
 struct Pair {
   explicit Pair(Consistency consistency, const std::vector<PrefixRule>& prefixes = {}) {
-    done(map, RaiseRules{3});
+    done(map, RaiseVersion{3});
     done(map, DefinePool{{.name = "cache", .consistency = consistency, .prefixes = prefixes},
                          {{.name = "a", .address = "a:1"},
                           {.name = "b", .address = "b:1", .shard = "a"}}});
@@ -19,14 +19,15 @@ struct Pair {
   const Losses& losses() const { return pool().losses; }
   ShardServer server(const std::string& name) const { return {named(map, name), "run-" + name}; }
 
-  void lead(const ShardServer& primary, const std::string& follower = "", bool is_heir = false) {
+  void lead(const ShardServer& primary, const std::string& replica = "",
+            bool is_failover_target = false) {
     Shard next = pool().shards.front();
     ++next.view;
-    if (!is_heir) next.since = next.view;
+    if (!is_failover_target) next.since = next.view;
     next.primary = primary;
-    next.followers.clear();
-    if (!follower.empty()) next.followers.push_back({server(follower), FollowerStage::kCounts});
-    next.heir = is_heir ? named(map, follower) : BackendSerial{};
+    next.replicas.clear();
+    if (!replica.empty()) next.replicas.push_back({server(replica), ReplicaStage::kInSync});
+    next.failover_target = is_failover_target ? named(map, replica) : BackendSerial{};
     done(map, SetShard{pool().serial, next});
   }
   NoteLoss note(LossStage stage, uint64_t writes) const {

@@ -5,7 +5,7 @@
 namespace quorate::cluster {
 namespace {
 
-/// Returns the definition of "cache" with the shards a and b, whose followers are a2 and b2.
+/// Returns the definition of "cache" with the shards a and b, whose replicas are a2 and b2.
 DefinePool two_shards(Consistency consistency) {
   DefinePool pool{.rules = {.name = "cache", .consistency = consistency}};
   for (const std::string name : {"a", "b"}) {
@@ -20,44 +20,44 @@ const Shard& shard_named(const ClusterMap& map, const std::string& name) {
   return *map.pools.begin()->second.find_shard(name);
 }
 
-/// Returns the change after which `primary` leads, and `follower` (unless it is empty) counts.
-SetShard led_by(const ClusterMap& map, const std::string& primary, const std::string& follower) {
+/// Returns the change after which `primary` leads, and `replica` (unless it is empty) counts.
+SetShard led_by(const ClusterMap& map, const std::string& primary, const std::string& replica) {
   Shard next = *shard_of(map, map.backends.at(named(map, primary)));
   next.since = ++next.view;
   next.primary = {named(map, primary), "run-" + primary};
-  next.followers.clear();
-  if (!follower.empty()) {
-    next.followers.push_back({{named(map, follower), "run-" + follower}, FollowerStage::kCounts});
+  next.replicas.clear();
+  if (!replica.empty()) {
+    next.replicas.push_back({{named(map, replica), "run-" + replica}, ReplicaStage::kInSync});
   }
   return {map.pools.begin()->first, next};
 }
 
 ClusterMap map_with_shards() {
   ClusterMap map;
-  done(map, RaiseRules{3});
+  done(map, RaiseVersion{3});
   done(map, two_shards(Consistency::kAll));
   done(map, led_by(map, "a", "a2"));
   done(map, led_by(map, "b", "b2"));
   return map;
 }
 
-std::vector<ring::PlacementMember> ring_of(const ClusterMap& map) {
-  std::vector<ring::PlacementMember> members;
+std::vector<ring::RingNode> ring_of(const ClusterMap& map) {
+  std::vector<ring::RingNode> members;
   for (const BackendView& one : pool_view(map).members) {
     members.push_back({one.member.name, one.member.weight, one.member.on_ring, ""});
   }
   return members;
 }
 
-TEST_CASE("everything about shards needs rules 3, and survives its bytes") {
+TEST_CASE("everything about shards needs cluster version 3, and survives its bytes") {
   ClusterMap map = map_with_pool(OnEject::kKeep);
-  done(map, RaiseRules{2});
-  const AddBackend follower{map.pools.begin()->first,
-                            {.name = "a2", .address = "a:2", .shard = "a"}};
-  CHECK(refused(map, follower) == RefusalKind::kRules);
-  CHECK(refused(map, two_shards(Consistency::kNone)) == RefusalKind::kRules);
+  done(map, RaiseVersion{2});
+  const AddBackend replica{map.pools.begin()->first,
+                           {.name = "a2", .address = "a:2", .shard = "a"}};
+  CHECK(refused(map, replica) == RefusalKind::kClusterVersion);
+  CHECK(refused(map, two_shards(Consistency::kNone)) == RefusalKind::kClusterVersion);
   CHECK(refused(map, DefinePool{{.name = "p", .consistency = Consistency::kAsync}}) ==
-        RefusalKind::kRules);
+        RefusalKind::kClusterVersion);
   const ClusterMap with_shards = map_with_shards();
   CHECK(decode_map(encode(with_shards)).value() == with_shards);
 }
@@ -65,7 +65,7 @@ TEST_CASE("everything about shards needs rules 3, and survives its bytes") {
 TEST_CASE("the ring hashes the names of the shards, whoever leads and whatever the promise is") {
   ClusterMap map = map_with_pool(OnEject::kKeep, "--");
   const auto before = ring_of(map);
-  done(map, RaiseRules{3});
+  done(map, RaiseVersion{3});
   done(map, two_shards(Consistency::kAsync));
   CHECK(ring_of(map) == before);
   done(map, ready(map, "a2"));
@@ -93,8 +93,10 @@ TEST_CASE(
   SetShard change = led_by(map, "a", "");
   SUBCASE("an older view") { change.next.since = change.next.view = 1; }
   SUBCASE("a server of another shard") { change.next.primary.backend = named(map, "b2"); }
-  SUBCASE("a primary that follows itself") { change.next.followers = {{change.next.primary}}; }
-  SUBCASE("an heir that does not follow") { change.next.heir = named(map, "a2"); }
+  SUBCASE("a primary that follows itself") { change.next.replicas = {{change.next.primary}}; }
+  SUBCASE("a failover target that does not follow") {
+    change.next.failover_target = named(map, "a2");
+  }
   CHECK(refused(map, change) == RefusalKind::kInvalid);
 }
 
@@ -112,29 +114,29 @@ TEST_CASE("a primary cannot leave its shard") {
   CHECK(refused(map, DrainBackend{named(map, "b"), true}) == RefusalKind::kConflict);
 }
 
-TEST_CASE("a follower that is removed follows no more") {
+TEST_CASE("a replica that is removed follows no more") {
   ClusterMap map = map_with_shards();
   const SetShard late = led_by(map, "a2", "");
   done(map, DrainBackend{named(map, "a2")});
   done(map, RemoveBackend{named(map, "a2")});
-  CHECK(shard_named(map, "a").followers.empty());
+  CHECK(shard_named(map, "a").replicas.empty());
   CHECK(refused(map, late) == RefusalKind::kConflict);
 }
 
 TEST_CASE("the servers of a removed shard are left to another shard, which releases them") {
   ClusterMap map = map_with_shards();
-  const BackendSerial follower = named(map, "b2");
+  const BackendSerial replica = named(map, "b2");
   SetShard change = led_by(map, "b", "b2");
-  change.next.enlisted = {{.server = {follower, "run-b2"}, .address = "b:2"}};
+  change.next.managed = {{.server = {replica, "run-b2"}, .address = "b:2"}};
   done(map, change);
   const SetShard late = led_by(map, "a2", "");
   done(map, RemoveShard{change.pool, "b"});
-  REQUIRE(shard_named(map, "a").find_enlisted(follower) != nullptr);
-  CHECK(shard_named(map, "a").find_enlisted(follower)->address == "b:2");
+  REQUIRE(shard_named(map, "a").find_managed(replica) != nullptr);
+  CHECK(shard_named(map, "a").find_managed(replica)->address == "b:2");
   CHECK(refused(map, late) == RefusalKind::kConflict);
 }
 
-TEST_CASE("a whole zone can be ejected if the followers are in another one") {
+TEST_CASE("a whole zone can be ejected if the replicas are in another one") {
   ClusterMap map = map_with_shards();
   done(map, eject(map, "a"));
   done(map, eject(map, "b"));
@@ -171,12 +173,12 @@ TEST_CASE("a new shard joins the ring with its primary, and leaves it with all i
   CHECK(refused(map, RemoveShard{pool, "c"}) == RefusalKind::kFloor);
 }
 
-TEST_CASE("a pool gets no followers while another pool uses one of its servers") {
+TEST_CASE("a pool gets no replicas while another pool uses one of its servers") {
   ClusterMap map = map_with_pool(OnEject::kKeep, "--");
-  done(map, RaiseRules{3});
-  CHECK_FALSE(objection_to(map, two_shards(Consistency::kAsync)));
+  done(map, RaiseVersion{3});
+  CHECK_FALSE(refusal_for(map, two_shards(Consistency::kAsync)));
   done(map, DefinePool{{.name = "other"}, {{.name = "b", .address = "b:1"}}});
-  CHECK(objection_to(map, two_shards(Consistency::kAsync)).value().kind == RefusalKind::kConflict);
+  CHECK(refusal_for(map, two_shards(Consistency::kAsync)).value().kind == RefusalKind::kConflict);
 }
 
 TEST_CASE("a forced recovery raises the views above those that the lost members may have used") {

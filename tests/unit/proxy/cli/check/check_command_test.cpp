@@ -30,11 +30,11 @@ constexpr std::string_view kGood =
     "backends = [\"127.0.0.1:6379\", \"127.0.0.1:6380\"]\n";
 
 /// A pool of one backend, given as an inline table's content.
-/// `patience` should be short if no reply will come, and long if a reply may be late.
+/// `timeout` should be short if no reply will come, and long if a reply may be late.
 std::string pool(const std::string& name, const std::string& protocol, const std::string& backend,
-                 const std::string& patience = "2s") {
+                 const std::string& timeout = "2s") {
   return "[pool." + name + "]\nprotocol = \"" + protocol + "\"\nlisten = \"unix:/run/" + name +
-         "\"\nconnect_timeout = \"" + patience + "\"\nbackends = [{ " + backend + " }]\n";
+         "\"\nconnect_timeout = \"" + timeout + "\"\nbackends = [{ " + backend + " }]\n";
 }
 
 std::string at(const std::string& socket) { return "address = \"unix:" + socket + "\""; }

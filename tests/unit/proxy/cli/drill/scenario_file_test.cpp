@@ -7,7 +7,7 @@
 #include <string>
 #include <utility>
 
-#include "proxy/cli/drill/drill_site.h"
+#include "proxy/cli/drill/drill_environment.h"
 #include "proxy/cli/drill/drill_targets.h"
 #include "proxy/cli/drill/drill_values.h"
 #include "proxy/cli/drill/fleet_reader.h"
@@ -64,7 +64,7 @@ slow = "0s"
 fro = "1s"
 )") == R"(2:1: unknown key "lost_write" in [hypothesis]; did you mean "lost_writes"?
 3:10: expected a string such as "0.1%", not a whole number
-5:13: unknown figure "eror"; did you mean "errors"?
+5:13: unknown metric "eror"; did you mean "errors"?
 8:8: 0s must be whole milliseconds, and at least 1ms
 9:1: unknown key "fro" in [[step]]; did you mean "for"?
 )");
@@ -108,7 +108,7 @@ TEST_CASE("an abort condition is read as it is written") {
 }
 
 TEST_CASE("a backend's name stands for its address, unless two servers have that name") {
-  const drill::Fleet fleet{
+  const drill::FleetSnapshot fleet{
       .pools = {
           {.backends = {{.address = "h:1", .name = "one"}, {.address = "h:2", .name = "c"}}},
           {.backends = {{.address = "h:3", .name = "c"}, {.address = "h:4", .name = "h:1"}}}}};

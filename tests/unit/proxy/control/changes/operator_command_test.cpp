@@ -173,7 +173,7 @@ TEST_CASE("a member that is not in the group any more is only forgotten") {
 }
 
 /// A pool "s" that keeps three replicas on a, b, c and d, all admitted.
-cluster::ClusterMap replicated_pool() {
+cluster::ClusterMap quorum_pool() {
   cluster::ClusterMap map;
   const auto apply = [&map](const cluster::Change& change) {
     const auto result = cluster::apply(map, map.index + 1, change);
@@ -196,7 +196,7 @@ cluster::ClusterMap replicated_pool() {
 }
 
 TEST_CASE("what holds replicas is drained, and removed when it holds nothing") {
-  auto map = replicated_pool();
+  auto map = quorum_pool();
   auto command = parse_operator_command(R"({"do":"backend remove","name":"a"})", map);
   REQUIRE(command.ok());
   REQUIRE(command.value().steps.size() == 1);
@@ -214,7 +214,7 @@ TEST_CASE("what holds replicas is drained, and removed when it holds nothing") {
 }
 
 TEST_CASE("one that is replaced goes as the other comes, which is what it was") {
-  const auto map = replicated_pool();
+  const auto map = quorum_pool();
   const auto command = parse_operator_command(
       R"({"do":"backend replace","name":"a","address":"10.0.0.9:6379"})", map);
   REQUIRE(command.ok());
@@ -228,7 +228,7 @@ TEST_CASE("one that is replaced goes as the other comes, which is what it was") 
 }
 
 TEST_CASE("weights and replicas of a pool that is there") {
-  const auto map = replicated_pool();
+  const auto map = quorum_pool();
   auto command = parse_operator_command(R"({"do":"backend weight","name":"b","weight":3})", map);
   REQUIRE(command.ok());
   CHECK(command.value().text == "change the weight of s/b from 1 to 3");

@@ -70,7 +70,7 @@ TEST_CASE("a failed, empty or huge lookup changes nothing, also for a new leader
   CHECK(world.after(base::Failure{std::string("timeout")}, 5) == first);
   CHECK(world.problem == "n does not resolve: timeout");
   CHECK(world.after_answer({}, 5) == first);
-  CHECK(world.after_answer(std::vector<std::string>(NameHistory::kMostAddresses + 1, "10.0.0.9"),
+  CHECK(world.after_answer(std::vector<std::string>(NameHistory::kMaxAddresses + 1, "10.0.0.9"),
                            5) == first);
   CHECK(world.after_answer({"10.0.0.1"}) == first);
   CHECK(world.problem.empty());

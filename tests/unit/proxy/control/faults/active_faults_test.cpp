@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "proxy/control/faults/io/imitations.h"
-#include "proxy/control/faults/objections.h"
+#include "proxy/control/faults/io/fault_distributor.h"
+#include "proxy/control/faults/share_refusal.h"
 
 namespace quorate::control {
 
@@ -16,7 +16,7 @@ using namespace std::chrono_literals;
 namespace {
 
 using Kind = FaultEvent::Kind;
-using FaultKind = link::ImitatedFault::Kind;
+using Injected = link::InjectedFault::Kind;
 
 constexpr int64_t kClusterMs = 1'700'000'000'000;
 
@@ -63,7 +63,7 @@ TEST_CASE("a fault ends by the proxy's clock although its lease stays, and does 
   CHECK(proxy.faults.next_deadline() == base::kNever);
 }
 
-TEST_CASE("a proxy that hears late imitates only the rest of a fault, or nothing") {
+TEST_CASE("a proxy that hears late injects only the rest of a fault, or nothing") {
   for (const base::Duration late : {7s, 10s, 1000s}) {
     DrilledProxy proxy;
     proxy.lease({.backends = {"h:1"}});
@@ -108,14 +108,14 @@ TEST_CASE("a zone's fault hits its servers, and silences its proxy without refus
   proxy.lease({.kind = FaultKind::kSlow, .delay = 1s, .zone = "east"});
   proxy.lease({.zone = "west"});
   proxy.hear();
-  CHECK(proxy.table().on_connection("/s", true).kind == FaultKind::kDead);
-  CHECK(proxy.table().on_connection("::1:1", true).kind == FaultKind::kSlow);
+  CHECK(proxy.table().on_connection("/s", true).kind == Injected::kDead);
+  CHECK(proxy.table().on_connection("::1:1", true).kind == Injected::kSlow);
   CHECK(!proxy.table().on_client(1));
   proxy.lease({.zone = "east"});
   proxy.hear();
-  CHECK(proxy.table().servers.at("::1:1").kind == FaultKind::kDead);
-  CHECK(proxy.table().on_connection("/s", false).kind == FaultKind::kUnreachable);
-  CHECK(proxy.table().on_client(1).kind == FaultKind::kDead);
+  CHECK(proxy.table().servers.at("::1:1").kind == Injected::kDead);
+  CHECK(proxy.table().on_connection("/s", false).kind == Injected::kUnreachable);
+  CHECK(proxy.table().on_client(1).kind == Injected::kDead);
 }
 
 TEST_CASE("a fault for some clients spares all connections, and yields to a fault for all") {
@@ -126,15 +126,15 @@ TEST_CASE("a fault for some clients spares all connections, and yields to a faul
   const link::FaultTable table = proxy.table();
   CHECK(!table.on_connection("h:1", false));
   CHECK(!table.on_connection("h:1", true));
-  CHECK(table.on_requests("h:1").kind == FaultKind::kDead);
-  CHECK(table.on_connection("h:2", false).kind == FaultKind::kFlaky);
+  CHECK(table.on_requests("h:1").kind == Injected::kDead);
+  CHECK(table.on_connection("h:2", false).kind == Injected::kFlaky);
   CHECK(!table.on_connection("h:2", true));
-  CHECK(table.on_requests("h:2").kind == FaultKind::kFlaky);
+  CHECK(table.on_requests("h:2").kind == Injected::kFlaky);
 }
 
 TEST_CASE("any hundred consecutive clients have their share of a fault") {
   for (const int percent : {0, 5, 50, 100}) {
-    const link::ImitatedFault fault{.clients = percent / 100.0, .seed = 7};
+    const link::InjectedFault fault{.clients = percent / 100.0, .seed = 7};
     for (uint64_t first = 0; first < 1000; ++first) {
       int hit = 0;
       for (uint64_t id = first; id < first + 100; ++id) hit += fault.hits_client(id) ? 1 : 0;
@@ -146,7 +146,7 @@ TEST_CASE("any hundred consecutive clients have their share of a fault") {
 
 TEST_CASE("a share of the clients is refused only for a server of a quorum pool") {
   const auto is_refused = [](const Fault& fault, cluster::Consistency consistency) {
-    return !objection_to_share(fault, "p", consistency).empty();
+    return !refusal_for_share(fault, "p", consistency).empty();
   };
   using cluster::Consistency;
   CHECK(is_refused({.clients = 0.5, .backends = {"h:1"}}, Consistency::kQuorum));

@@ -12,10 +12,10 @@ TEST_CASE("the first failed handshake is logged at once, and the others once a m
   HandshakeLog log;
   tls::Tally::Counts counts{};
   const auto lines_at = [&](seconds time) {
-    News news;
-    log.on_counts(counts, base::Instant(time), news);
+    EventBatch batch;
+    log.on_counts(counts, base::Instant(time), batch);
     std::string text;
-    for (const LogLine& line : news.lines) {
+    for (const LogLine& line : batch.lines) {
       for (const auto& field : line.fields) text += field.second + "|";
     }
     return text;

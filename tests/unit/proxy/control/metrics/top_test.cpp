@@ -25,7 +25,7 @@ base::Instant at_second(int second) { return base::Instant(std::chrono::seconds(
 
 TEST_CASE("a hot key and a large key survive a flood of other keys, which do not look hot") {
   std::vector<relay::Sample> samples = {sample_of_get("large", 100, 1'000'000)};
-  for (size_t i = 0; i < 3 * Top::kMostKeys; ++i) {
+  for (size_t i = 0; i < 3 * Top::kMaxKeys; ++i) {
     samples.push_back(sample_of_get(i % 10 == 0 ? "hot" : std::to_string(i), 100));
   }
   Top top;
@@ -45,8 +45,8 @@ TEST_CASE("commands are forgotten after 15 seconds, and keys after a minute") {
   relay::Sample failed = sample_of_get("k");
   failed.failure = link::Failure::kOom;
   top.on_samples({failed, sample_of_get("k")}, at_second(1));
-  CHECK(top.commands(0).at(0).figures.rate == 2);
-  CHECK(top.commands(0).at(0).figures.error_rate == 1);
+  CHECK(top.commands(0).at(0).stats.rate == 2);
+  CHECK(top.commands(0).at(0).stats.error_rate == 1);
   for (int second = 2; second <= 70; ++second) {
     top.on_samples({}, at_second(second));
     CHECK(top.commands(0).empty() == (second > 15));

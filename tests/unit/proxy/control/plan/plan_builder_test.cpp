@@ -56,8 +56,8 @@ void eject(cluster::ClusterMap& map, std::string_view name) {
 std::vector<std::string> owners(const relay::ServingPlan& plan) {
   std::vector<std::string> found;
   for (int i = 0; i < 200; ++i) {
-    const auto member = plan.pools[0]->placement.explain("k" + std::to_string(i)).member;
-    found.push_back(plan.backends[plan.pools[0]->members[*member]]->name);
+    const auto member = plan.pools[0]->placement.explain("k" + std::to_string(i)).node;
+    found.push_back(plan.backends[plan.pools[0]->nodes[*member]]->name);
   }
   return found;
 }
@@ -79,7 +79,7 @@ TEST_CASE("a plan has the map's backends with the file's passwords, and the map'
   CHECK(plan->backends[1]->port == 2);
   CHECK(plan->backends[1]->serial == serial_of(map, "b"));
   CHECK(plan->pools[0]->epoch == map.find_pool("p")->epoch);
-  CHECK(plan->pools[0]->members.size() == 2);
+  CHECK(plan->pools[0]->nodes.size() == 2);
   CHECK(!has(owners(*plan), "c"));
 }
 
@@ -121,7 +121,7 @@ TEST_CASE("a backend keeps its id from plan to plan, whatever becomes of it") {
   const auto after = builder.build(settings, map);
   CHECK(after->epoch > before->epoch);
   CHECK(after->pools[0]->epoch > before->pools[0]->epoch);
-  CHECK(after->pools[0]->members == before->pools[0]->members);
+  CHECK(after->pools[0]->nodes == before->pools[0]->nodes);
   CHECK(after->backends[0]->state == cluster::BackendState::kEjected);
   CHECK(has(owners(*before), "a"));
   CHECK(!has(owners(*after), "a"));
@@ -168,9 +168,9 @@ TEST_CASE("a backend that only the map has gets no password") {
 TEST_CASE("a pool that the map does not know has one backend, which nobody can reach") {
   const auto settings = file("keep");
   const auto plan = PlanBuilder().build(settings, cluster::ClusterMap());
-  REQUIRE(plan->pools[0]->members.size() == 1);
-  const auto& nobody = *plan->backends[plan->pools[0]->members[0]];
-  CHECK(nobody.is_nobody());
+  REQUIRE(plan->pools[0]->nodes.size() == 1);
+  const auto& nobody = *plan->backends[plan->pools[0]->nodes[0]];
+  CHECK(nobody.is_placeholder());
   CHECK(nobody.state == cluster::BackendState::kEjected);
   CHECK(!plan->pools[0]->placement.empty());
 }
@@ -181,11 +181,11 @@ TEST_CASE("a ring that operators have emptied is nobody's, too") {
   for (const char* name : {"a", "b"})
     change(map, cluster::DrainBackend{serial_of(map, name), true});
   const auto plan = PlanBuilder().build(settings, map);
-  CHECK(plan->backends[plan->pools[0]->members[0]]->is_nobody());
+  CHECK(plan->backends[plan->pools[0]->nodes[0]]->is_placeholder());
 }
 
 TEST_CASE("a pool that the cluster keeps replicas of is served so, whatever the file says") {
-  const auto replicated = settings_of(R"(
+  const auto quorum_settings = settings_of(R"(
 [cluster]
 member = "a"
 listen = "127.0.0.1:7400"
@@ -205,13 +205,13 @@ request_timeout = "0s"
 listen = "127.0.0.1:7000"
 backends = ["127.0.0.1:1"]
 )");
-  const auto plan = PlanBuilder().build(another, map_of(replicated));
+  const auto plan = PlanBuilder().build(another, map_of(quorum_settings));
   const relay::PoolPlan& pool = *plan->pools[0];
-  CHECK(pool.versioned());
+  CHECK(pool.is_quorum());
   REQUIRE(pool.replica_table != nullptr);
   CHECK_FALSE(pool.follows_servers);
   CHECK(pool.limits.request_timeout > base::Duration::zero());
-  CHECK_FALSE(differences(another, map_of(replicated)).empty());
+  CHECK_FALSE(differences(another, map_of(quorum_settings)).empty());
 }
 
 TEST_CASE("differences between the file and the map are said, and only they") {

@@ -38,7 +38,7 @@ cluster::ClusterMap seeded_by(const config::Settings& settings) {
     REQUIRE(cluster::apply(map, map.index + 1, what).ok());
   };
   apply(cluster::FoundCluster{{1, 1}});
-  apply(cluster::RaiseRules{cluster::kNewestRules});
+  apply(cluster::RaiseVersion{cluster::kNewestClusterVersion});
   for (const auto& pool : settings.pools) apply(seed_of(pool, settings.cluster));
   return map;
 }
@@ -72,11 +72,11 @@ TEST_CASE("a file may have at most 64 rules in a pool") {
 TEST_CASE("rules need version 3, and the map refuses rules that are out of order") {
   const config::Settings settings = with_rules();
   cluster::DefinePool seed = seed_of(settings.pools[0], settings.cluster);
-  CHECK(cluster::rules_of_change(seed) == 3);
+  CHECK(cluster::version_needed_by(seed) == 3);
   seed.only_if_absent = false;
-  CHECK(!cluster::objection_to(seeded_by(settings), seed));
+  CHECK(!cluster::refusal_for(seeded_by(settings), seed));
   std::swap(seed.rules.prefixes[0], seed.rules.prefixes[1]);
-  CHECK(cluster::objection_to(seeded_by(settings), seed));
+  CHECK(cluster::refusal_for(seeded_by(settings), seed));
 }
 
 TEST_CASE("the rules of the map apply, and a proxy without their pool refuses the keys") {
@@ -89,7 +89,7 @@ TEST_CASE("the rules of the map apply, and a proxy without their pool refuses th
   const config::Settings lacking = config::testing::settings_of(kPlainPool);
   const auto plan = PlanBuilder().build(lacking, map);
   REQUIRE(plan->pools[0]->prefixes.size() == 2);
-  CHECK(plan->backends[plan->pools[0]->prefixes[0].refuser.value()]->is_nobody());
+  CHECK(plan->backends[plan->pools[0]->prefixes[0].refuser.value()]->is_placeholder());
   CHECK(differences(lacking, map).at(0) ==
         "pool p: the rule for \"cash:\" in pool ledger is in the cluster, but not in the "
         "configuration file; the file lacks that pool, so these keys are refused");

@@ -6,15 +6,15 @@
 namespace quorate::control {
 namespace {
 
-TEST_CASE("the plan is rebuilt if only the rules version has risen, but not for a new index") {
+TEST_CASE("the plan is rebuilt if only the cluster version has risen, but not for a new index") {
   Topology topology;
   cluster::ClusterMap map;
   ++map.index;
   CHECK_FALSE(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
-  ++map.rules;
+  ++map.cluster_version;
   CHECK(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
   topology.build_plan({}, {}, {});
-  CHECK(topology.plan().rules == map.rules);
+  CHECK(topology.plan().cluster_version == map.cluster_version);
 }
 
 }  // namespace

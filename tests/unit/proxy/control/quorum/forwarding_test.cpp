@@ -14,11 +14,11 @@ class OtherMembers final : public member::Membership {
   std::shared_ptr<const cluster::ClusterMap> map() const override {
     return std::make_shared<cluster::ClusterMap>();
   }
-  member::Standing standing() const override { return {}; }
+  member::MemberStatus member_status() const override { return {}; }
   void list_members(std::function<void(member::MemberTable)>) override {}
   void close() override {}
-  bool reply_forward(uint64_t way_back, std::string_view bytes, member::Pieces) override {
-    replies.emplace_back(way_back, bytes);
+  bool reply_forward(uint64_t reply_to, std::string_view bytes, member::Pieces) override {
+    replies.emplace_back(reply_to, bytes);
     return true;
   }
 

@@ -19,7 +19,7 @@ TEST_CASE("a file of lost writes is cut to its whole commands, and old files mak
   int age = 0;
   for (const char* name : {"newer.resp", "older.resp", "notes.txt"}) {
     std::ofstream(folder / name).close();
-    fs::resize_file(folder / name, kMostLostFolderBytes / 2);  // a hole, which needs no disk
+    fs::resize_file(folder / name, kMaxLostFolderBytes / 2);  // a hole, which needs no disk
     fs::last_write_time(folder / name,
                         fs::file_time_type::clock::now() - std::chrono::hours(++age));
   }

@@ -10,14 +10,15 @@ namespace {
 constexpr auto kRedis = cluster::Protocol::kRedis;
 constexpr auto kMemcached = cluster::Protocol::kMemcached;
 
-Order order_for(Shape shape, Action action) { return {{7, "key", shape}, action, 2}; }
+Operation operation_for(KeyType shape, Action action) { return {{7, "key", shape}, action, 2}; }
 
 TEST_CASE("canary commands: every write brings a time to live along") {
-  for (const Shape shape : {Shape::kRegister, Shape::kCounter, Shape::kSet}) {
+  for (const KeyType shape : {KeyType::kRegister, KeyType::kCounter, KeyType::kSet}) {
     for (const auto protocol : {kRedis, kMemcached}) {
       std::string all;
-      const Order order = order_for(shape, Action::kWrite);
-      for (const auto& command : request_for(protocol, order, std::chrono::seconds(901)).commands) {
+      const Operation operation = operation_for(shape, Action::kWrite);
+      for (const auto& command :
+           request_for(protocol, operation, std::chrono::seconds(901)).commands) {
         all += command;
       }
       CHECK(all.find("901") != std::string::npos);
@@ -26,37 +27,39 @@ TEST_CASE("canary commands: every write brings a time to live along") {
 }
 
 TEST_CASE("canary commands: a value shows which writes it holds") {
-  const auto sight = [](cluster::Protocol protocol, Shape shape, const char* bytes) {
-    const Reply reply = read_reply(protocol, order_for(shape, Action::kRead), bytes, true);
-    CHECK(reply.known == Known::kSucceeded);
-    return reply.sight;
+  const auto observed = [](cluster::Protocol protocol, KeyType shape, const char* bytes) {
+    const Reply reply = read_reply(protocol, operation_for(shape, Action::kRead), bytes, true);
+    CHECK(reply.known == EventOutcome::kSucceeded);
+    return reply.observed;
   };
-  CHECK(sight(kRedis, Shape::kRegister, "$-1\r\n") == Sight{});
-  CHECK(sight(kRedis, Shape::kRegister, "$4\r\nk7w3\r\n") == Sight{0b1000});
-  CHECK(sight(kRedis, Shape::kCounter, "$2\r\n33\r\n") == Sight{0b101, 0b100});
-  CHECK(sight(kRedis, Shape::kSet, "*2\r\n$4\r\nk7w0\r\n$4\r\nk7w2\r\n") == Sight{0b101});
-  CHECK(sight(kMemcached, Shape::kSet, "VALUE key 0 0\r\n\r\nEND\r\n") == Sight{});
-  CHECK(sight(kMemcached, Shape::kSet, "VALUE key 0 10\r\nk7w1 k7w1 \r\nEND\r\n") == Sight{2, 2});
+  CHECK(observed(kRedis, KeyType::kRegister, "$-1\r\n") == ObservedValue{});
+  CHECK(observed(kRedis, KeyType::kRegister, "$4\r\nk7w3\r\n") == ObservedValue{0b1000});
+  CHECK(observed(kRedis, KeyType::kCounter, "$2\r\n33\r\n") == ObservedValue{0b101, 0b100});
+  CHECK(observed(kRedis, KeyType::kSet, "*2\r\n$4\r\nk7w0\r\n$4\r\nk7w2\r\n") ==
+        ObservedValue{0b101});
+  CHECK(observed(kMemcached, KeyType::kSet, "VALUE key 0 0\r\n\r\nEND\r\n") == ObservedValue{});
+  CHECK(observed(kMemcached, KeyType::kSet, "VALUE key 0 10\r\nk7w1 k7w1 \r\nEND\r\n") ==
+        ObservedValue{2, 2});
   // The value of another key, and values that no write makes.
-  CHECK(sight(kRedis, Shape::kRegister, "$4\r\nk8w3\r\n").is_foreign);
-  CHECK(sight(kRedis, Shape::kRegister, "$5\r\nk7w99\r\n").is_foreign);
-  CHECK(sight(kRedis, Shape::kCounter, "$2\r\n-1\r\n").is_foreign);
+  CHECK(observed(kRedis, KeyType::kRegister, "$4\r\nk8w3\r\n").is_foreign);
+  CHECK(observed(kRedis, KeyType::kRegister, "$5\r\nk7w99\r\n").is_foreign);
+  CHECK(observed(kRedis, KeyType::kCounter, "$2\r\n-1\r\n").is_foreign);
 }
 
 TEST_CASE("canary commands: a write has certainly failed only if the error promises that") {
-  const Order write = order_for(Shape::kCounter, Action::kWrite);
+  const Operation write = operation_for(KeyType::kCounter, Action::kWrite);
   const auto end = [&](const char* bytes, bool is_quorate) {
     return read_reply(bytes[0] == 'S' ? kMemcached : kRedis, write, bytes, is_quorate).known;
   };
-  CHECK(end("-ERR backend a:1 unavailable\r\n", true) == Known::kFailed);
-  CHECK(end("-INDETERMINATE backend a:1: outcome unknown\r\n", true) == Known::kUnknown);
-  CHECK(end("-OOM the proxy has no room for the reply\r\n", true) == Known::kUnknown);
-  CHECK(end("SERVER_ERROR backend a:1 unavailable\r\n", true) == Known::kFailed);
-  CHECK(end("SERVER_ERROR INDETERMINATE backend a:1\r\n", true) == Known::kUnknown);
-  CHECK(end("-READONLY You can't write\r\n", false) == Known::kFailed);
-  CHECK(end("-ERR Connection timed out\r\n", false) == Known::kUnknown);
-  CHECK(end("SERVER_ERROR timeout\r\n", false) == Known::kUnknown);
-  CHECK(end("+OK\r\n", true) == Known::kUnknown);
+  CHECK(end("-ERR backend a:1 unavailable\r\n", true) == EventOutcome::kFailed);
+  CHECK(end("-INDETERMINATE backend a:1: outcome unknown\r\n", true) == EventOutcome::kUnknown);
+  CHECK(end("-OOM the proxy has no room for the reply\r\n", true) == EventOutcome::kUnknown);
+  CHECK(end("SERVER_ERROR backend a:1 unavailable\r\n", true) == EventOutcome::kFailed);
+  CHECK(end("SERVER_ERROR INDETERMINATE backend a:1\r\n", true) == EventOutcome::kUnknown);
+  CHECK(end("-READONLY You can't write\r\n", false) == EventOutcome::kFailed);
+  CHECK(end("-ERR Connection timed out\r\n", false) == EventOutcome::kUnknown);
+  CHECK(end("SERVER_ERROR timeout\r\n", false) == EventOutcome::kUnknown);
+  CHECK(end("+OK\r\n", true) == EventOutcome::kUnknown);
   CHECK(read_reply(kRedis, write, "-\x1b[2Jsecret\r\n", true).error == "ERR");
 }
 

@@ -63,7 +63,7 @@ struct Register {
 bool may_come_first(const std::vector<Event>& events, uint32_t done, size_t index) {
   for (size_t i = 0; i < events.size(); ++i) {
     const Event& other = events[i];
-    if ((done & 1u << i) != 0 || i == index || other.known != Known::kSucceeded) continue;
+    if ((done & 1u << i) != 0 || i == index || other.known != EventOutcome::kSucceeded) continue;
     if (other.ended < events[index].began) return false;
     if (i < index && other.client == events[index].client) return false;
   }
@@ -74,8 +74,8 @@ bool some_order_fits(const std::vector<Event>& events, uint32_t done, const Regi
   bool is_whole = true;
   for (size_t i = 0; i < events.size(); ++i) {
     const Event& event = events[i];
-    if ((done & 1u << i) != 0 || event.known == Known::kFailed) continue;
-    const bool is_acknowledged = event.known == Known::kSucceeded;
+    if ((done & 1u << i) != 0 || event.known == EventOutcome::kFailed) continue;
+    const bool is_acknowledged = event.known == EventOutcome::kSucceeded;
     is_whole &= !is_acknowledged;
     if (!may_come_first(events, done, i)) continue;
     Register next = value;
@@ -106,8 +106,10 @@ std::vector<Event> draw(base::Random& random) {
     event.began = at(began);
     event.ended = at(began + lasts);
     const uint64_t end = random.below(10);
-    event.known = end < 7 ? Known::kSucceeded : end < 9 ? Known::kUnknown : Known::kFailed;
-    const bool has_effect = event.known == Known::kSucceeded || random.below(2) == 0;
+    event.known = end < 7   ? EventOutcome::kSucceeded
+                  : end < 9 ? EventOutcome::kUnknown
+                            : EventOutcome::kFailed;
+    const bool has_effect = event.known == EventOutcome::kSucceeded || random.below(2) == 0;
     if (has_effect) order.emplace_back(at(began + random.between(0, lasts)), i);
   }
   std::ranges::sort(order);
@@ -139,7 +141,7 @@ TEST_CASE("history: what no order of the operations explains is a violation, and
 TEST_CASE("history: many operations with unknown ends do not make the search long") {
   // Thirty writes have an unknown outcome. Then reads see two different values.
   History history;
-  const auto add = [&history](uint32_t client, Verb verb, int text, Known known, int64_t us,
+  const auto add = [&history](uint32_t client, Verb verb, int text, EventOutcome known, int64_t us,
                               const std::string& reply) {
     Event event;
     event.client = client;
@@ -156,12 +158,12 @@ TEST_CASE("history: many operations with unknown ends do not make the search lon
         i % 3 == 0   ? Verb::kSet
         : i % 3 == 1 ? Verb::kAppend
                      : Verb::kDelete,
-        100 + i, Known::kUnknown, i * 10, "");
+        100 + i, EventOutcome::kUnknown, i * 10, "");
   }
-  add(2, Verb::kGet, 200, Known::kSucceeded, 1000, "$4\r\nv103\r\n");
-  add(2, Verb::kGet, 201, Known::kSucceeded, 1010, "$4\r\nv106\r\n");
+  add(2, Verb::kGet, 200, EventOutcome::kSucceeded, 1000, "$4\r\nv103\r\n");
+  add(2, Verb::kGet, 201, EventOutcome::kSucceeded, 1010, "$4\r\nv106\r\n");
   CHECK_FALSE(history.violation());
-  add(2, Verb::kGet, 202, Known::kSucceeded, 1020, "$4\r\nv103\r\n");
+  add(2, Verb::kGet, 202, EventOutcome::kSucceeded, 1020, "$4\r\nv103\r\n");
   CHECK(history.violation());
 }
 
@@ -182,7 +184,7 @@ std::optional<bool> verdict_on(const std::vector<Row>& rows, uint64_t steps = 10
                  .text = row.text,
                  .began = at(row.began),
                  .ended = at(row.ended),
-                 .known = row.reply.empty() ? Known::kUnknown : Known::kSucceeded,
+                 .known = row.reply.empty() ? EventOutcome::kUnknown : EventOutcome::kSucceeded,
                  .reply = row.reply});
   }
   return history.is_linearizable(steps);

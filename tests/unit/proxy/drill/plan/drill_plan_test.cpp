@@ -45,8 +45,8 @@ bool mentions(const Texts& lines, const std::string& words) {
   return false;
 }
 
-Fleet three_proxies() {
-  return {.proxies = {{.name = "a", .zone = "x", .leads = true},
+FleetSnapshot three_proxies() {
+  return {.proxies = {{.name = "a", .zone = "x", .is_leader = true},
                       {.name = "b", .zone = "y"},
                       {.name = "c", .zone = "y"},
                       {.name = "o", .votes = false}},
@@ -125,12 +125,12 @@ TEST_CASE("a failover keeps the writes of all, and may lose those of async") {
   CHECK(mentions(impact_on(pool, against({"1"})).notes, R"("s:" are all: they lose no write)"));
   CHECK(impact_on(pool, against({"2"})).hypothesis.lost_writes == 0);
   CHECK(impact_on(pool, against({"1", "4"})).refusal.empty());
-  CHECK(mentions({impact_on(pool, against({"1", "2"})).refusal}, "no follower"));
+  CHECK(mentions({impact_on(pool, against({"1", "2"})).refusal}, "no replica"));
   pool.ejects = false;
   CHECK(mentions({impact_on(pool, against({"1"})).refusal}, "probe_failures = 0"));
 }
 
-TEST_CASE("a follower that is still being filled cannot lead Redis, but can lead memcached") {
+TEST_CASE("a replica that is still being filled cannot lead Redis, but can lead memcached") {
   FleetPool pool = pool_with("async", {"12"});
   pool.groups[0].holders.pop_back();
   CHECK_FALSE(impact_on(pool, against({"1"})).refusal.empty());
@@ -158,7 +158,7 @@ TEST_CASE("slow servers are survived, unless they are as good as frozen") {
   CHECK_FALSE(impact_on(pool, step).refusal.empty());
 }
 
-TEST_CASE("a fault for some clients ejects nothing, so a follower does not help them") {
+TEST_CASE("a fault for some clients ejects nothing, so a replica does not help them") {
   Step step = against({"1"});
   step.fault.clients = 0.05;
   const PoolImpact impact = impact_on(pool_with("async", {"12"}), step);
@@ -175,7 +175,7 @@ TEST_CASE("a fault for some clients ejects nothing, so a follower does not help 
 }
 
 TEST_CASE("a slow zone and a fault for some clients leave the cluster alone") {
-  const Fleet fleet = three_proxies();
+  const FleetSnapshot fleet = three_proxies();
   CHECK(plan_step({.fault = {.kind = control::FaultKind::kSlow, .zone = "y"}}, fleet)
             .proxies.empty());
   const Step step{.fault = {.clients = 0.05}, .hits_leader = true};
@@ -184,7 +184,7 @@ TEST_CASE("a slow zone and a fault for some clients leave the cluster alone") {
 }
 
 TEST_CASE("keys that fail before the drill do not make its hypothesis fail") {
-  Fleet fleet = three_proxies();
+  FleetSnapshot fleet = three_proxies();
   fleet.pools = {pool_with("none", {"1", "2"})};
   fleet.pools[0].backends[0].in_use = false;
   const PoolImpact cut =
@@ -198,7 +198,7 @@ TEST_CASE("keys that fail before the drill do not make its hypothesis fail") {
   CHECK_FALSE(impact_on(pool, against({"4"})).hypothesis.errors);
 }
 
-TEST_CASE("Sentinel does not see an imitated fault, but sees a real one") {
+TEST_CASE("Sentinel does not see an injected fault, but sees a real one") {
   FleetPool pool = pool_with("none", {"1"});
   pool.discovery = "sentinel";
   Step step = against({"1"});
@@ -208,15 +208,16 @@ TEST_CASE("Sentinel does not see an imitated fault, but sees a real one") {
 }
 
 TEST_CASE("the plan names the pool whose rule leads to a pool that is hit") {
-  const Fleet fleet{.pools = {pool_with("none", {"1", "2"}),
-                              {.name = "app", .prefixes = {{.prefix = "m:", .pool = "p"}}}}};
+  const FleetSnapshot fleet{
+      .pools = {pool_with("none", {"1", "2"}),
+                {.name = "app", .prefixes = {{.prefix = "m:", .pool = "p"}}}}};
   const StepPlan plan = plan_step(against({"1"}), fleet);
   REQUIRE(plan.pools.size() == 1);
   CHECK(mentions(plan.pools[0].notes, "the clients of pool app are hit too"));
 }
 
 TEST_CASE("the cluster must keep a majority of voters that hear each other") {
-  Fleet fleet = three_proxies();
+  FleetSnapshot fleet = three_proxies();
   const auto survives = [&](const control::Fault& fault) {
     return plan_step({.fault = fault}, fleet).refusals.empty();
   };
@@ -225,7 +226,7 @@ TEST_CASE("the cluster must keep a majority of voters that hear each other") {
   CHECK_FALSE(survives({.zone = "y"}));
   CHECK(survives({.side_a = {"a"}, .side_b = {"b", "c"}}));
   CHECK(plan_step({.fault = {.side_a = {"b"}, .side_b = {"a"}}}, fleet).proxies == Texts{"b"});
-  fleet.proxies[2].in_touch = false;
+  fleet.proxies[2].is_reachable = false;
   CHECK(mentions(plan_step({.hits_leader = true}, fleet).refusals, "out of touch already: c"));
   CHECK_FALSE(survives({.proxies = {"b"}}));
   CHECK(survives({.proxies = {"c"}}));
@@ -233,7 +234,7 @@ TEST_CASE("the cluster must keep a majority of voters that hear each other") {
 }
 
 TEST_CASE("the leader is found by name, and the plan says if the canaries have no other proxy") {
-  Fleet fleet = three_proxies();
+  FleetSnapshot fleet = three_proxies();
   const StepPlan plan = plan_step({.hits_leader = true}, fleet);
   CHECK(plan.step.fault.proxies == Texts{"a"});
   CHECK(mentions(plan.notes, "elect a new leader"));
@@ -244,7 +245,7 @@ TEST_CASE("the leader is found by name, and the plan says if the canaries have n
 }
 
 TEST_CASE("a drill of the leader limits the pause only if the canaries can leave any proxy") {
-  Fleet fleet = three_proxies();
+  FleetSnapshot fleet = three_proxies();
   fleet.reached = {"b"};
   CHECK_FALSE(plan_step({.hits_leader = true}, fleet).pools.at(0).hypothesis.longest_pause);
   fleet.reached = {"b", "c"};
@@ -252,17 +253,17 @@ TEST_CASE("a drill of the leader limits the pause only if the canaries can leave
 }
 
 TEST_CASE("pools with the same fate share their lines of the plan") {
-  Fleet fleet{.pools = {pool_with("none", {"1", "2"}), pool_with("none", {"1", "3"})}};
+  FleetSnapshot fleet{.pools = {pool_with("none", {"1", "2"}), pool_with("none", {"1", "3"})}};
   fleet.pools[1].name = "q";
   const Scenario scenario{.steps = {against({"1"})}};
   CHECK(plan_lines(scenario, plan_drill(scenario, fleet)) ==
         Texts{"plan: backend 1 dead for 60s",
               "  - p, q: 50 % of the keys get errors until the fault ends: they have no other copy",
-              "hypothesis:", "  - p, q: no write lost, whole again within 120 s"});
+              "hypothesis:", "  - p, q: no write lost, healthy again within 120 s"});
 }
 
 TEST_CASE("a drill's hypothesis allows what any step allows, and the operator's limits win") {
-  Scenario scenario{.hypothesis = {.errors = 0.2, .whole_within = 5min},
+  Scenario scenario{.hypothesis = {.errors = 0.2, .healthy_within = 5min},
                     .pool_hypotheses = {{"p", {.errors = 0.3}}},
                     .steps = {against({"2"}), against({"1"}, control::FaultKind::kFrozen)}};
   const DrillPlan plan = plan_drill(scenario, {.pools = {pool_with("async", {"12"})}});
@@ -282,15 +283,15 @@ TEST_CASE("the plan shows commands in full, with nothing that a terminal would h
   CHECK(mentions(lines, "nothing undoes this command"));
 }
 
-TEST_CASE("all is whole when what was in use is in use again") {
-  Fleet before = three_proxies();
-  before.pools[0].backends[2].in_use = before.pools[0].whole = false;
-  Fleet now = before;
+TEST_CASE("all is healthy when what was in use is in use again") {
+  FleetSnapshot before = three_proxies();
+  before.pools[0].backends[2].in_use = before.pools[0].healthy = false;
+  FleetSnapshot now = before;
   now.proxies.pop_back();
   CHECK(still_missing(before, now).empty());
   now.pools[0].backends[0].in_use = false;
   CHECK(still_missing(before, now) == "1 is not in use");
-  now.proxies[1].in_touch = false;
+  now.proxies[1].is_reachable = false;
   CHECK(still_missing(before, now) == "proxy b is out of touch");
 }
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "proxy/drill/record/testimony.h"
-#include "proxy/drill/report/record.h"
+#include "proxy/drill/record/observations.h"
+#include "proxy/drill/report/drill_record.h"
 
 namespace quorate::drill::records {
 
@@ -15,19 +15,19 @@ inline constexpr int64_t kFaultBegan = kBegan + 5000;
 inline constexpr int64_t kFaultEnded = kFaultBegan + 60'000;
 inline constexpr const char* kBackend = "10.0.1.1:6379";
 
-inline void add_event(Testimony& testimony, std::string kind, const std::string& proxy,
+inline void add_event(Observations& observations, std::string kind, const std::string& proxy,
                       int64_t time_ms, uint64_t epoch = 0) {
   const std::string backend = kind == "ring_changed" ? "" : kBackend;
-  testimony.add_event({.kind = std::move(kind),
-                       .pool = "sessions",
-                       .backend = backend,
-                       .epoch = epoch,
-                       .seen = {{proxy, time_ms}},
-                       .last_ms = time_ms});
+  observations.add_event({.kind = std::move(kind),
+                          .pool = "sessions",
+                          .backend = backend,
+                          .epoch = epoch,
+                          .seen = {{proxy, time_ms}},
+                          .last_ms = time_ms});
 }
 
-inline Testimony testimony() {
-  Testimony seen{.drill = 14, .witnesses = {{"a", kBegan}, {"b", kBegan}, {"c", kBegan}}};
+inline Observations observations() {
+  Observations seen{.drill = 14, .reporters = {{"a", kBegan}, {"b", kBegan}, {"c", kBegan}}};
   Traffic& traffic = seen.pools["sessions"];
   const auto add_sample = [&](int64_t time_ms, uint64_t commands, uint64_t unknown,
                               uint64_t longest_us, double latency_us) {
@@ -52,9 +52,9 @@ inline Testimony testimony() {
   return seen;
 }
 
-inline Record record() {
+inline DrillRecord record() {
   using namespace std::chrono_literals;
-  Findings canaries;
+  CanaryResults canaries;
   canaries.commands = 16'000;
   canaries.acknowledged = 12'212;
   canaries.checks_linearizability = true;
@@ -70,7 +70,7 @@ inline Record record() {
           .began_ms = kBegan,
           .ended_ms = kFaultEnded + 5000,
           .windows = {{"backend 10.0.1.1:6379 dead", kFaultBegan, kFaultEnded, {kBackend}, {}}},
-          .whole_ms = kFaultEnded + 2700,
+          .healthy_ms = kFaultEnded + 2700,
           .watched_until_ms = kFaultEnded + 3700,
           .pools = {{.name = "sessions",
                      .consistency = "quorum",
@@ -79,12 +79,12 @@ inline Record record() {
                      .expected = "every key keeps 2 of 3 copies",
                      .hypothesis = {0, 500ms, 0.001, 60s},
                      .canaries = canaries}},
-          .testimony = encode(testimony())};
+          .observations = encode(observations())};
 }
 
-/// Returns the findings of the record's first pool, and creates them if there are none.
-inline Findings& canaries(Record& record) {
-  std::optional<Findings>& found = record.pools[0].canaries;
+/// Returns the results of the record's first pool, and creates them if there are none.
+inline CanaryResults& canaries(DrillRecord& record) {
+  std::optional<CanaryResults>& found = record.pools[0].canaries;
   return found ? *found : found.emplace();
 }
 

@@ -11,7 +11,7 @@
 
 #include "consensus/base/limits.h"
 #include "proxy/admin/client_data.h"
-#include "proxy/drill/report/shelf.h"
+#include "proxy/drill/report/report_store.h"
 #include "proxy/drill/report/wording.h"
 #include "tests/unit/proxy/drill/report/records.h"
 
@@ -22,8 +22,8 @@ using namespace std::chrono_literals;
 using records::canaries;
 
 /// Returns the verdict and the first reason for the good record after `spoil`.
-std::string verdict_after(const std::function<void(Record&)>& spoil) {
-  Record record = records::record();
+std::string verdict_after(const std::function<void(DrillRecord&)>& spoil) {
+  DrillRecord record = records::record();
   spoil(record);
   const auto json = nlohmann::json::parse(make_report(record));
   const std::string verdict = json.at("verdict");
@@ -32,7 +32,7 @@ std::string verdict_after(const std::function<void(Record&)>& spoil) {
 }
 
 /// Returns the terminal text on one line, with single blanks.
-std::string flat_text(const Record& record, const std::string& earlier = "") {
+std::string flat_text(const DrillRecord& record, const std::string& earlier = "") {
   std::istringstream text(render_text(make_report(record, earlier), false));
   std::string flat;
   for (std::string word; text >> word;) flat += word + " ";
@@ -43,20 +43,20 @@ bool has(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
-void add_loss(Record& record, uint64_t count, bool is_exact) {
-  Testimony testimony = records::testimony();
-  testimony.add_event({.kind = "writes_lost",
-                       .pool = "sessions",
-                       .member = "a",
-                       .text = "failover 1 of sessions has lost writes",
-                       .seen = {{"a", records::kFaultEnded}},
-                       .failover = 1,
-                       .count = count,
-                       .is_exact = is_exact,
-                       .keys = {"cart:7", "user:1"},
-                       .file = "lost/1.resp"});
+void add_loss(DrillRecord& record, uint64_t count, bool is_exact) {
+  Observations observations = records::observations();
+  observations.add_event({.kind = "writes_lost",
+                          .pool = "sessions",
+                          .member = "a",
+                          .text = "failover 1 of sessions has lost writes",
+                          .seen = {{"a", records::kFaultEnded}},
+                          .failover = 1,
+                          .count = count,
+                          .is_exact = is_exact,
+                          .keys = {"cart:7", "user:1"},
+                          .file = "lost/1.resp"});
   record.pools[0].consistency = "async";
-  record.testimony = encode(testimony);
+  record.observations = encode(observations);
 }
 
 TEST_CASE("the report of a good drill reads like this") {
@@ -69,14 +69,14 @@ TEST_CASE("the report of a good drill reads like this") {
   ring       sessions: epoch 18 after 61 ms; 2 proxies had it within 4 ms by their own clocks
   back       sessions: 10.0.1.1:6379 answered after 20 ms, was filled in 2.6 s and was in use after 2.7 s (epoch 21)
   whole      2.7 s after the last fault ended
-  witnesses  a, b and c
+  data from  a, b and c
 
 Pool sessions (quorum)   PASSED
   plan       every key keeps 2 of 3 copies
   held       no write lost: 0 of 12,212 acknowledged writes lost
   held       no pause over 500 ms: a real client waited 75 ms
   held       at most 0.1 % errors: real clients 0.00025 % (3 of 1,204,331), canaries 0 % (0 of 16,000)
-  held       whole again within 60 s: whole after 2.7 s
+  held       healthy again within 60 s: healthy after 2.7 s
   held       a linearizable history: 16,000 commands checked
   clients    1,204,331 commands; 0 errors; 3 unknown; longest pause 75 ms
   latency    p50 / p99: before 1 ms / 1 ms; during 2 ms / 2 ms; after 0.51 ms / 0.51 ms
@@ -86,33 +86,36 @@ Pool sessions (quorum)   PASSED
 )");
 }
 
-TEST_CASE("a failed expectation is named with its figures") {
-  CHECK(verdict_after([](Record&) {}) == "passed");
-  CHECK(verdict_after([](Record& record) { canaries(record).lost = 1; }) ==
+TEST_CASE("a failed expectation is named with its stats") {
+  CHECK(verdict_after([](DrillRecord&) {}) == "passed");
+  CHECK(verdict_after([](DrillRecord& record) { canaries(record).lost = 1; }) ==
         "failed | sessions: expected no write lost; found: 1 of 12,212 acknowledged writes lost");
-  CHECK(verdict_after([](Record& record) { canaries(record).longest_pause = 501ms; }) ==
+  CHECK(verdict_after([](DrillRecord& record) { canaries(record).longest_pause = 501ms; }) ==
         "failed | sessions: expected no pause over 500 ms; found: the canaries waited 501 ms");
-  CHECK(verdict_after([](Record& record) { record.pools[0].hypothesis.longest_pause = 74ms; }) ==
-        "failed | sessions: expected no pause over 74 ms; found: a real client waited 75 ms");
-  CHECK(verdict_after([](Record& record) { record.pools[0].hypothesis.whole_within = 2s; }) ==
-        "failed | sessions: expected whole again within 2 s; found: whole after 2.7 s");
-  CHECK(verdict_after([](Record& record) {
+  CHECK(verdict_after([](DrillRecord& record) {
+          record.pools[0].hypothesis.longest_pause = 74ms;
+        }) == "failed | sessions: expected no pause over 74 ms; found: a real client waited 75 ms");
+  CHECK(verdict_after([](DrillRecord& record) {
+          record.pools[0].hypothesis.healthy_within = 2s;
+        }) == "failed | sessions: expected healthy again within 2 s; found: healthy after 2.7 s");
+  CHECK(verdict_after([](DrillRecord& record) {
           canaries(record).linearizable = false;
           canaries(record).violation = "GET k\nreturned 1";
         }) ==
         "failed | sessions: expected a linearizable history; found: not linearizable: GET k "
         "returned 1");
-  CHECK(
-      verdict_after([](Record& record) { canaries(record).unexpected = 1; }).starts_with("failed"));
-  CHECK(verdict_after([](Record& record) {
-          record.whole_ms.reset();
+  CHECK(verdict_after([](DrillRecord& record) {
+          canaries(record).unexpected = 1;
+        }).starts_with("failed"));
+  CHECK(verdict_after([](DrillRecord& record) {
+          record.healthy_ms.reset();
           record.watched_until_ms = records::kFaultEnded + 60'000;
         }).starts_with("failed"));
 }
 
 TEST_CASE("many real commands do not dilute the canaries' errors, and unknown outcomes count") {
-  CHECK(verdict_after([](Record& record) { canaries(record).errors = 16; }) == "passed");
-  CHECK(verdict_after([](Record& record) {
+  CHECK(verdict_after([](DrillRecord& record) { canaries(record).errors = 16; }) == "passed");
+  CHECK(verdict_after([](DrillRecord& record) {
           canaries(record).errors = 16;
           canaries(record).unknown = 16;
         }) ==
@@ -121,37 +124,37 @@ TEST_CASE("many real commands do not dilute the canaries' errors, and unknown ou
 }
 
 TEST_CASE("a drill never passes without evidence") {
-  const std::function<void(Record&)> gaps[] = {
-      [](Record& record) { canaries(record).unchecked = 1; },
-      [](Record& record) { canaries(record).acknowledged = 0; },
-      [](Record& record) { canaries(record).missed = 1; },
-      [](Record& record) { record.testimony = ""; },
-      [](Record& record) { canaries(record).linearizable.reset(); },
-      [](Record& record) { record.pools[0].canaries.reset(); },
-      [](Record& record) { record.pools = {{.name = "p", .consistency = "none"}}; },
-      [](Record& record) { record.pools = {{.name = "p", .canaries = Findings{}}}; },
-      [](Record& record) { record.pools.clear(); },
-      [](Record& record) { record.windows.clear(); },
-      [](Record& record) {
-        record.whole_ms.reset();
+  const std::function<void(DrillRecord&)> gaps[] = {
+      [](DrillRecord& record) { canaries(record).unchecked = 1; },
+      [](DrillRecord& record) { canaries(record).acknowledged = 0; },
+      [](DrillRecord& record) { canaries(record).missed = 1; },
+      [](DrillRecord& record) { record.observations = ""; },
+      [](DrillRecord& record) { canaries(record).linearizable.reset(); },
+      [](DrillRecord& record) { record.pools[0].canaries.reset(); },
+      [](DrillRecord& record) { record.pools = {{.name = "p", .consistency = "none"}}; },
+      [](DrillRecord& record) { record.pools = {{.name = "p", .canaries = CanaryResults{}}}; },
+      [](DrillRecord& record) { record.pools.clear(); },
+      [](DrillRecord& record) { record.windows.clear(); },
+      [](DrillRecord& record) {
+        record.healthy_ms.reset();
         record.ended_ms += 600'000;  // slow last checks, during which nobody looks at the fleet
       },
-      [](Record& record) {
+      [](DrillRecord& record) {
         canaries(record).linearizable.reset();
         record.pools[0].consistency = "all";
       },
-      [](Record& record) {
+      [](DrillRecord& record) {
         add_loss(record, 100, false);
         record.pools[0].consistency = "all";
       },
-      [](Record& record) { add_loss(record, 0, false); }};
+      [](DrillRecord& record) { add_loss(record, 0, false); }};
   for (const auto& gap : gaps) CHECK(verdict_after(gap).starts_with("inconclusive | "));
 }
 
 TEST_CASE("a drill that ended early is aborted, or failed if an expectation had failed") {
-  CHECK(verdict_after([](Record& record) { record.aborted = "Ctrl-C"; }) ==
+  CHECK(verdict_after([](DrillRecord& record) { record.aborted = "Ctrl-C"; }) ==
         "aborted | the drill ended early: Ctrl-C");
-  CHECK(verdict_after([](Record& record) {
+  CHECK(verdict_after([](DrillRecord& record) {
           record.aborted = "errors > 1%";
           canaries(record).lost = 1;
         }).starts_with("failed"));
@@ -159,7 +162,7 @@ TEST_CASE("a drill that ended early is aborted, or failed if an expectation had 
 
 TEST_CASE("a drill that ended early is not blamed for a share of errors, unless none may fail") {
   const auto stopped_with = [](double limit) {
-    return verdict_after([limit](Record& record) {
+    return verdict_after([limit](DrillRecord& record) {
       record.aborted = "Ctrl-C";
       record.pools[0].hypothesis.errors = limit;
       canaries(record).errors = 4000;
@@ -171,7 +174,7 @@ TEST_CASE("a drill that ended early is not blamed for a share of errors, unless 
 
 TEST_CASE("a pause before the first fault is not blamed on the fault, and hides no later pause") {
   const auto early_pause_with = [](base::Duration limit) {
-    return verdict_after([limit](Record& record) {
+    return verdict_after([limit](DrillRecord& record) {
       record.pools[0].hypothesis.longest_pause = limit;
       canaries(record).longest_pause = 4s;
       canaries(record).longest_pause_began_ms = records::kBegan;
@@ -185,15 +188,15 @@ TEST_CASE("a pause before the first fault is not blamed on the fault, and hides 
 }
 
 TEST_CASE("a backend's return is told even if it came before the command saw the fault's end") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   record.windows[0].ended_ms += 500;
   CHECK(has(flat_text(record),
             "answered after 0 ms, was filled in 2.6 s and was in use after 2.2 s"));
 }
 
 TEST_CASE("a pass says first what was lost or not checked, and what it does not judge") {
-  Record record = records::record();
-  record.pools[0].hypothesis = {.whole_within = 60s};
+  DrillRecord record = records::record();
+  record.pools[0].hypothesis = {.healthy_within = 60s};
   canaries(record).lost = 2;
   canaries(record).linearizable = false;
   canaries(record).unchecked = 3;
@@ -205,7 +208,7 @@ TEST_CASE("a pass says first what was lost or not checked, and what it does not 
 }
 
 TEST_CASE("the async keys of an all pool may lose writes, and a pass says so") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   add_loss(record, 2, true);
   record.pools[0].consistency = "all";
   CHECK(has(flat_text(record), "60s INCONCLUSIVE"));
@@ -215,7 +218,7 @@ TEST_CASE("the async keys of an all pool may lose writes, and a pass says so") {
 }
 
 TEST_CASE("a loss that nobody has counted is not compared as 0") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   add_loss(record, 0, false);
   CHECK_FALSE(has(flat_text(record, make_report(records::record())), "lost writes 0"));
   add_loss(record, 0, true);
@@ -225,13 +228,13 @@ TEST_CASE("a loss that nobody has counted is not compared as 0") {
 }
 
 TEST_CASE("the errors of a pool outside the plan are told, but not a failure of another target") {
-  Record record = records::record();
-  Testimony testimony = records::testimony();
-  testimony.pools["front"].add_sample({0, kSampleMs, {100, 7, 0, 1000, {}}});
-  testimony.pools["quiet"].add_sample({0, kSampleMs, {100, 0, 0, 1000, {}}});
-  testimony.add_event(
+  DrillRecord record = records::record();
+  Observations observations = records::observations();
+  observations.pools["front"].add_sample({0, kSampleMs, {100, 7, 0, 1000, {}}});
+  observations.pools["quiet"].add_sample({0, kSampleMs, {100, 0, 0, 1000, {}}});
+  observations.add_event(
       {.kind = "member_down", .member = "c", .seen = {{"a", records::kFaultBegan + 9}}});
-  record.testimony = encode(testimony);
+  record.observations = encode(observations);
   const std::string text = flat_text(record);
   CHECK(has(text, "the real clients of front are not judged: 100 commands; 7 errors"));
   CHECK_FALSE(has(text, "quiet"));
@@ -239,12 +242,12 @@ TEST_CASE("the errors of a pool outside the plan are told, but not a failure of 
 }
 
 TEST_CASE("an async pool's lost writes are named, and count although no canary was lost") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   add_loss(record, 2, true);
   const std::string text = flat_text(record);
   CHECK(has(text, "FAILED no write lost: 2 writes lost, as the proxies have counted"));
   CHECK(has(text, "keys: cart:7 and user:1; the writes are in lost/1.resp at proxy a"));
-  for (const std::string& json : {make_report(record), record.testimony}) {
+  for (const std::string& json : {make_report(record), record.observations}) {
     CHECK(has(json, "cart:7"));
     CHECK_FALSE(has(admin::without_client_data(json), "cart:7"));
   }
@@ -253,11 +256,12 @@ TEST_CASE("an async pool's lost writes are named, and count although no canary w
 }
 
 TEST_CASE("a pool without replicas is told what the outage cost, and what would have helped") {
-  Record record = records::record();
-  Testimony testimony = records::testimony();
-  testimony.pools["sessions"].samples[1].tally.errors = 18'019;
-  testimony.pools["sessions"].errors_by_kind = {{"unavailable", 18'019}, {"client_wrongtype", 4}};
-  record.testimony = encode(testimony);
+  DrillRecord record = records::record();
+  Observations observations = records::observations();
+  observations.pools["sessions"].samples[1].counts.errors = 18'019;
+  observations.pools["sessions"].errors_by_kind = {{"unavailable", 18'019},
+                                                   {"client_wrongtype", 4}};
+  record.observations = encode(observations);
   CHECK_FALSE(has(flat_text(record), "cost"));
   record.pools[0].consistency = "none";
   const std::string text = flat_text(record);
@@ -271,30 +275,30 @@ TEST_CASE("a pool without replicas is told what the outage cost, and what would 
   CHECK(has(flat_text(record), "With replicas"));
   record.pools[0].is_discovered = true;
   CHECK_FALSE(has(flat_text(record), "With "));
-  record.testimony = encode(Testimony{.drill = 14, .witnesses = {{"a", records::kBegan}}});
+  record.observations = encode(Observations{.drill = 14, .reporters = {{"a", records::kBegan}}});
   CHECK(has(flat_text(record), "No command failed, and the longest pause was 71 ms."));
   canaries(record).errors = 5;
   CHECK(has(flat_text(record), "and 5 commands of the canaries failed."));
 }
 
 TEST_CASE("the report names the proxies that were silent or late") {
-  Record record = records::record();
-  Testimony testimony = records::testimony();
-  testimony.silent = {"app-9"};
-  testimony.witnesses["c"] = records::kBegan + 30'000;
-  record.testimony = encode(testimony);
-  CHECK(has(flat_text(record), "a, b and c; c missed the first 30 s; app-9 did not testify"));
+  DrillRecord record = records::record();
+  Observations observations = records::observations();
+  observations.silent = {"app-9"};
+  observations.reporters["c"] = records::kBegan + 30'000;
+  record.observations = encode(observations);
+  CHECK(has(flat_text(record), "a, b and c; c missed the first 30 s; app-9 sent no observations"));
   record.windows[0].proxies = {"a"};
   CHECK(has(flat_text(record), "not counted while they cannot reach a proxy"));
-  record.testimony = "";
-  CHECK(has(flat_text(record), "no proxy testified"));
+  record.observations = "";
+  CHECK(has(flat_text(record), "no proxy sent its observations"));
   CHECK_FALSE(has(flat_text(record), "no real client sent"));
 }
 
 TEST_CASE("the report of another endpoint speaks only of the canaries") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   record.number = 0;
-  record.testimony = "";
+  record.observations = "";
   record.pools[0].consistency = "";
   canaries(record).lost = 7;
   canaries(record).lost_writes = {{"k", "SADD k c2-1041", records::kBegan + 4990}};
@@ -305,7 +309,7 @@ TEST_CASE("the report of another endpoint speaks only of the canaries") {
 }
 
 TEST_CASE("a drill is compared with the last one of its kind") {
-  Record earlier = records::record();
+  DrillRecord earlier = records::record();
   earlier.number = 9;
   canaries(earlier).longest_pause = 90ms;
   const std::string text = flat_text(records::record(), make_report(earlier));
@@ -315,7 +319,7 @@ TEST_CASE("a drill is compared with the last one of its kind") {
 }
 
 TEST_CASE("hostile names cannot steer a terminal, widen a line, or break XML and Markdown") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   const std::string hostile = "\x1b[2J<b>&\"|\r\n\xff\xef\xbf\xbe]]>" + std::string(300, 'x');
   record.title = record.by = record.aborted = record.pools[0].name = hostile;
   const std::string report = make_report(record);
@@ -332,7 +336,7 @@ TEST_CASE("hostile names cannot steer a terminal, widen a line, or break XML and
 }
 
 TEST_CASE("JUnit has a case for each expectation, and missing proof is no pass") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   CHECK(
       has(render_junit(make_report(record)), R"(tests="6" failures="0" errors="0" time="70.000")"));
   canaries(record).unchecked = 1;
@@ -365,23 +369,23 @@ TEST_CASE("a report with any field of a wrong type is still rendered") {
       CHECK(render_text(report, true).ends_with("\n"));
       CHECK(render_markdown(report).ends_with("\n"));
       CHECK(render_junit(report).ends_with("</testsuites>\n"));
-      CHECK(read_heading(make_report(records::record(), report)));
+      CHECK(read_summary(make_report(records::record(), report)));
     }
   }
   CHECK(has(render_text(std::string(100'000, '['), false), "damaged"));
 }
 
 TEST_CASE("a report of 256 pools that all lost writes stays within its bound") {
-  Record record = records::record();
+  DrillRecord record = records::record();
   canaries(record).lost = 100;
   canaries(record).lost_writes.assign(20, {std::string(200, 'k'), std::string(200, 'c'), 0});
   record.pools.assign(256, PoolRecord(record.pools[0]));
   const std::string report = make_report(record);
   CHECK(report.size() <= limits::kMaxReportBytes);
-  CHECK(read_heading(report).value_or(Heading{}).verdict == "failed");
+  CHECK(read_summary(report).value_or(ReportSummary{}).verdict == "failed");
 }
 
-TEST_CASE("figures are rounded, but never to nothing or to all") {
+TEST_CASE("stats are rounded, but never to nothing or to all") {
   CHECK(wording::percent(0) == "0 %");
   CHECK(wording::percent(1e-7) == "0.00001 %");
   CHECK(wording::percent(0.015) == "1.5 %");
@@ -401,33 +405,33 @@ std::string numbered_report(uint64_t number, size_t padding = 0) {
       .dump();
 }
 
-TEST_CASE("a shelf keeps the newest reports, by number and by size") {
-  Shelf shelf;
+TEST_CASE("a store keeps the newest reports, by number and by size") {
+  ReportStore store;
   for (uint64_t number = 1; number <= 120; ++number)
-    REQUIRE(shelf.keep(numbered_report(number)).ok());
-  CHECK(shelf.offer().size() == Shelf::kMostReports);
-  CHECK(shelf.find(20) == nullptr);
-  CHECK_FALSE(shelf.lacks(20));
+    REQUIRE(store.keep(numbered_report(number)).ok());
+  CHECK(store.offer().size() == ReportStore::kMaxReports);
+  CHECK(store.find(20) == nullptr);
+  CHECK_FALSE(store.lacks(20));
   for (uint64_t number = 121; number <= 130; ++number) {
-    REQUIRE(shelf.keep(numbered_report(number, 1'000'000)).ok());
+    REQUIRE(store.keep(numbered_report(number, 1'000'000)).ok());
   }
-  CHECK(shelf.offer().size() == 8);
-  CHECK(shelf.highest_number() == 130);
-  CHECK(shelf.list().starts_with(R"({"drills":[{"number":130,)"));
+  CHECK(store.offer().size() == 8);
+  CHECK(store.highest_number() == 130);
+  CHECK(store.list().starts_with(R"({"drills":[{"number":130,)"));
 }
 
-TEST_CASE("a shelf refuses what is no report, and replaces an abandoned drill by its report") {
-  Shelf shelf;
+TEST_CASE("a store refuses what is no report, and replaces an abandoned drill by its report") {
+  ReportStore store;
   for (const std::string& wrong :
        {std::string("{}"), numbered_report(0), numbered_report(UINT64_MAX),
         numbered_report(1, limits::kMaxReportBytes)}) {
-    CHECK_FALSE(shelf.keep(wrong).ok());
+    CHECK_FALSE(store.keep(wrong).ok());
   }
-  REQUIRE(shelf.keep(abandoned_report({.number = 3, .title = "cut"})).ok());
-  CHECK(shelf.offer().empty());
-  CHECK(shelf.lacks(3));
-  REQUIRE(shelf.keep(numbered_report(3)).ok());
-  CHECK_FALSE(shelf.lacks(3));
+  REQUIRE(store.keep(abandoned_report({.number = 3, .title = "cut"})).ok());
+  CHECK(store.offer().empty());
+  CHECK(store.lacks(3));
+  REQUIRE(store.keep(numbered_report(3)).ok());
+  CHECK_FALSE(store.lacks(3));
 }
 
 }  // namespace

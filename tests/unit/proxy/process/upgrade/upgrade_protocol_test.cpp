@@ -53,7 +53,7 @@ TEST_CASE("a handover message beyond its bounds is refused") {
   session::MovedClient client = client_with_every_field();
   SUBCASE("an unknown mode") { client.selection = 1U << 30; }
   SUBCASE("no database") { client.selection = link::kOpenDatabase; }
-  SUBCASE("too many bytes") { client.unread.resize(session::MovedClient::kMostBytes + 1); }
+  SUBCASE("too many bytes") { client.unread.resize(session::MovedClient::kMaxBytes + 1); }
   CHECK_FALSE(decode(encode(client)).ok());
   CHECK_FALSE(decode(encode(Hello{.pid = 0})).ok());
   CHECK_FALSE(decode(encode(Offer{.backends = {{"b", UINT32_MAX}}})).ok());

@@ -1,0 +1,526 @@
+// Plans writes and makes their replies. A write becomes a whole new state, a command that every
+// replica runs, or a command that one replica runs for all. Conditions and expiry times are
+// evaluated here, so that the replicas decide nothing.
+#include <algorithm>
+#include <limits>
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/script_effects.h"
+#include "backends/redis/quorum/waiting_command.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/assert.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+using base::equal_ignoring_case;
+using wire::RedisCommand;
+
+namespace {
+
+constexpr std::string_view kWrongType =
+    "-WRONGTYPE Operation against a key holding the wrong kind of value\r\n";
+constexpr std::string_view kSyntax = "-ERR syntax error\r\n";
+constexpr std::string_view kNotInteger = "-ERR value is not an integer or out of range\r\n";
+
+void answer(Plan& out, std::string_view reply) {
+  out.kind = Plan::Kind::kReply;
+  out.reply = reply;
+}
+
+void write_string(Plan& out, std::string_view value, int64_t expires_at_ms) {
+  out.kind = Plan::Kind::kFull;
+  out.form = acceptor::Form::kString;
+  out.type = acceptor::Type::kString;
+  out.payload = value;
+  out.expires_at_ms = expires_at_ms;
+}
+
+void write_deleted(Plan& out) {
+  out.kind = Plan::Kind::kFull;
+  out.form = acceptor::Form::kDeleted;
+  out.type = acceptor::Type::kNone;
+  out.payload.clear();
+  out.expires_at_ms = 0;
+}
+
+void write_expiry(Plan& out, int64_t expires_at_ms) {
+  out.kind = Plan::Kind::kDelta;
+  out.body = acceptor::Body::kNothing;
+  out.shape = Plan::Shape::kFixed;
+  out.expires_at_ms = expires_at_ms;
+}
+
+enum class Time : uint8_t { kSeconds, kMilliseconds, kAtSeconds, kAtMilliseconds };
+
+/// Returns the expiry in milliseconds since the epoch, or nullopt if it is out of range.
+std::optional<int64_t> instant_of(int64_t amount, Time unit, int64_t now_ms) {
+  constexpr int64_t kMax = std::numeric_limits<int64_t>::max();
+  const bool seconds = unit == Time::kSeconds || unit == Time::kAtSeconds;
+  if (seconds && (amount > kMax / 1000 || amount < -(kMax / 1000))) return std::nullopt;
+  if (seconds) amount *= 1000;
+  const bool relative = unit == Time::kSeconds || unit == Time::kMilliseconds;
+  if (!relative) return amount;
+  if (amount > kMax - now_ms) return std::nullopt;
+  return amount + now_ms;
+}
+
+struct SetOptions {
+  bool only_new = false;
+  bool only_old = false;
+  bool get = false;
+  bool keep_ttl = false;
+  std::optional<Time> unit;
+  std::string_view time;
+};
+
+std::optional<Time> time_option(std::string_view word) {
+  if (equal_ignoring_case(word, "EX")) return Time::kSeconds;
+  if (equal_ignoring_case(word, "PX")) return Time::kMilliseconds;
+  if (equal_ignoring_case(word, "EXAT")) return Time::kAtSeconds;
+  if (equal_ignoring_case(word, "PXAT")) return Time::kAtMilliseconds;
+  return std::nullopt;
+}
+
+void append_invalid_expire(std::string& out, std::string_view name) {
+  out.append("-ERR invalid expire time in '");
+  for (const char c : name) out.push_back(base::ascii_lower(c));
+  out.append("' command\r\n");
+}
+
+/// Returns true if the command of a transaction writes the same on every replica that has the base,
+/// and neither reads nor sets a time.
+bool is_the_same_everywhere(const QuorumCommand::Queued& queued) {
+  using enum RedisCommand;
+  switch (queued.id) {
+    case kSet:
+      return std::none_of(queued.arguments.begin() + 3, queued.arguments.end(),
+                          [](std::string_view word) { return time_option(word).has_value(); });
+    case kUnknown:
+    case kSetex:
+    case kPsetex:
+    case kGetex:
+    case kExpire:
+    case kPexpire:
+    case kExpireat:
+    case kPexpireat:
+    case kTtl:
+    case kPttl:
+    case kExpiretime:
+    case kPexpiretime: return false;
+    default: return wire::traits_of(queued.id).quorum_class != QuorumClass::kState;
+  }
+}
+
+/// Plans one write on one base state. Each plan_ method fills in the plan.
+class WritePlanner {
+ public:
+  WritePlanner(const QuorumCommand& command, const BaseState& base, std::string_view read_reply,
+               int64_t now_ms, Plan& out)
+      : command_(command), base_(base), read_reply_(read_reply), now_ms_(now_ms), out_(out) {}
+
+  void plan();
+
+ private:
+  using Kind = QuorumCommand::Kind;
+
+  // The server computes the result of these writes.
+  void plan_on_server();
+  void plan_transaction();
+  void plan_pop();
+
+  // The proxy computes the result of these writes.
+  void plan_set();
+  void plan_setex();
+  void plan_getset();
+  void plan_getex();
+  void plan_expire();
+
+  /// Returns true if `read_reply_` holds the key's string. Otherwise plans a read or WRONGTYPE.
+  bool has_old_value();
+  std::string_view part(size_t index) const { return command_.part(index); }
+
+  const QuorumCommand& command_;
+  const BaseState& base_;
+  const std::string_view read_reply_;
+  const int64_t now_ms_;
+  Plan& out_;
+};
+
+void WritePlanner::plan() {
+  if (command_.kind() != Kind::kCommand) return plan_on_server();
+  switch (command_.id()) {
+    case RedisCommand::kSet: return plan_set();
+    case RedisCommand::kSetex:
+    case RedisCommand::kPsetex: return plan_setex();
+    case RedisCommand::kSetnx:
+      if (base_.present()) return answer(out_, ":0\r\n");
+      write_string(out_, part(2), 0);
+      out_.reply = ":1\r\n";
+      return;
+    case RedisCommand::kGetset: return plan_getset();
+    case RedisCommand::kGetdel:
+      if (!base_.present()) return answer(out_, "_\r\n");
+      if (!has_old_value()) return;
+      write_deleted(out_);
+      out_.reply = read_reply_;
+      return;
+    case RedisCommand::kGetex: return plan_getex();
+    case RedisCommand::kDel:
+    case RedisCommand::kUnlink:
+      if (!base_.present()) return answer(out_, ":0\r\n");
+      write_deleted(out_);
+      out_.reply = ":1\r\n";
+      return;
+    case RedisCommand::kExpire:
+    case RedisCommand::kPexpire:
+    case RedisCommand::kExpireat:
+    case RedisCommand::kPexpireat: return plan_expire();
+    case RedisCommand::kPersist:
+      if (!base_.present() || base_.expires_at_ms == 0) return answer(out_, ":0\r\n");
+      write_expiry(out_, 0);
+      out_.reply = ":1\r\n";
+      return;
+    default: return plan_on_server();
+  }
+}
+
+void WritePlanner::plan_on_server() {
+  const std::optional<Watched> watched = command_.watched();
+  if (watched && base_.has_changed_since(*watched)) return answer(out_, "_\r\n");
+  out_.kind =
+      command_.quorum_class() == QuorumClass::kState ? Plan::Kind::kState : Plan::Kind::kDelta;
+  out_.arguments = command_.arguments();
+  out_.argument_count = command_.argument_count();
+  switch (command_.kind()) {
+    case Kind::kTransaction: plan_transaction(); break;
+    case Kind::kScript:
+      out_.body = command_.id() == RedisCommand::kEvalRo ? acceptor::Body::kReader
+                                                         : acceptor::Body::kScript;
+      out_.shown_keys = command_.shown_keys();
+      break;
+    case Kind::kCommand:
+      out_.reply_from = reply_from(command_.id());
+      if (is_waiting_pop(command_.id())) plan_pop();
+      break;
+    case Kind::kStep: break;  // proxy/quorum plans it
+  }
+}
+
+void WritePlanner::plan_transaction() {
+  out_.body = acceptor::Body::kTransaction;
+  size_t messages = 0;
+  bool has_grown = false;
+  out_.kind = Plan::Kind::kDelta;
+  for (size_t at = 0; at < command_.argument_count();) {
+    const QuorumCommand::Queued queued = command_.next_queued(at);
+    if (!is_the_same_everywhere(queued)) out_.kind = Plan::Kind::kState;
+    if (queued.id == RedisCommand::kPublish || queued.id == RedisCommand::kSpublish) {
+      ++messages;
+      for (const std::string_view word : queued.arguments) wire::append_bulk(out_.messages, word);
+    } else if (queued.id != RedisCommand::kUnknown) {
+      // The flag denyoom marks the commands that can create a key. A later write may delete the
+      // key.
+      const auto flags = wire::redis_command_table()[static_cast<size_t>(queued.id)].flags;
+      out_.may_make_key |= has_grown && flags.has(wire::CommandFlag::kWrite);
+      has_grown |= flags.has(wire::CommandFlag::kDenyoom);
+    }
+  }
+  if (!command_.touches_no_key()) return;
+  out_.kind = Plan::Kind::kReply;
+  wire::append_array(out_.reply, messages);
+  for (; messages > 0; --messages) wire::append_integer(out_.reply, 0);
+}
+
+void WritePlanner::plan_pop() {
+  if (!base_.present()) return answer(out_, "_\r\n");
+  const auto pop = without_waiting(command_.id(), command_.words());
+  out_.arguments.clear();
+  for (const std::string_view arg : pop) wire::append_bulk(out_.arguments, arg);
+  out_.argument_count = static_cast<uint32_t>(pop.size());
+}
+
+bool WritePlanner::has_old_value() {
+  if (base_.type != acceptor::Type::kString) {
+    answer(out_, kWrongType);
+    return false;
+  }
+  if (!read_reply_.empty()) return true;
+  out_.kind = Plan::Kind::kRead;
+  wire::append_bulk(out_.arguments, "GET");
+  wire::append_bulk(out_.arguments, command_.key());
+  out_.argument_count = 2;
+  return false;
+}
+
+void WritePlanner::plan_set() {
+  SetOptions options;
+  for (size_t i = 3; i < command_.argument_count(); ++i) {
+    const std::string_view word = part(i);
+    const auto unit = time_option(word);
+    if (unit && !options.unit && !options.keep_ttl && i + 1 < command_.argument_count()) {
+      options.unit = unit;
+      options.time = part(++i);
+    } else if (equal_ignoring_case(word, "NX") && !options.only_old) {
+      options.only_new = true;
+    } else if (equal_ignoring_case(word, "XX") && !options.only_new) {
+      options.only_old = true;
+    } else if (equal_ignoring_case(word, "GET")) {
+      options.get = true;
+    } else if (equal_ignoring_case(word, "KEEPTTL") && !options.unit) {
+      options.keep_ttl = true;
+    } else {
+      return answer(out_, kSyntax);
+    }
+  }
+  int64_t expires = options.keep_ttl && base_.present() ? base_.expires_at_ms : 0;
+  if (options.unit) {
+    const auto amount = base::parse_integer<int64_t>(options.time);
+    if (!amount) return answer(out_, kNotInteger);
+    const auto at = instant_of(*amount, *options.unit, now_ms_);
+    if (*amount <= 0 || !at || *at <= 0) {
+      out_.kind = Plan::Kind::kReply;
+      return append_invalid_expire(out_.reply, part(0));
+    }
+    expires = *at;
+  }
+  std::string_view old = "_\r\n";
+  if (options.get && base_.present()) {
+    if (!has_old_value()) return;
+    old = read_reply_;
+  }
+  const bool refused =
+      (options.only_new && base_.present()) || (options.only_old && !base_.present());
+  if (refused) return answer(out_, options.get ? old : "_\r\n");
+  if (expires != 0 && expires <= now_ms_) {
+    write_deleted(out_);
+    out_.may_make_key = true;  // for WATCH, the key is made and expires at once
+  } else {
+    write_string(out_, part(2), expires);
+  }
+  out_.reply = options.get ? old : "+OK\r\n";
+}
+
+void WritePlanner::plan_setex() {
+  const auto amount = base::parse_integer<int64_t>(part(2));
+  if (!amount) return answer(out_, kNotInteger);
+  const auto unit = command_.id() == RedisCommand::kSetex ? Time::kSeconds : Time::kMilliseconds;
+  const auto at = instant_of(*amount, unit, now_ms_);
+  if (*amount <= 0 || !at) {
+    out_.kind = Plan::Kind::kReply;
+    return append_invalid_expire(out_.reply, part(0));
+  }
+  write_string(out_, part(3), *at);
+  out_.reply = "+OK\r\n";
+}
+
+void WritePlanner::plan_getset() {
+  std::string_view old = "_\r\n";
+  if (base_.present()) {
+    if (!has_old_value()) return;
+    old = read_reply_;
+  }
+  write_string(out_, part(2), 0);
+  out_.reply = old;
+}
+
+void WritePlanner::plan_getex() {
+  // The checks have the same order as in a server: the options, the key, the time.
+  std::optional<Time> unit;
+  std::string_view time;
+  bool persist = false;
+  for (size_t i = 2; i < command_.argument_count(); ++i) {
+    const auto word = time_option(part(i));
+    if (word && !persist && unit.value_or(*word) == *word && i + 1 < command_.argument_count()) {
+      unit = word;
+      time = part(++i);
+    } else if (equal_ignoring_case(part(i), "PERSIST") && !unit) {
+      persist = true;
+    } else {
+      return answer(out_, kSyntax);
+    }
+  }
+  if (!base_.present()) return answer(out_, "_\r\n");
+  if (base_.type != acceptor::Type::kString) return answer(out_, kWrongType);
+  std::optional<int64_t> expires;
+  if (persist) expires = 0;
+  if (unit) {
+    const auto amount = base::parse_integer<int64_t>(time);
+    if (!amount) return answer(out_, kNotInteger);
+    expires = instant_of(*amount, *unit, now_ms_);
+    if (*amount <= 0 || !expires) {
+      out_.kind = Plan::Kind::kReply;
+      return append_invalid_expire(out_.reply, part(0));
+    }
+  }
+  if (!has_old_value()) return;
+  if (!expires || *expires == base_.expires_at_ms) return answer(out_, read_reply_);
+  if (*expires != 0 && *expires <= now_ms_) {
+    write_deleted(out_);
+  } else {
+    write_expiry(out_, *expires);
+  }
+  out_.reply = read_reply_;
+}
+
+void WritePlanner::plan_expire() {
+  bool nx = false;
+  bool xx = false;
+  bool gt = false;
+  bool lt = false;
+  for (size_t i = 3; i < command_.argument_count(); ++i) {
+    bool* option = equal_ignoring_case(part(i), "NX")   ? &nx
+                   : equal_ignoring_case(part(i), "XX") ? &xx
+                   : equal_ignoring_case(part(i), "GT") ? &gt
+                   : equal_ignoring_case(part(i), "LT") ? &lt
+                                                        : nullptr;
+    if (option == nullptr) {
+      out_.kind = Plan::Kind::kReply;
+      return wire::append_error(out_.reply, "ERR Unsupported option " + std::string(part(i)));
+    }
+    *option = true;
+  }
+  if (nx && (xx || gt || lt)) {
+    return answer(out_, "-ERR NX and XX, GT or LT options at the same time are not compatible\r\n");
+  }
+  if (gt && lt) {
+    return answer(out_, "-ERR GT and LT options at the same time are not compatible\r\n");
+  }
+  const auto amount = base::parse_integer<int64_t>(part(2));
+  if (!amount) return answer(out_, kNotInteger);
+  const Time unit = command_.id() == RedisCommand::kExpire     ? Time::kSeconds
+                    : command_.id() == RedisCommand::kPexpire  ? Time::kMilliseconds
+                    : command_.id() == RedisCommand::kExpireat ? Time::kAtSeconds
+                                                               : Time::kAtMilliseconds;
+  const auto at = instant_of(*amount, unit, now_ms_);
+  if (!at) {
+    out_.kind = Plan::Kind::kReply;
+    return append_invalid_expire(out_.reply, part(0));
+  }
+  const int64_t current = base_.expires_at_ms;  // 0: no expiry
+  const bool refused = !base_.present() || (nx && current != 0) || (xx && current == 0) ||
+                       (gt && (current == 0 || *at <= current)) ||
+                       (lt && current != 0 && *at >= current);
+  if (refused) return answer(out_, ":0\r\n");
+  if (*at <= now_ms_) {
+    write_deleted(out_);
+  } else {
+    write_expiry(out_, *at);
+  }
+  out_.reply = ":1\r\n";
+}
+
+}  // namespace
+
+bool QuorumCommand::needs_base() const { return class_ != QuorumClass::kBlind; }
+
+void QuorumCommand::plan(const BaseState& base, std::string_view read_reply, int64_t now_ms,
+                         Plan& out) const {
+  ASSERT(!is_read());
+  out.shape = Plan::Shape::kAsIs;
+  out.body = acceptor::Body::kCommand;
+  out.reply_from = acceptor::ReplyFrom::kCommand;
+  out.arguments.clear();
+  out.argument_count = 0;
+  out.shown_keys = 0;
+  out.reply.clear();
+  out.messages.clear();
+  out.mark.clear();
+  out.may_make_key = false;
+  out.expires_at_ms = base.present() ? base.expires_at_ms : 0;
+  WritePlanner(*this, base, read_reply, now_ms, out).plan();
+}
+
+// ---- The reply of a write.
+
+namespace {
+
+/// Converts a command's reply from RESP2 types to RESP3 types. Lua's false stands for nil.
+void append_retyped(RedisCommand command, std::string_view reply, std::string& out) {
+  const bool is_map = command == RedisCommand::kXread || command == RedisCommand::kXreadgroup;
+  const bool is_scores = command == RedisCommand::kZmscore || command == RedisCommand::kGeopos;
+  wire::RespCursor cursor(reply);
+  wire::RespElement element;
+  for (bool first = true; !cursor.at_end(); first = false) {
+    const std::string_view from = cursor.rest();
+    if (!cursor.read(element)) return;
+    if (first && is_map && element.is_array()) {
+      wire::append_header(out, '%', element.count);
+      for (int64_t pairs = element.count; pairs > 0; --pairs) {
+        if (!cursor.read(element)) return;  // "*2": name and entries
+        out.append(cursor.skip());
+        append_retyped(RedisCommand::kUnknown, cursor.skip(), out);
+      }
+    } else if (element.type == '#') {
+      out.append("_\r\n");
+    } else if (is_scores && element.is_bulk()) {
+      out.append(",").append(element.text).append("\r\n");
+    } else {
+      out.append(from, 0, from.size() - cursor.rest().size());
+    }
+  }
+}
+
+}  // namespace
+
+bool QuorumCommand::finish_write(const Plan& plan, const acceptor::Answer& answered,
+                                 std::string& out) const {
+  if (plan.kind == Plan::Kind::kFull || plan.shape == Plan::Shape::kFixed) {
+    out.append(plan.reply);
+    return true;
+  }
+  const std::string_view recorded = effects_of(answered.meta.reply).reply;
+  if (!recorded.empty()) {
+    if (!names_its_key(id_)) {
+      acceptor::expand_reply(recorded, out);
+      return true;
+    }
+    std::string element;
+    acceptor::expand_reply(recorded, element);
+    append_with_key(key(), element, out);
+    return true;
+  }
+  // A replica that only received the state answers OK without a reply.
+  if (answered.kind != acceptor::AnswerKind::kOk || answered.reply.empty()) return false;
+  if (plan.body == acceptor::Body::kTransaction) {
+    unwrap(answered.reply, out);
+  } else if (plan.reply_from == acceptor::ReplyFrom::kCommandResp2) {
+    append_retyped(id_, answered.reply, out);
+  } else if (names_its_key(id_)) {
+    append_with_key(key(), answered.reply, out);
+  } else {
+    out.append(answered.reply);
+  }
+  return true;
+}
+
+/// Appends the reply of a transaction. run.lua wraps each reply in an array, which is empty for
+/// nil, because a Lua table cannot hold nil.
+void QuorumCommand::unwrap(std::string_view replies, std::string& out) const {
+  wire::RespCursor cursor(replies);
+  wire::RespElement element;
+  if (!cursor.read(element) || !element.is_array()) return;
+  wire::append_array(out, static_cast<size_t>(element.count));
+  size_t at = 0;
+  for (int64_t left = element.count; left > 0; --left) {
+    const Queued queued = next_queued(at);
+    if (!cursor.read(element)) return;
+    if (element.count == 0) {
+      out.append("_\r\n");
+      continue;
+    }
+    const std::string_view reply = cursor.skip();
+    if (reply.starts_with('(')) {
+      out.append(":").append(reply, 1);
+    } else if (queued.names_its_key) {
+      append_with_key(key(), reply, out);
+    } else if (queued.reply_from == acceptor::ReplyFrom::kCommandResp2) {
+      append_retyped(queued.id, reply, out);
+    } else {
+      out.append(reply);
+    }
+  }
+}
+
+}  // namespace quorate::redis

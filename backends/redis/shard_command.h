@@ -1,0 +1,34 @@
+// An order to a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
+// consensus/failover/server_command.h. The replies may be hostile. The code does no I/O.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+
+#include "backends/redis/pipeline.h"
+#include "consensus/failover/server_command.h"
+
+namespace quorate::redis {
+
+/// The address at which the other servers of a shard reach a server.
+struct ReplicationAddress {
+  std::string host;
+  uint16_t port = 0;  ///< 0 if the server has only a unix socket
+};
+
+struct CommandResult {
+  failover::CommandEnd end = failover::CommandEnd::kUnknown;
+  std::string error{};  ///< for kRefused; never has the order's password
+};
+
+/// Returns the other server that the order names, or 0.
+cluster::BackendSerial other_server_of(const failover::ServerCommand& command);
+
+/// `own` is the address of the receiver, and `other` that of other_server_of(order).
+Pipeline commands_of(const failover::ServerCommand& command, const ReplicationAddress& own,
+                     const ReplicationAddress& other, const CommandNames& names = {});
+CommandResult read_command_result(const failover::ServerCommand& command, const Pipeline& commands,
+                                  std::span<const std::string> replies);
+
+}  // namespace quorate::redis

@@ -1,0 +1,271 @@
+#include "backends/redis/shard_poll.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "backends/redis/connection_names.h"
+#include "backends/redis/server_progress.h"
+#include "backends/redis/server_release.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_tree.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+namespace {
+
+using Fields = std::map<std::string_view, std::string_view>;
+using ReplyKind = wire::RespTree::Kind;
+
+// Redis 6.2 takes only one section in INFO, and only one name in CONFIG GET.
+constexpr auto kSections = std::to_array<std::string_view>(
+    {"server", "cluster", "persistence", "stats", "replication", "modules", "keyspace"});
+constexpr auto kSettingNames = std::to_array<std::string_view>(
+    {"maxmemory", "maxmemory-policy", "masteruser", "masterauth", "min-replicas-to-write",
+     "min-replicas-max-lag", "replica-serve-stale-data", "repl-diskless-sync-delay",
+     "repl-backlog-size", "client-output-buffer-limit", "replica-read-only",
+     "replica-ignore-maxmemory", "replica-priority", "databases", "save", "replica-announce-ip"});
+
+using base::cut_at;
+
+/// Returns "5" for the name "ver" in "name=a,ver=5,api=1".
+std::string_view value_named(std::string_view list, std::string_view name) {
+  while (!list.empty()) {
+    std::string_view value = cut_at(list, ',');
+    if (cut_at(value, '=') == name) return value;
+  }
+  return {};
+}
+
+void add_fields(Fields& fields, failover::Software& software, std::string_view info) {
+  constexpr size_t kMaxModules = 64;
+  while (!info.empty()) {
+    std::string_view line = cut_at(info, '\n');
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    const std::string_view name = cut_at(line, ':');
+    fields.try_emplace(name, line);
+    if (name != "module" || software.modules.size() == kMaxModules) continue;
+    software.modules[sanitized(value_named(line, "name"))] =
+        base::parse_integer<int64_t>(value_named(line, "ver")).value_or(0);
+  }
+}
+
+template <class Number>
+Number number_or_zero(std::string_view text) {
+  return base::parse_integer<Number>(text).value_or(0);
+}
+
+/// Returns `text` if it can be a run_id or a replication id, else "". Zeros stand for no id.
+std::string id_in(std::string_view text) {
+  constexpr size_t kMaxBytes = 64;
+  const bool is_id = text.size() <= kMaxBytes &&
+                     std::ranges::all_of(text, base::is_name_character) &&
+                     text.find_first_not_of('0') != std::string_view::npos;
+  return std::string(is_id ? text : std::string_view());
+}
+
+std::vector<uint64_t> acked_offsets(const Fields& info) {
+  std::vector<uint64_t> offsets;
+  for (const auto& [name, value] : info) {
+    if (!name.starts_with("slave")) continue;
+    const auto offset = base::parse_integer<uint64_t>(value_named(value, "offset"));
+    if (offset) offsets.push_back(*offset);
+  }
+  return offsets;
+}
+
+void take_info(failover::ServerState& seen, Fields info) {
+  seen.run_id = id_in(info["run_id"]);
+  seen.is_cluster = info["cluster_enabled"] == "1";
+  seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
+  seen.appends = info["aof_enabled"] == "1";
+  for (const auto& [name, value] : info) {
+    if (name.starts_with("db")) seen.keys += number_or_zero<uint64_t>(value_named(value, "keys"));
+  }
+  if (seen.mark.origin && seen.keys != 0) --seen.keys;
+  seen.software.is_valkey = !info["valkey_version"].empty();
+  seen.software.release =
+      release_in(info[seen.software.is_valkey ? "valkey_version" : "redis_version"]);
+  seen.apply_errors = number_or_zero<uint64_t>(info["unexpected_error_replies"]);
+  seen.is_replica = info["role"] != "master";
+  if (seen.is_replica) {
+    seen.source = sanitized(info["master_host"]) + ':' + sanitized(info["master_port"]);
+  }
+  seen.is_linked = info["master_link_status"] == "up";
+  seen.is_syncing = info["master_sync_in_progress"] == "1";
+  const std::string_view failover = info["master_failover_state"];
+  seen.is_switching_over = !failover.empty() && failover != "no-failover";
+  seen.acks = acked_offsets(info);
+  seen.replid = id_in(info["master_replid"]);
+  seen.former_replid = id_in(info["master_replid2"]);
+  seen.offset =
+      number_or_zero<uint64_t>(info[seen.is_replica ? "slave_repl_offset" : "master_repl_offset"]);
+  seen.former_end = std::max<uint64_t>(number_or_zero<uint64_t>(info["second_repl_offset"]), 1) - 1;
+}
+
+/// `classes` is like "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60".
+void take_output_limits(cluster::ServerLimits& limits, std::string_view classes) {
+  while (!classes.empty()) {
+    const std::string_view name = cut_at(classes, ' ');
+    if (name != "slave" && name != "replica") continue;
+    limits.hard_bytes = number_or_zero<uint64_t>(cut_at(classes, ' '));
+    limits.soft_bytes = number_or_zero<uint64_t>(cut_at(classes, ' '));
+    limits.soft_s = number_or_zero<uint32_t>(cut_at(classes, ' '));
+  }
+}
+
+failover::ServerConfig settings_in(Fields values) {
+  failover::ServerConfig settings;
+  settings.max_memory = number_or_zero<uint64_t>(values["maxmemory"]);
+  settings.policy = sanitized(values["maxmemory-policy"]);
+  settings.is_ours = values["masteruser"] == failover::kReplicaUser;
+  settings.is_locked = settings.is_ours && values["masterauth"] == failover::kNoPassword;
+  cluster::ServerLimits& limits = settings.limits;
+  limits.min_replicas = number_or_zero<uint32_t>(values["min-replicas-to-write"]);
+  limits.max_lag_s = number_or_zero<uint32_t>(values["min-replicas-max-lag"]);
+  limits.serves_stale = values["replica-serve-stale-data"] != "no";
+  limits.sync_delay_s = number_or_zero<uint32_t>(values["repl-diskless-sync-delay"]);
+  limits.backlog_bytes = number_or_zero<uint64_t>(values["repl-backlog-size"]);
+  take_output_limits(limits, values["client-output-buffer-limit"]);
+  limits.is_read_only = values["replica-read-only"] != "no";
+  limits.ignores_max_memory = values["replica-ignore-maxmemory"] != "no";
+  settings.priority =
+      base::parse_integer<uint32_t>(values["replica-priority"]).value_or(settings.priority);
+  settings.databases =
+      base::parse_integer<uint32_t>(values["databases"]).value_or(settings.databases);
+  settings.announced_host = values["replica-announce-ip"].substr(0, 256);
+  settings.saves = !values["save"].empty();
+  return settings;
+}
+
+/// A client's script may have stored a value that is too large to be read whole.
+std::vector<std::string_view> mark_question() {
+  static_assert(cluster::kMaxMarkBytes == 512);
+  return {"gETRANGE", cluster::kViewKey, "0", "511"};
+}
+
+/// Reads the replies of a look in their order, and keeps the first complaint.
+class PollReader {
+ public:
+  PollReader(const Pipeline& commands, std::span<const std::string> replies)
+      : commands_(commands), replies_(replies) {}
+
+  wire::RespTree next() {
+    auto reply = wire::parse_resp_tree(replies_[next_++]);
+    if (reply.ok()) return std::move(reply).value();
+    return {.kind = ReplyKind::kError, .text = "the reply is not RESP2"};
+  }
+
+  /// Returns nullopt for an error.
+  std::optional<wire::RespTree> next_accepted() {
+    wire::RespTree reply = next();
+    if (reply.kind != ReplyKind::kError) return reply;
+    if (!reply.text.starts_with("LOADING") && !reply.text.starts_with("MASTERDOWN")) {
+      complain(reply.text);
+    }
+    return std::nullopt;
+  }
+
+  /// Returns the second of a name and its value.
+  wire::RespTree next_value() {
+    const auto reply = next_accepted();
+    if (reply && reply->elements.size() == 2) return reply->elements[1];
+    if (reply) complain("the reply has no value");
+    return {};
+  }
+
+  const std::string& first_error() const { return complaint_; }
+
+ private:
+  void complain(std::string_view error) {
+    if (complaint_.empty()) complaint_ = describe_error(commands_.names[next_ - 1], error);
+  }
+
+  const Pipeline& commands_;
+  std::span<const std::string> replies_;
+  size_t next_ = 0;
+  std::string complaint_;
+};
+
+}  // namespace
+
+void ask_for_mark(std::string& out) { wire::append_command(out, mark_question()); }
+
+std::optional<cluster::DataMark> mark_in(std::string_view reply) {
+  wire::RespElement value;
+  if (!wire::RespCursor(reply).read(value) || !value.is_bulk()) return std::nullopt;
+  return cluster::parse_mark(value.text);
+}
+
+Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
+  Pipeline commands{.renamed = &names};
+  // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
+  // the server would execute the commands of an order without their condition.
+  commands.add({"mULTI"});
+  commands.add({"eXEC"});
+  commands.add({"wATCH", cluster::kViewKey});
+  commands.add(mark_question());
+  if (poll.publishes) commands.add({"pUBLISH", failover::kLeaderChannel, "0"});
+  for (const std::string_view section : kSections) commands.add({"iNFO", section});
+  commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
+  for (const std::string_view name : kSettingNames) commands.add({"CONFIG", "GET", name});
+  if (poll.counts_writes) commands.add({"iNFO", "commandstats"});
+  if (poll.fence != 0) commands.add({"cLIENT", "LIST", "TYPE", "normal"});
+  return commands;
+}
+
+base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
+                                          std::span<const std::string> replies) {
+  const Pipeline commands = commands_of(poll);
+  if (replies.size() != commands.count()) return base::Failure{std::string("replies are missing")};
+  PollReader reader(commands, replies);
+  Seen seen{.is_watched = true};
+  for (int guards = 0; guards < 3; ++guards) {
+    if (!reader.next_accepted()) seen.is_watched = false;
+  }
+  failover::ServerState& server_state = seen.server_state;
+  const wire::RespTree view = reader.next();
+  server_state.hides_view = view.kind == ReplyKind::kError && !view.text.starts_with("WRONGTYPE");
+  if (view.kind == ReplyKind::kText) {
+    server_state.mark = cluster::parse_mark(view.text).value_or(cluster::DataMark());
+  }
+  if (poll.publishes) reader.next_accepted();
+
+  Fields info;
+  for (size_t section = 0; section < kSections.size(); ++section) {
+    const wire::RespTree reply = reader.next();
+    if (reply.kind == ReplyKind::kError) return base::Failure{describe_error("INFO", reply.text)};
+    add_fields(info, server_state.software, reply.text);
+  }
+  // A server whose list of databases is missing must not be taken for an empty one.
+  const bool is_complete = info.contains("role") && info.contains("# Keyspace");
+  take_info(server_state, std::move(info));
+  if (!is_complete || server_state.run_id.empty()) {
+    return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
+  }
+
+  server_state.has_sentinel = reader.next_value().integer != 0;
+  Fields values;
+  for (const std::string_view name : kSettingNames) values[name] = reader.next_value().text;
+  server_state.settings = settings_in(std::move(values));
+  server_state.first_error = reader.first_error();
+  if (poll.counts_writes) server_state.writes = read_progress(reader.next().text).writes;
+  if (poll.fence == 0) return seen;
+  if (const wire::RespTree clients = reader.next(); clients.kind == ReplyKind::kText) {
+    server_state.outdated = outdated_connections(clients.text, poll.fence);
+  }
+  return seen;
+}
+
+Pipeline prompt_commands() {
+  Pipeline commands;
+  commands.add({"REPLCONF", "GETACK", "*"});
+  commands.add({"Ping"});
+  return commands;
+}
+
+}  // namespace quorate::redis

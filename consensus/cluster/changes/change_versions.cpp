@@ -1,0 +1,132 @@
+// The cluster version that each change needs (rules.h). A new kind of change does not compile until
+// it has a function here, and neither does a new value in a pool's settings. Something new needs
+// the rules of the first release that has it.
+#include <algorithm>
+
+#include "consensus/cluster/cluster_change.h"
+
+namespace quorate::cluster {
+namespace {
+
+template <class Kind, class... Kinds>
+concept OneOf = (std::is_same_v<Kind, Kinds> || ...);
+
+/// The kinds of release 0.1.0, except those with a function below. This list never grows.
+template <OneOf<FoundCluster, AddMember, DescribeMember, RemoveMember, EndSession, RemovePool,
+                EjectBackend, ReadyBackend, DrainBackend, RemoveBackend, NoteIdentity, AdmitBackend,
+                SetSlotOwner, RaiseSlotConfiguration, TakeLease, RenewLease, EndLease, Recover,
+                BeginMove, EndMove, DismissBackend, ThawSlots>
+              Kind>
+ClusterVersion version_needed(const Kind&) {
+  return kFirstClusterVersion;
+}
+
+ClusterVersion version_needed(Protocol protocol) {
+  switch (protocol) {
+    case Protocol::kRedis:
+    case Protocol::kMemcached: return kFirstClusterVersion;
+  }
+  return kNewestClusterVersion;
+}
+
+ClusterVersion version_needed(OnEject on_eject) {
+  switch (on_eject) {
+    case OnEject::kKeep:
+    case OnEject::kRehash:
+    case OnEject::kSpare: return kFirstClusterVersion;
+  }
+  return kNewestClusterVersion;
+}
+
+ClusterVersion version_needed(ring::HashKind hash) {
+  switch (hash) {
+    case ring::HashKind::kXxh3:
+    case ring::HashKind::kOneAtATime:
+    case ring::HashKind::kMd5:
+    case ring::HashKind::kCrc16:
+    case ring::HashKind::kCrc32:
+    case ring::HashKind::kCrc32a:
+    case ring::HashKind::kFnv1_64:
+    case ring::HashKind::kFnv1a_64:
+    case ring::HashKind::kFnv1_32:
+    case ring::HashKind::kFnv1a_32:
+    case ring::HashKind::kHsieh:
+    case ring::HashKind::kMurmur:
+    case ring::HashKind::kJenkins: return kFirstClusterVersion;
+  }
+  return kNewestClusterVersion;
+}
+
+ClusterVersion version_needed(ring::Distribution distribution) {
+  switch (distribution) {
+    case ring::Distribution::kRing:
+    case ring::Distribution::kKetama:
+    case ring::Distribution::kModula:
+    case ring::Distribution::kRandom:
+    case ring::Distribution::kLibmemcachedKetama: return kFirstClusterVersion;
+    case ring::Distribution::kLibmemcachedConsistent: return 2;
+  }
+  return kNewestClusterVersion;
+}
+
+/// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum. A release that serves
+/// kByzantine must give that mode its own rules.
+ClusterVersion version_needed(Consistency consistency) {
+  switch (consistency) {
+    case Consistency::kNone:
+    case Consistency::kQuorum:
+    case Consistency::kByzantine: return kFirstClusterVersion;
+    case Consistency::kAsync:
+    case Consistency::kAll: return 3;
+  }
+  return kNewestClusterVersion;
+}
+
+ClusterVersion version_needed(const BackendRules& backend) {
+  return backend.shard.empty() && backend.replicate_from.empty() ? kFirstClusterVersion : 3;
+}
+
+ClusterVersion version_needed(const AddBackend& change) { return version_needed(change.rules); }
+
+ClusterVersion version_needed(const OpenSession& change) {
+  return change.zone.empty() ? kFirstClusterVersion : 3;
+}
+
+ClusterVersion version_needed(const DefinePool& change) {
+  const PoolRules& pool = change.rules;
+  ClusterVersion needed =
+      std::max({version_needed(pool.protocol), version_needed(pool.consistency),
+                version_needed(pool.on_eject), version_needed(pool.placement.hash),
+                version_needed(pool.placement.distribution)});
+  if (pool.bounded_loss || !pool.prefixes.empty()) needed = std::max<ClusterVersion>(needed, 3);
+  for (const BackendRules& backend : change.backends) {
+    needed = std::max(needed, version_needed(backend));
+  }
+  return needed;
+}
+
+/// A raise must be possible under all rules. The leader waits for the members
+/// (group/version_tracker.h).
+ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
+
+ClusterVersion version_needed(const NoteRelease&) { return 2; }
+ClusterVersion version_needed(const NotePools&) { return 3; }
+ClusterVersion version_needed(const ExcludeOwners&) { return 3; }
+ClusterVersion version_needed(const SetShard&) { return 3; }
+ClusterVersion version_needed(const RemoveShard&) { return 3; }
+ClusterVersion version_needed(const NoteLoss&) { return 3; }
+ClusterVersion version_needed(const NoteJoinRefusal&) { return 3; }
+ClusterVersion version_needed(const AdoptServers&) { return 3; }
+ClusterVersion version_needed(const NoteBusyScripts&) { return 3; }
+ClusterVersion version_needed(const AllowScript&) { return 3; }
+ClusterVersion version_needed(const BeginDrill&) { return 3; }
+ClusterVersion version_needed(const BeginFault&) { return 3; }
+ClusterVersion version_needed(const EndDrill&) { return 3; }
+
+}  // namespace
+
+ClusterVersion version_needed_by(const Change& change) {
+  return std::visit([](const auto& one) { return version_needed(one); }, change);
+}
+
+}  // namespace quorate::cluster

@@ -1,0 +1,66 @@
+// The cluster version: which changes a cluster may make, and what each change does. Proxies of two
+// releases work together, because both follow the rules that the map names (ClusterMap::rules).
+// The version only rises, by RaiseVersion, and only when every member knows the new version.
+//
+//   rules   release   what is new
+//   1       0.1.0
+//   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
+//                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
+//   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
+//                     BackendRules::shard and replicate_from, PoolRules::bounded_loss and prefixes
+//                     NoteLoss, Pool::losses, NoteJoinRefusal, Backend::join_refusal
+//                     marks in the servers' data (data_mark.h), AdoptServers, Backend::adopted
+//                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill links between
+//                     proxies (proxy/member/drills), the zones of members and sessions
+//                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
+//                     transactions: marks in metas, records, forwarded steps
+//                     (backends/redis/quorum/step.h)
+//                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
+//                     link states between proxies (group/connectivity.h)
+//                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
+//
+// The rules of a release never change afterwards. To add something in the next release:
+//  - Raise kNewestClusterVersion, once per release, and add a line to the table.
+//  - A new kind of change, or a new value in an old kind: name its version in change_versions.cpp.
+//  - A new field: write `if (io.version() >= N) io(m.field)` in cluster_codec.cpp. A change that
+//    sets the field needs version N, too.
+//  - Another effect of an old change, a new message between proxies, or a new format on the
+//    servers: use it only if `map.cluster_version >= N`. A proxy that is cut off still has an older
+//    map.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+namespace quorate::cluster {
+
+using ClusterVersion = uint16_t;
+
+inline constexpr ClusterVersion kFirstClusterVersion = 1;
+inline constexpr ClusterVersion kNewestClusterVersion = 3;
+
+inline constexpr size_t kMaxReleaseBytes = 32;
+
+/// The program that a proxy runs, as the proxy describes it to its peers.
+struct Program {
+  ClusterVersion cluster_version =
+      kNewestClusterVersion;  ///< the proxy knows all versions up to this one
+  std::string release;        ///< such as "0.2.0"
+
+  /// Returns release 0.1.0, which does not describe itself. It stops at a change that it does not
+  /// know, and closes the connection at a message that it does not know.
+  static Program first() { return {kFirstClusterVersion, "0.1.0"}; }
+  bool is_first() const { return *this == first(); }
+  bool operator==(const Program&) const = default;
+};
+
+/// Returns "release 0.2.0 with cluster version 2".
+std::string to_string(const Program& program);
+
+/// Part of the peer protocol: a refusal with these words means that the refused proxy is too old.
+inline constexpr std::string_view kTooOld = " is too old for this cluster";
+/// Returns the message for a program that does not know the rules that its cluster uses.
+std::string too_old(const Program& program, ClusterVersion used);
+
+}  // namespace quorate::cluster

@@ -1,0 +1,146 @@
+#include "consensus/failover/in_sync_replicas.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/admission.h"
+
+namespace quorate::failover {
+namespace {
+
+constexpr std::chrono::milliseconds kLongestAck{500};
+/// A leader that was itself stopped has missed the answers of both servers.
+constexpr size_t kAnswersOfPrimary = 3;
+constexpr std::chrono::milliseconds kWhileAwaited{5};
+
+/// The time for another voter to take the leadership over, if this leader alone misses a replica.
+constexpr std::chrono::seconds kLeaderTransferTime{3};
+
+/// Returns true if only the link between the leader and the replica seems to be broken. A firewall
+/// can refuse a connection, too; but a replica that has died is also missing at its primary.
+bool is_missed_only_here(const ShardServers& servers, const OffsetHistory& offsets,
+                         cluster::BackendSerial backend) {
+  const base::Instant silent_from = servers.poll_status(backend).silent_from;
+  // If no voter reaches both servers, then none acknowledges a write before the drop.
+  const bool can_wait = servers.answer_same_voter(backend, servers.shard().primary.backend) ||
+                        silent_from > servers.now() - kLeaderTransferTime;
+  return servers.answers_others(backend) && can_wait && servers.sound_primary() != nullptr &&
+         offsets.has_kept_replicas(servers.shard().replicas.size(), silent_from - kLongestAck);
+}
+
+bool has_fallen_away(const ShardServers& servers, const OffsetHistory& offsets,
+                     const cluster::ShardReplica& replica) {
+  const PollStatus& poll_status = servers.poll_status(replica.server.backend);
+  if (servers.state_of(replica.server.backend) != cluster::BackendState::kUp) return true;
+  if (poll_status.miss == Miss::kRefused ||
+      (poll_status.silent_from <= servers.now() - kLongestAck &&
+       offsets.answers_after(poll_status.silent_from) >= kAnswersOfPrimary)) {
+    return !is_missed_only_here(servers, offsets, replica.server.backend);
+  }
+  if (!poll_status.seen) return false;
+  const ServerState& seen = *poll_status.seen;
+  const ServerState* primary = servers.sound_primary();
+  const bool is_unable = primary != nullptr && (seen.replid != primary->replid ||
+                                                !refusal_for_software(*primary, seen).empty());
+  return seen.run_id != replica.server.run_id || seen.is_loading || !seen.is_linked || is_unable ||
+         offsets.lag_of(seen.offset, poll_status.asked_at).time >= kLongestAck;
+}
+
+cluster::Shard without_replica(const ShardServers& servers, cluster::BackendSerial backend) {
+  cluster::Shard next = servers.shard();
+  if (next.failover_target == backend) next.failover_target = {};
+  std::erase_if(next.replicas,
+                [&](const cluster::ShardReplica& one) { return one.server.backend == backend; });
+  // The new view marks the primary's data as newer than the replica's.
+  const ServerState* seen = servers.seen(backend);
+  next.view = std::max(next.view, seen == nullptr ? 0 : seen->view) + 1;
+  return next;
+}
+
+/// A proxy that knows this view waits for the replica. Any other proxy is stopped by the view in
+/// the primary's data. The replica has all that was written before that view.
+void let_count(ShardServers& servers, const cluster::ShardReplica& replica) {
+  const cluster::BackendSerial backend = replica.server.backend;
+  const ServerState* primary = servers.sound_primary();
+  const ServerState* seen = servers.seen(backend);
+  if (primary == nullptr || seen == nullptr) return;
+  if (seen->view != servers.shard().view && !mutated(cluster::ShardMutation::kInSyncWithoutView)) {
+    if (primary->view == servers.shard().view) servers.hurry(backend, kWhileAwaited);
+    return;
+  }
+  if (!seen->settings.is_locked && !mutated(cluster::ShardMutation::kKeepPassword)) return;
+  cluster::Shard next = servers.shard();
+  std::ranges::find(next.replicas, replica)->stage = cluster::ReplicaStage::kInSync;
+  next.replid = primary->replid;
+  servers.propose(std::move(next));
+}
+
+}  // namespace
+
+void drop_replica(ShardServers& servers, cluster::BackendSerial backend) {
+  servers.propose(without_replica(servers, backend));
+}
+
+bool note_fitness(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  for (const cluster::ManagedServer& one : shard.managed) {
+    const cluster::BackendSerial backend = one.server.backend;
+    const ServerState* seen = servers.seen(backend);
+    if (seen == nullptr || seen->is_foreign) continue;
+    if (seen->first_error.empty() && seen->is_persistent() != one.is_persistent) {
+      cluster::Shard next = shard;
+      next.find_managed(backend)->is_persistent = seen->is_persistent();
+      servers.propose(std::move(next));
+      return true;
+    }
+    if (backend == shard.primary.backend) continue;
+    const cluster::ShardReplica* replica = shard.find_replica(backend);
+    const bool has_errors = has_apply_errors(&one, *seen) && has_data_of_shard(one, *seen);
+    const bool is_promotable = seen->settings.priority != 0;
+    const bool is_reset =
+        seen->run_id == one.server.run_id && seen->apply_errors < one.apply_errors;
+    const bool has_new_priority =
+        replica != nullptr && seen->first_error.empty() && replica->is_promotable != is_promotable;
+    if (has_errors && (!one.has_diverged || replica != nullptr)) {
+      cluster::Shard next = replica != nullptr ? without_replica(servers, backend) : shard;
+      next.find_managed(backend)->has_diverged = true;
+      servers.propose(std::move(next));
+      return true;
+    }
+    if (!is_reset && !has_new_priority) continue;
+    cluster::Shard next = shard;
+    if (is_reset) next.find_managed(backend)->apply_errors = 0;
+    if (has_new_priority) std::ranges::find(next.replicas, *replica)->is_promotable = is_promotable;
+    servers.propose(std::move(next));
+    return true;
+  }
+  return false;
+}
+
+void InSyncReplicas::step(ShardServers& servers, const OffsetHistory& offsets) {
+  const cluster::Shard& shard = servers.shard();
+  if (!cluster::has_shard_replicas(servers.pool().rules.consistency)) {
+    if (!shard.replicas.empty()) drop_replica(servers, shard.replicas.front().server.backend);
+    return;
+  }
+  std::erase_if(doubts_, [&](const auto& doubt) { return !shard.find_replica(doubt.first); });
+  for (const cluster::ShardReplica& replica : shard.replicas) {
+    const cluster::BackendSerial backend = replica.server.backend;
+    if (replica.stage == cluster::ReplicaStage::kJoining ||
+        !has_fallen_away(servers, offsets, replica)) {
+      doubts_.erase(backend);
+      if (replica.stage == cluster::ReplicaStage::kAwaited) let_count(servers, replica);
+      continue;
+    }
+    const LogicalTime doubt = doubts_.try_emplace(backend, servers.tick()).first->second;
+    if (servers.sound_primary(doubt) != nullptr ||
+        mutated(cluster::ShardMutation::kDropWithoutPrimary)) {
+      drop_replica(servers, backend);
+    } else if (servers.poll_status(shard.primary.backend).asked < doubt) {
+      servers.hurry(shard.primary.backend);
+    }
+  }
+}
+
+}  // namespace quorate::failover

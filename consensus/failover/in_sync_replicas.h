@@ -1,0 +1,32 @@
+// InSyncReplicas: watches the replicas that are waited for. It lets one count once it shows the
+// view, and drops one that no longer follows.
+//
+// A replica whose link is down looks the same whether the link or the primary has died, and in the
+// second case it has the only copy. So a replica is dropped only if the primary has answered a
+// look that began after the doubt.
+#pragma once
+
+#include <map>
+
+#include "consensus/failover/offset_history.h"
+#include "consensus/failover/shard_servers.h"
+
+namespace quorate::failover {
+
+/// Returns true if it has proposed. Records in the map what decides whether a replica may be
+/// promoted: its replica-priority, and commands that it has skipped. Such a replica is dropped at
+/// once, also if its primary is dead. Also records whether each server is persistent.
+bool note_fitness(ShardServers& servers);
+
+/// Proposes the shard without the replica, in a new view.
+void drop_replica(ShardServers& servers, cluster::BackendSerial backend);
+
+class InSyncReplicas {
+ public:
+  void step(ShardServers& servers, const OffsetHistory& offsets);
+
+ private:
+  std::map<cluster::BackendSerial, LogicalTime> doubts_;
+};
+
+}  // namespace quorate::failover

@@ -1,0 +1,537 @@
+#include "consensus/failover/promotion.h"
+
+#include <algorithm>
+#include <iterator>
+#include <tuple>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/admission.h"
+#include "consensus/failover/in_sync_replicas.h"
+#include "consensus/failover/upkeep.h"
+
+namespace quorate::failover {
+namespace {
+
+/// The time that the servers have to answer, and a replica to apply what it has received.
+constexpr std::chrono::milliseconds kChoosingTime{300};
+constexpr std::chrono::milliseconds kOffsetAtRest{50};
+constexpr std::chrono::milliseconds kWhileChoosing{10};
+constexpr const char* kNotPromotable =
+    "has the newest data of its shard, but its replica-priority is 0: the shard waits for its "
+    "primary, or until you run CONFIG SET replica-priority 100 here";
+
+bool may_succeed(const cluster::ShardReplica& replica) {
+  return replica.stage == cluster::ReplicaStage::kInSync ||
+         mutated(cluster::ShardMutation::kPromoteJoiningReplica);
+}
+
+bool shares_history(const cluster::Shard& shard, const ServerState& seen) {
+  return !shard.replid.empty() &&
+         (seen.replid == shard.replid || seen.former_replid == shard.replid);
+}
+
+void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
+                          const ServerState& seen, uint32_t view) {
+  cluster::Shard next = servers.shard();
+  if (next.is_new && seen.keys == 0) {
+    next.unverified.clear();
+    std::ranges::copy_if(servers.backends(), std::back_inserter(next.unverified),
+                         [&](cluster::BackendSerial one) { return one != backend; });
+    next.is_provisional = !next.unverified.empty();
+  }
+  next.view = next.since = view;
+  next.primary = {backend, seen.run_id};
+  next.replicas.clear();
+  next.failover_target = {};
+  next.replid.clear();
+  if (cluster::has_shard_replicas(servers.pool().rules.consistency))
+    begin_managing(servers, next, backend, seen);
+  if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
+  servers.propose(std::move(next));
+}
+
+/// Returns true if the replica `one` should rather lead than `other`. REQUIRES: both were seen.
+bool is_better(const ShardServers& servers, cluster::BackendSerial one,
+               cluster::BackendSerial other) {
+  // Offsets say nothing about a replica that has already begun to lead, but its view does.
+  const bool have_views = servers.seen(one)->view != 0 && servers.seen(other)->view != 0;
+  const auto rank = [&](cluster::BackendSerial backend) {
+    const ServerState& seen = *servers.seen(backend);
+    // An older release comes first, because the other replicas can follow it.
+    return std::tuple(servers.poll_status(backend).refusal.empty(), have_views ? seen.view : 0,
+                      ~seen.settings.priority, seen.offset,
+                      servers.state_of(backend) == cluster::BackendState::kUp,
+                      ~seen.software.release);
+  };
+  return rank(one) > rank(other);
+}
+
+/// Returns the view of the server's data. A primary that was made a replica has the newest data
+/// until its full resync, also if eviction has taken the key.
+uint32_t view_of_data(const cluster::Shard& shard, const ServerState& seen) {
+  const bool has_lost_key = seen.view == 0 && seen.keys != 0 && !seen.is_linked;
+  return has_lost_key && seen.run_id == shard.primary.run_id ? shard.view : seen.view;
+}
+
+/// Returns why the shard must not begin again from the data of `best`, or "". Only the servers that
+/// were seen after `began` have been compared with `best`.
+std::string doubt_about(const ShardServers& servers, const ServerState& best, LogicalTime began) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::Origin own = servers.mark(0, 0).origin;
+  for (const auto& [serial, other] : servers.map().backends) {
+    const cluster::DataMark& found = other.join_refusal.foreign;
+    if (found.origin != own || found.view < shard.since || found.view <= best.view ||
+        other.state == cluster::BackendState::kRemoved) {
+      continue;
+    }
+    return "lacks the shard's newest data, which is at " + other.rules.address +
+           ": the shard waits until the servers have their own addresses, or are adopted";
+  }
+  if (best.run_id == shard.primary.run_id) return {};
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const cluster::Backend& missed = servers.map().backends.at(other);
+    const std::optional<Miss>& miss = servers.poll_status(other).miss;
+    const cluster::ManagedServer* known = shard.find_managed(other);
+    if (servers.seen(other, began) != nullptr || missed.by_operator || known == nullptr) continue;
+    // A refused connection may also be a firewall's, and a resync leaves a file. Only `async`,
+    // which may lose writes, takes such a server for empty.
+    const bool runs = servers.answers_others(other);
+    const bool has_files =
+        (known->is_persistent || servers.pool().rules.consistency == cluster::Consistency::kAll) &&
+        !mutated(cluster::ShardMutation::kIgnorePersistence);
+    const bool may_have_data = runs || miss != Miss::kRefused || has_files;
+    if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
+      return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
+             ", and " + missed.rules.address +
+             " may have the shard's data: the shard waits until that server answers, or is removed";
+    }
+  }
+  if (best.view != 0 || best.keys == 0) return {};
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const cluster::Backend& silent = servers.map().backends.at(other);
+    if (!servers.poll_status(other).miss || silent.by_operator || !shard.find_managed(other))
+      continue;
+    return "has restarted with keys but without the shard's mark, so these may be other keys: the "
+           "shard waits until " +
+           silent.rules.address + " answers, or is removed";
+  }
+  return {};
+}
+
+void note_rollback(cluster::Shard& shard, uint32_t to_view, uint64_t keys) {
+  const bool is_known = std::ranges::any_of(shard.rollbacks, [&](const cluster::Rollback& one) {
+    return one.from_view == shard.view && one.to_view <= to_view;
+  });
+  if (is_known || to_view > shard.view || mutated(cluster::ShardMutation::kProtectNobody)) return;
+  if (shard.rollbacks.size() == cluster::kRollbacksKept)
+    shard.rollbacks.erase(shard.rollbacks.begin());
+  shard.rollbacks.push_back({shard.view, to_view, keys});
+}
+
+/// Returns how far the data of `one` reaches in a stream that `other` shares; 0 if that is unknown.
+uint64_t offset_beside(const ServerState& one, const ServerState& other) {
+  return one.replid == other.former_replid ? one.offset : offset_of_data(one);
+}
+
+/// Returns true if a replica has led in a view that the map has forgotten (`member recover`).
+bool has_forgotten_primary_term(const ShardServers& servers) {
+  const ServerState* primary = servers.sound_primary();
+  if (primary == nullptr || primary->view == 0) return false;
+  return std::ranges::any_of(servers.shard().replicas, [&](const cluster::ShardReplica& replica) {
+    const ServerState* seen = servers.seen(replica.server.backend);
+    return seen != nullptr && !seen->is_replica && seen->view > primary->view &&
+           seen->view <= servers.shard().view && may_succeed(replica) &&
+           can_become_primary(servers, replica, *seen);
+  });
+}
+
+}  // namespace
+
+bool can_become_primary(const ShardServers& servers, const cluster::ShardReplica& replica,
+                        const ServerState& seen) {
+  if (seen.run_id != replica.server.run_id && !mutated(cluster::ShardMutation::kIgnoreProcess))
+    return false;
+  if (seen.is_loading || seen.hides_view || seen.is_foreign) return false;
+  if (mutated(cluster::ShardMutation::kPromoteFlushedReplica)) return true;
+  if (replica.stage == cluster::ReplicaStage::kInSync && !shares_history(servers.shard(), seen))
+    return false;
+  if (seen.view != 0) return seen.view >= servers.shard().since;
+  // Eviction has taken the key, unless a full resync has emptied the server: that resets the
+  // offset.
+  return seen.offset > 1 &&
+         seen.offset >= servers.poll_status(replica.server.backend).linked_offset;
+}
+
+bool is_promotable(const ServerState& seen) {
+  return seen.settings.priority != 0 || mutated(cluster::ShardMutation::kPromotePriorityZero);
+}
+
+void promote(ShardServers& servers, cluster::BackendSerial backend, const ServerState& seen) {
+  const uint32_t view = servers.shard().view;
+  if (!seen.is_replica && seen.view > view)
+    return propose_primary_term(servers, backend, seen, seen.view);
+  // A view that cannot be read would be written again without end.
+  if ((!seen.is_replica && seen.hides_view) || !servers.clear(backend)) return;
+  // A replica refuses to queue a write, so these are two orders.
+  servers.command(backend, seen.is_replica
+                               ? ServerAction{Detach{}}
+                               : ServerAction{WriteView{servers.mark(view + 1, view + 1)}});
+}
+
+bool Promotion::step(ShardServers& servers) {
+  blocking_server_ = {};
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial primary = shard.primary.backend;
+  if (!cluster::has_shard_replicas(servers.pool().rules.consistency)) {
+    // Nothing fails over, but proxies accept only the process that the map names.
+    *this = {};
+    const ServerState* seen = servers.seen(primary);
+    if (!shard.is_open() || seen == nullptr || seen->is_foreign ||
+        seen->run_id == shard.primary.run_id) {
+      return false;
+    }
+    if (seen->is_replica && seen->settings.is_ours) {
+      promote(servers, primary, *seen);
+    } else {
+      propose_primary_term(servers, primary, *seen, std::max(shard.view, seen->view) + 1);
+    }
+    return false;
+  }
+  if (continue_with_chosen(servers)) return true;
+  const bool is_lost = is_primary_lost(servers);
+  if (!is_lost && servers.state_of(primary) != cluster::BackendState::kEjected &&
+      !has_forgotten_primary_term(servers)) {
+    began_ = 0;
+    verify_servers(servers);
+    return false;
+  }
+  if (began_ == 0) {
+    began_ = servers.tick();
+    began_at_ = servers.now();
+  }
+  if (!shard.is_open()) {
+    open_shard(servers);
+    return true;
+  }
+  const Search search = is_lost && mutated(cluster::ShardMutation::kRestartedPrimaryStays)
+                            ? Search::kNoCandidate
+                            : promote_replica(servers);
+  if (search == Search::kNoCandidate) {
+    const PollStatus& poll_status = servers.poll_status(primary);
+    if (poll_status.miss) {
+      set_blocker(primary, "does not answer, and no replica is in sync");
+    }
+    if (poll_status.miss || (poll_status.seen && poll_status.seen->is_foreign)) {
+      drop_restarted(servers);
+    } else if (is_lost) {
+      begin_again(servers);
+    }
+  }
+  return is_lost || search == Search::kBusy;
+}
+
+bool Promotion::is_primary_lost(const ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const PollStatus& poll_status = servers.poll_status(shard.primary.backend);
+  if (const auto& seen = poll_status.seen) {
+    const bool has_foreign_data = !seen->is_loading && seen->view < shard.since &&
+                                  !shares_history(shard, *seen) &&
+                                  std::ranges::any_of(shard.replicas, may_succeed);
+    is_demoted_ = seen->is_replica || seen->is_foreign || has_foreign_data;
+  }
+  const bool has_restarted =
+      !poll_status.run_id.empty() && poll_status.run_id != shard.primary.run_id;
+  // A new beginning must be completed and recorded, also if the same process goes on.
+  const bool begins_again =
+      !shard.rollbacks.empty() && shard.rollbacks.back().from_view >= shard.since;
+  return shard.primary.run_id.empty() || has_restarted || is_demoted_ || begins_again;
+}
+
+bool Promotion::continue_with_chosen(ShardServers& servers) {
+  if (!chosen_) return false;
+  const cluster::BackendSerial backend = chosen_->backend;
+  const PollStatus& poll_status = servers.poll_status(backend);
+  const cluster::ShardReplica* replica = servers.shard().find_replica(backend);
+  const bool is_lost = replica == nullptr || replica->server != *chosen_ ||
+                       !may_succeed(*replica) || poll_status.miss || !poll_status.refusal.empty() ||
+                       servers.state_of(backend) == cluster::BackendState::kEjected;
+  if (is_lost || (poll_status.seen && !can_become_primary(servers, *replica, *poll_status.seen))) {
+    chosen_.reset();
+    return false;
+  }
+  if (poll_status.seen) promote(servers, backend, *poll_status.seen);
+  return true;
+}
+
+Promotion::Search Promotion::promote_replica(ShardServers& servers) {
+  const bool has_time = servers.now() - began_at_ < kChoosingTime;
+  const cluster::ShardReplica* best = nullptr;
+
+  Search search = Search::kNoCandidate;
+  bool must_wait = false;
+  for (const cluster::ShardReplica& replica : servers.shard().replicas) {
+    if (!may_succeed(replica)) continue;
+    const cluster::BackendSerial backend = replica.server.backend;
+    const PollStatus& poll_status = servers.poll_status(backend);
+    const ServerState* seen = servers.seen(backend, began_);
+    const auto block = [&](std::string words) {
+      search = Search::kBlocked;
+      set_blocker(backend, std::move(words));
+    };
+    if (poll_status.asked < began_ || (seen == nullptr && !poll_status.miss)) {
+      servers.hurry(backend);
+      must_wait = must_wait || has_time;
+      search = Search::kBlocked;
+    } else if (seen == nullptr) {
+      if (poll_status.miss == Miss::kRefused) continue;
+      block(
+          "has the newest data of its shard, but does not answer: the shard waits until it does, "
+          "or until it is removed");
+    } else if (seen->run_id == replica.server.run_id && (seen->is_loading || seen->hides_view)) {
+      search = Search::kBlocked;
+    } else if (!can_become_primary(servers, replica, *seen) || !is_promotable(*seen)) {
+      continue;
+    } else if (servers.state_of(backend) == cluster::BackendState::kEjected) {
+      block("has the newest data of its shard, but is ejected");
+    } else if (auto words = refusal_for_role(*seen); !words.empty()) {
+      block("cannot take the lead: it " + words);
+    } else {
+      must_wait = must_wait || (has_time && !has_come_to_rest(servers, backend, *seen));
+      if (best == nullptr || is_better(servers, backend, best->server.backend)) best = &replica;
+    }
+  }
+  if (must_wait) return Search::kBusy;
+  if (best == nullptr) return search;
+  blocking_server_ = {};
+  chosen_ = best->server;
+  const bool is_willing = servers.poll_status(chosen_->backend).refusal.empty();
+  promote(servers, chosen_->backend, *servers.seen(chosen_->backend));
+  // A server that refuses the lead must not keep the shard from going on with its primary.
+  return is_willing ? Search::kBusy : Search::kBlocked;
+}
+
+bool Promotion::has_come_to_rest(ShardServers& servers, cluster::BackendSerial backend,
+                                 const ServerState& seen) const {
+  const PollStatus& poll_status = servers.poll_status(backend);
+  if (!seen.is_linked || poll_status.asked_at - poll_status.moved_at >= kOffsetAtRest) return true;
+  servers.hurry(backend, kWhileChoosing);
+  return false;
+}
+
+/// Returns false while a server may still show better data than those that have answered.
+bool Promotion::has_seen_all(ShardServers& servers) const {
+  bool has_seen = true;
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    const PollStatus& poll_status = servers.poll_status(backend);
+    if (poll_status.asked < began_) {
+      servers.hurry(backend);
+      if (servers.now() - began_at_ < kChoosingTime) has_seen = false;
+    } else if (poll_status.seen) {
+      const bool matters = backend == servers.shard().primary.backend ||
+                           !servers.shard().is_open() ||
+                           servers.shard().find_managed(backend) != nullptr;
+      if (matters && (poll_status.seen->is_loading || poll_status.seen->is_switching_over))
+        has_seen = false;
+    } else if (!poll_status.miss) {
+      has_seen = false;  // an order is on its way
+    }
+  }
+  return has_seen;
+}
+
+void Promotion::open_shard(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::BackendSerial first = shard.primary.backend;
+  const ServerState* named = servers.seen(first);
+  if (const PollStatus& poll_status = servers.poll_status(first);
+      poll_status.miss && poll_status.miss != Miss::kRefused) {
+    set_blocker(first, "does not answer the cluster's leader: " + poll_status.why_missed);
+  }
+  if (!has_seen_all(servers) || named == nullptr || named->is_foreign) return;
+  // The servers may have been a shard of another group, or a primary and its replica.
+  cluster::BackendSerial backend = first;
+  const ServerState* best = named;
+  // Clients may be writing to the first server of a shard that is not new.
+  const bool needs_keys = shard.is_new && !mutated(cluster::ShardMutation::kEmptyPrimaryOpens);
+  cluster::BackendSerial with_keys{};
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const ServerState* seen = servers.seen(other);
+    if (seen == nullptr || other == first) continue;
+    if (seen->keys != 0) with_keys = other;
+    if (seen->is_foreign || (seen->is_replica && (seen->view == 0 || !seen->settings.is_ours))) {
+      continue;
+    }
+    const bool is_source = best->is_replica && !seen->is_replica && best->replid == seen->replid;
+    const bool is_newer = std::tuple(seen->view, offset_beside(*seen, *best), seen->keys) >
+                              std::tuple(best->view, offset_beside(*best, *seen), best->keys) &&
+                          seen->view != 0 && (named->view != 0 || named->keys == 0) &&
+                          (seen->view > best->view || seen->is_replica == best->is_replica);
+    const bool is_fuller =
+        needs_keys && best->keys == 0 && seen->keys != 0 && seen->view >= best->view;
+    if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
+  }
+  if (best->is_cluster) return set_blocker(backend, refusal_for_role(*best));
+  if (best->hides_view && !best->capabilities.refusal.empty()) {
+    return set_blocker(backend, best->capabilities.refusal);
+  }
+  if (best->is_replica && !best->settings.is_ours) {
+    return set_blocker(backend,
+                       "is a replica of " + best->source +
+                           ", so it cannot lead: name its primary first, or send it REPLICAOF "
+                           "NO ONE");
+  }
+  if (backend != first && !is_promotable(*best)) return set_blocker(backend, kNotPromotable);
+  if (needs_keys && !best->has_data() && with_keys != cluster::BackendSerial{}) {
+    const ServerState& other = *servers.seen(with_keys);
+    if (other.is_foreign) return;  // its own report says what to do
+    return set_blocker(with_keys,
+                       "has keys, so the empty server beside it does not become the primary; "
+                       "but it is a replica of " +
+                           other.source + ": send it REPLICAOF NO ONE, or remove it");
+  }
+  // The marks of a lost cluster tell no order within a view, and neither do append-only files.
+  cluster::Shard next = shard;
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const ServerState* seen = servers.seen(other);
+    const bool may_differ = seen != nullptr && seen->view != 0 && seen->view == best->view &&
+                            seen->keys != best->keys && offset_of_data(*seen) == 0;
+    if (may_differ && std::ranges::count(next.unverified, other) == 0)
+      next.unverified.push_back(other);
+  }
+  if (next != shard) return servers.propose(std::move(next));
+  promote(servers, backend, *best);
+}
+
+/// Keeps Shard::unverified current. A server that was slow to start may have the keys that the
+/// empty primary lacks.
+void Promotion::verify_servers(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState* primary = servers.sound_primary();
+  if (primary == nullptr) return;
+  std::vector<cluster::BackendSerial> unverified;
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    const ServerState* seen = servers.seen(backend);
+    const bool was_listed = std::ranges::count(shard.unverified, backend) > 0;
+    if (seen == nullptr || seen->is_loading) {
+      if (was_listed) unverified.push_back(backend);
+    } else if (seen->keys != 0 && seen->replid != primary->replid) {
+      // The shard's view rises, and may later pass that of a server which has never joined it.
+      const bool is_newer = seen->view > shard.view && shard.find_managed(backend) == nullptr;
+      if (was_listed || is_newer) unverified.push_back(backend);
+    }
+  }
+  const bool is_provisional = shard.is_provisional && primary->keys == 0 && !unverified.empty();
+  const auto full = std::ranges::find_if(unverified, [&](cluster::BackendSerial backend) {
+    const ServerState* seen = servers.seen(backend);
+    return is_provisional && seen != nullptr && !seen->is_loading && !seen->is_foreign &&
+           !seen->is_replica && is_promotable(*seen) && refusal_for_role(*seen).empty() &&
+           refusal_for_twin(servers.map(), backend, *seen).empty();
+  });
+  if (full == unverified.end()) {
+    full_seen_ = 0;
+  } else {
+    // Only a later look shows that no client had written to the primary when this server came.
+    if (full_seen_ == 0) full_seen_ = servers.tick();
+    if (servers.sound_primary(full_seen_) == nullptr) return servers.hurry(shard.primary.backend);
+  }
+  const bool is_current = unverified == shard.unverified && is_provisional == shard.is_provisional;
+  if (is_current && full == unverified.end()) return;
+  cluster::Shard next = shard;
+  next.is_provisional = is_provisional;
+  if (full != unverified.end()) {
+    // begin_again() goes on from here. It spares what clients write to the old primary meanwhile.
+    next.primary = {*full};
+    next.replicas.clear();
+    next.since = ++next.view;
+    next.is_provisional = false;
+    unverified.erase(full);
+  }
+  next.unverified = std::move(unverified);
+  servers.propose(std::move(next));
+}
+
+/// The map must not promise a failover that cannot come: an operator may have to give the data up.
+void Promotion::drop_restarted(ShardServers& servers) const {
+  for (const cluster::ShardReplica& replica : servers.shard().replicas) {
+    const ServerState* seen = servers.seen(replica.server.backend, began_);
+    if (seen != nullptr && may_succeed(replica) && !seen->is_loading &&
+        seen->run_id != replica.server.run_id) {
+      return drop_replica(servers, replica.server.backend);
+    }
+  }
+}
+
+void Promotion::begin_again(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  cluster::BackendSerial backend = shard.primary.backend;
+  const ServerState* best = servers.seen(backend, began_);
+  if (!has_seen_all(servers) || best == nullptr) return;
+  // The view rises when a replica is dropped, so data of a higher view is newer. Within one view
+  // the primary's append-only file has all that a replica has, but gives no offset; and any such
+  // file is taken to be newer than a snapshot.
+  const auto has_log = [&](cluster::BackendSerial serial, const ServerState& seen) {
+    return serial == shard.primary.backend && seen.appends && !is_demoted_;
+  };
+  const auto has_diverged = [&](cluster::BackendSerial serial) {
+    const cluster::ManagedServer* known = shard.find_managed(serial);
+    return known != nullptr && known->has_diverged;
+  };
+  const auto rank = [&](cluster::BackendSerial serial, const ServerState& seen) {
+    return std::tuple(view_of_data(shard, seen), seen.has_data(), has_log(serial, seen),
+                      !has_diverged(serial), seen.appends, seen.has_data() ? seen.offset : 0);
+  };
+  // Without a process in the map, an operator has chosen the server.
+  const bool is_given =
+      shard.primary.run_id.empty() || mutated(cluster::ShardMutation::kRestartedPrimaryStays);
+  cluster::BackendSerial forbidden{};
+  for (const cluster::BackendSerial other : servers.backends()) {
+    const ServerState* seen = servers.seen(other, began_);
+    const cluster::ManagedServer* known = shard.find_managed(other);
+    if (is_given || seen == nullptr || seen->is_foreign) continue;
+    if (is_protected(shard, other, *seen) || (known == nullptr && seen->view == 0)) continue;
+    if (servers.map().backends.at(other).by_operator || !refusal_for_role(*seen).empty()) continue;
+    // Keys without a mark may be the shard's, unless they are known to come from elsewhere.
+    if (seen->view == 0 && !shares_history(shard, *seen) &&
+        (known->released.is_set || seen->run_id == known->server.run_id || seen->is_replica)) {
+      continue;
+    }
+    if (rank(other, *seen) <= rank(backend, *best)) continue;
+    if (is_promotable(*seen)) {
+      std::tie(backend, best) = std::pair(other, seen);
+    } else {
+      forbidden = other;
+    }
+  }
+  if (forbidden != cluster::BackendSerial{} &&
+      rank(forbidden, *servers.seen(forbidden)) > rank(backend, *best)) {
+    return set_blocker(forbidden, kNotPromotable);
+  }
+  if (best->is_replica && best->has_sentinel) return set_blocker(backend, refusal_for_role(*best));
+  if (auto words = doubt_about(servers, *best, began_); !is_given && !words.empty()) {
+    return set_blocker(backend, std::move(words));
+  }
+
+  // This is recorded first, because the next order overwrites the view that the data has.
+  cluster::Shard next = shard;
+  // Any other copy may have the writes that a diverged server has skipped.
+  const uint32_t view = has_diverged(backend) ? 0 : view_of_data(shard, *best);
+  const std::pair data(view, has_log(backend, *best) ? cluster::ManagedServer::kHasAllOfView
+                                                     : offset_of_data(*best));
+  for (cluster::ManagedServer& one : next.managed) {
+    if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
+    if (data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView)) continue;
+    std::tie(one.protected_above, one.protected_after) =
+        std::min(std::pair(one.protected_above, one.protected_after), data);
+  }
+  note_rollback(next, view, best->keys);
+  if (next != shard) return servers.propose(std::move(next));
+  promote(servers, backend, *best);
+}
+
+void Promotion::set_blocker(cluster::BackendSerial backend, std::string words) {
+  blocking_server_ = backend;
+  join_refusal_ = std::move(words);
+}
+
+}  // namespace quorate::failover

@@ -1,0 +1,64 @@
+// Promotion: finds a primary for a shard that is not open, or whose primary is dead, has restarted,
+// or has been made a replica.
+//
+//   a replica is in sync ──► the one with the most data ─┐
+//   none does, and the primary's server is back       ├─► REPLICAOF NO ONE ─► SET view ─► SetShard
+//                     ──► the server with the newest  ┘
+//                         data; all others are spared
+//
+// Each step is read from the server, so a new leader finishes what its predecessor began.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "consensus/failover/shard_servers.h"
+
+namespace quorate::failover {
+
+/// Returns true if `seen` shows the process that counted, with the data that made it count.
+bool can_become_primary(const ShardServers& servers, const cluster::ShardReplica& replica,
+                        const ServerState& seen);
+
+/// Returns false if the server's replica-priority forbids its promotion.
+bool is_promotable(const ServerState& seen);
+
+/// Takes the next step towards making `backend` the primary. REQUIRES: `seen` is its sighting.
+void promote(ShardServers& servers, cluster::BackendSerial backend, const ServerState& seen);
+
+class Promotion {
+ public:
+  /// Returns true if the shard is between two primaries, so that no replica may join or leave.
+  bool step(ShardServers& servers);
+
+  /// Returns why the shard cannot get a primary, if `backend` is the reason.
+  std::string join_refusal_of(cluster::BackendSerial backend) const {
+    return backend == blocking_server_ ? join_refusal_ : std::string();
+  }
+
+ private:
+  enum class Search : uint8_t { kBusy, kBlocked, kNoCandidate };
+
+  bool is_primary_lost(const ShardServers& servers);
+  Search promote_replica(ShardServers& servers);
+  bool continue_with_chosen(ShardServers& servers);
+  bool has_come_to_rest(ShardServers& servers, cluster::BackendSerial backend,
+                        const ServerState& seen) const;
+  bool has_seen_all(ShardServers& servers) const;
+  void open_shard(ShardServers& servers);
+  void verify_servers(ShardServers& servers);
+  void drop_restarted(ShardServers& servers) const;
+  void begin_again(ShardServers& servers);
+  void set_blocker(cluster::BackendSerial backend, std::string words);
+
+  LogicalTime began_ = 0;  // 0 while the primary is in order
+  base::Instant began_at_{};
+  bool is_demoted_ = false;  // the last sighting of the primary showed a replica or foreign data
+  LogicalTime full_seen_ =
+      0;  // since when a server with keys is seen beside an empty first primary
+  std::optional<cluster::ShardServer> chosen_;
+  cluster::BackendSerial blocking_server_{};
+  std::string join_refusal_;
+};
+
+}  // namespace quorate::failover

@@ -1,0 +1,302 @@
+#include "consensus/failover/replica_sync.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/admission.h"
+#include "consensus/failover/upkeep.h"
+
+namespace quorate::failover {
+namespace {
+
+constexpr uint32_t kAcksInARow = 5;
+constexpr std::chrono::milliseconds kQuickAck{20};
+/// Servers that are far apart never ack quickly, so the demand eases after a while.
+constexpr std::chrono::seconds kEaseAckAfter{2};
+constexpr std::chrono::milliseconds kSlowAck{250};
+constexpr std::chrono::milliseconds kWhileAcking{5};
+constexpr std::chrono::milliseconds kWhileLinking{20};
+
+constexpr std::chrono::seconds kLongestStandstill{10};
+constexpr std::chrono::seconds kLongestCatchUp{120};
+constexpr std::chrono::seconds kLinkAtRest{1};
+constexpr std::chrono::seconds kFirstJoinPause{10};
+constexpr uint32_t kMaxDoublings = 6;
+constexpr const char* kResyncBrokeOff = "its full resync broke off (see the logs of both servers)";
+
+void withdraw(ShardServers& servers, cluster::BackendSerial backend) {
+  cluster::Shard next = servers.shard();
+  std::erase_if(next.replicas,
+                [&](const cluster::ShardReplica& one) { return one.server.backend == backend; });
+  servers.propose(std::move(next));
+}
+
+/// REQUIRES: the primary is sound.
+std::string refusal_of(const ShardServers& servers, cluster::BackendSerial backend,
+                       const ServerState& seen) {
+  if (seen.is_foreign) return "is foreign";  // ShardController::report_of() says more
+  std::string words = refusal_for_join(servers.shard(), *servers.sound_primary(), backend, seen);
+  return words.empty() ? refusal_for_twin(servers.map(), backend, seen) : words;
+}
+
+/// Returns true if the server is catching up on a link that it still has, and is so far behind that
+/// a new link might need a full resync. REQUIRES: the primary is sound.
+bool needs_its_link(const ShardServers& servers, cluster::BackendSerial backend,
+                    const ServerState& seen, base::Instant since) {
+  const ServerState& primary = *servers.sound_primary();
+  const PollStatus& poll_status = servers.poll_status(backend);
+  return seen.is_linked && seen.replid == primary.replid && seen.offset < primary.offset &&
+         primary.offset - seen.offset > primary.settings.limits.backlog_bytes / 2 &&
+         poll_status.asked_at - std::max(poll_status.moved_at, since) < kLinkAtRest &&
+         servers.now() - since < kLongestCatchUp;
+}
+
+/// Returns true if the server can be overwritten now, because the cluster knows all its writes.
+/// Otherwise it may propose the record that makes the leader read them back.
+bool are_writes_known(ShardServers& servers, cluster::BackendSerial backend,
+                      const ServerState& seen) {
+  const cluster::ManagedServer* known = servers.shard().find_managed(backend);
+  if (known == nullptr || seen.is_replica || mutated(cluster::ShardMutation::kLiftBeforeReplicaOf))
+    return true;
+  if (seen.keys == 0) return refuses_writes(seen);
+  if (!has_data_of_shard(*known, seen)) return true;
+  if (!refuses_writes(seen) || !seen.writes) return false;
+  const bool has_restarted = seen.run_id != known->server.run_id;
+  const cluster::Checkpoint last =
+      has_restarted ? cluster::Checkpoint{true, 0, seen.former_end} : known->released;
+  // CONFIG RESETSTAT may have lowered the count. The offset also moves when a key expires.
+  const bool was_reset = *seen.writes < last.writes;
+  if (!last.is_set || (was_reset ? seen.offset == last.offset : *seen.writes == last.writes) ||
+      mutated(cluster::ShardMutation::kOverwriteOutsideWrites)) {
+    return true;
+  }
+  cluster::Shard next = servers.shard();
+  next.view = std::max(next.view, seen.view) + 1;
+  begin_managing(servers, next, backend, seen);
+  const uint64_t count = *seen.writes - (was_reset ? 0 : last.writes);
+  servers.propose(std::move(next), {{backend, seen.run_id}, count, seen.replid, last.offset + 1});
+  return false;
+}
+
+}  // namespace
+
+void ReplicaSync::step(ShardServers& servers) {
+  const cluster::Shard& shard = servers.shard();
+  std::erase_if(records_, [&](const auto& entry) {
+    const cluster::ShardReplica* replica = shard.find_replica(entry.first);
+    const cluster::BackendState state = servers.state_of(entry.first);
+    // Each full resync may eject the server, which must not end its pause.
+    const bool pauses = state == cluster::BackendState::kEjected && entry.second.failures > 0;
+    return (state != cluster::BackendState::kUp && !pauses) ||
+           (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining);
+  });
+  const auto joining = std::ranges::find(shard.replicas, cluster::ReplicaStage::kJoining,
+                                         &cluster::ShardReplica::stage);
+  admit(servers, joining == shard.replicas.end());
+  if (joining == shard.replicas.end()) return attempt_.reset();
+  if (!attempt_ || attempt_->server != joining->server) {
+    attempt_ = Attempt{joining->server, servers.draw_password(), servers.now(), servers.now()};
+  }
+  pursue(servers, *joining, *attempt_);
+}
+
+ServerReport ReplicaSync::report_of(cluster::BackendSerial backend) const {
+  const auto found = records_.find(backend);
+  if (found == records_.end()) return {};
+  const Record& record = found->second;
+  const bool waits = record.failures > 0 && !(attempt_ && attempt_->server.backend == backend);
+  return {.join_refusal = record.refusal.empty() ? record.failure : record.refusal,
+          .failed_joins = record.failures,
+          .next_attempt = waits ? record.next_attempt : base::kNever};
+}
+
+void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
+  const cluster::Shard& shard = servers.shard();
+  const ServerState* primary = servers.sound_primary();
+  if (primary == nullptr ||
+      servers.state_of(shard.primary.backend) == cluster::BackendState::kEjected)
+    return;
+  cluster::BackendSerial first{};
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    if (backend == shard.primary.backend || shard.find_replica(backend) != nullptr) continue;
+    if (servers.state_of(backend) != cluster::BackendState::kUp) continue;
+    Record& record = records_[backend];
+    const PollStatus& poll_status = servers.poll_status(backend);
+    if (poll_status.miss)
+      record.refusal = "does not answer the cluster's leader: " + poll_status.why_missed;
+    const ServerState* seen = servers.seen(backend);
+    if (seen == nullptr || seen->is_loading || seen->is_switching_over) continue;
+    if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
+    record.refusal = refusal_of(servers, backend, *seen);
+    if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
+    // A dropped replica's last sighting may be the one before it fell silent.
+    if (poll_status.silent_from != base::kNever) continue;
+    if (cluster::has_unread_writes(servers.pool(), {backend, seen->run_id})) continue;
+    // What it is receiving from a former primary may have to be spared.
+    const cluster::ManagedServer* known = shard.find_managed(backend);
+    if (seen->is_syncing && known != nullptr &&
+        known->protected_above != cluster::ManagedServer::kNotProtected)
+      continue;
+    if (!are_writes_known(servers, backend, *seen)) continue;
+    // A replica joins quickly, and until then a primary that comes back empty would empty it.
+    if (first == cluster::BackendSerial{} || (seen->is_replica && !servers.seen(first)->is_replica))
+      first = backend;
+  }
+  if (first == cluster::BackendSerial{}) return;
+  cluster::Shard next = shard;
+  next.replicas.push_back({.server = {first, servers.seen(first)->run_id},
+                           .is_promotable = servers.seen(first)->settings.priority != 0});
+  begin_managing(servers, next, first, *servers.seen(first));
+  servers.propose(std::move(next));
+}
+
+void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& replica,
+                         Attempt& attempt) {
+  const cluster::BackendSerial backend = replica.server.backend;
+  const PollStatus& poll_status = servers.poll_status(backend);
+  const bool has_restarted = poll_status.seen && poll_status.seen->run_id != replica.server.run_id;
+  const bool is_up = servers.state_of(backend) == cluster::BackendState::kUp;
+  // A server fails its health checks while it loads the primary's data.
+  const bool is_excused = servers.state_of(backend) == cluster::BackendState::kEjected &&
+                          !servers.map().backends.at(backend).by_operator && attempt.has_synced;
+  if (has_restarted || poll_status.miss == Miss::kRefused || (!is_up && !is_excused)) {
+    return withdraw(servers, backend);
+  }
+  // The replica is not to blame for a primary that is away.
+  if (servers.poll_status(servers.shard().primary.backend).miss)
+    attempt.progress_at = servers.now();
+  const ServerState* seen = servers.seen(backend);
+  if (seen != nullptr && !std::exchange(attempt.is_loading, seen->is_loading) && seen->is_loading) {
+    ++attempt.loads;
+  }
+  // Redis begins the next full resync so quickly that no look may show the link down.
+  if (attempt.loads > 1) return fail(servers, attempt, kResyncBrokeOff);
+  if (seen != nullptr && (seen->is_syncing || seen->is_loading)) {
+    attempt.progress_at = servers.now();
+    attempt.has_synced = attempt.followed != 0;
+    return servers.hurry(backend, kWhileLinking);
+  }
+  if (servers.now() - attempt.progress_at >= kLongestStandstill) {
+    return fail(servers, attempt,
+                seen == nullptr
+                    ? "it does not answer"
+                    : "it gets no link to its primary (see its log, and replicate_from)");
+  }
+  if (seen == nullptr || servers.sound_primary() == nullptr) return;
+  if (!servers.is_done(backend, attempt.followed)) return connect(servers, attempt, *seen);
+  if (!seen->is_linked) return await_link(servers, attempt, *seen);
+  if (seen->replid != servers.sound_primary()->replid) {
+    // A primary takes a new replication id when its first replica comes.
+    if (servers.sound_primary(poll_status.asked) != nullptr)
+      return await_link(servers, attempt, *seen);
+    return servers.hurry(servers.shard().primary.backend);
+  }
+  attempt.progress_at = servers.now();
+  attempt.linked_at = std::min(attempt.linked_at, servers.now());
+  if (servers.now() - attempt.linked_at >= kLongestCatchUp) {
+    return fail(servers, attempt, "it does not catch up with its primary");
+  }
+  if (is_up && (seen->settings.is_locked || mutated(cluster::ShardMutation::kKeepPassword))) {
+    count_acks(servers, attempt, *seen);
+  }
+}
+
+void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
+  const cluster::BackendSerial backend = attempt.server.backend;
+  const cluster::BackendSerial primary = servers.shard().primary.backend;
+  if (!refusal_of(servers, backend, seen).empty()) return withdraw(servers, backend);
+  const cluster::ManagedServer* known = servers.shard().find_managed(backend);
+  if (known != nullptr && known->has_diverged && !servers.is_done(backend, attempt.detached) &&
+      !mutated(cluster::ShardMutation::kPartialResyncAfterErrors)) {
+    // A server takes a new replication id when it is detached, and then gets a full resync.
+    if (refuses_writes(seen) && servers.clear(backend))
+      attempt.detached = servers.command(backend, Detach{});
+    return;
+  }
+  if (attempt.followed == 0 && needs_its_link(servers, backend, seen, attempt.began_at)) {
+    attempt.progress_at = servers.now();
+    return;
+  }
+  const auto has_refused = [&](cluster::BackendSerial server, const ServerAction& action) {
+    const PollStatus& poll_status = servers.poll_status(server);
+    return !poll_status.refusal.empty() && poll_status.refused_action == action.index() &&
+           poll_status.refused_at >= attempt.began_at;
+  };
+  const SetReplicaPassword invite{attempt.password};
+  const ReplicaOf follow{primary, attempt.password};
+  if (has_refused(primary, invite)) {
+    fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
+  } else if (has_refused(backend, follow)) {
+    fail(servers, attempt, "it answers " + servers.poll_status(backend).refusal);
+  } else if (!servers.is_done(primary, attempt.invited)) {
+    attempt.invited = servers.command(primary, invite);
+  } else if (servers.clear(backend)) {
+    attempt.followed = servers.command(backend, follow);
+    attempt.has_synced = false;
+    attempt.loads = 0;
+  }
+}
+
+void ReplicaSync::await_link(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
+  const cluster::BackendSerial backend = attempt.server.backend;
+  if (attempt.linked_at != base::kNever) {
+    fail(servers, attempt, "its link to the primary broke before it had caught up");
+  } else if (attempt.has_synced) {
+    fail(servers, attempt, kResyncBrokeOff);
+  } else if (!seen.is_replica || seen.settings.is_locked) {
+    attempt.invited = attempt.followed = 0;  // somebody else has given it an order
+    servers.hurry(backend, kWhileLinking);
+  } else {
+    servers.hurry(backend, kWhileLinking);
+  }
+}
+
+void ReplicaSync::count_acks(ShardServers& servers, Attempt& attempt, const ServerState& seen) {
+  const cluster::BackendSerial backend = attempt.server.backend;
+  const cluster::BackendSerial primary = servers.shard().primary.backend;
+  if (attempt.acks >= kAcksInARow) {
+    cluster::Shard next = servers.shard();
+    if (!mutated(cluster::ShardMutation::kAwaitInSameView))
+      next.view = std::max(next.view, seen.view) + 1;
+    std::ranges::find(next.replicas, attempt.server, &cluster::ShardReplica::server)->stage =
+        cluster::ReplicaStage::kAwaited;
+    if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
+    return servers.propose(std::move(next));
+  }
+  if (attempt.round == 0) attempt.round = servers.tick();
+  if (!attempt.mark) {
+    const ServerState* published = servers.sound_primary(attempt.round);
+    if (published == nullptr) return servers.hurry(primary);
+    attempt.mark = published->offset;
+    attempt.marked_at = servers.now();
+    attempt.round = servers.tick();
+    attempt.is_late = false;
+  }
+  if (servers.seen(backend, attempt.round) == nullptr) return servers.hurry(backend);
+  if (seen.offset < *attempt.mark) {
+    attempt.is_late = true;
+    return servers.hurry(backend, kWhileAcking);
+  }
+  const auto allowed = servers.now() - attempt.linked_at < kEaseAckAfter ? kQuickAck : kSlowAck;
+  const bool is_quick =
+      !attempt.is_late || servers.poll_status(backend).asked_at - attempt.marked_at <= allowed;
+  attempt.acks = is_quick ? attempt.acks + 1 : 0;
+  attempt.mark.reset();
+  attempt.round = servers.tick();
+  servers.hurry(primary);
+}
+
+void ReplicaSync::fail(ShardServers& servers, const Attempt& attempt, const std::string& why) {
+  Record& record = records_[attempt.server.backend];
+  // The proposal may have to be repeated.
+  if (servers.now() >= record.next_attempt) {
+    record.run_id = attempt.server.run_id;
+    record.failure = "could not join: " + why;
+    record.next_attempt =
+        servers.now() + kFirstJoinPause * (1 << std::min(record.failures++, kMaxDoublings));
+  }
+  withdraw(servers, attempt.server.backend);
+}
+
+}  // namespace quorate::failover

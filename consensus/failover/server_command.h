@@ -1,0 +1,97 @@
+// Order: what the group's leader tells a Redis server of a shard.
+//
+// An order is sent only on the connection of the server's last look (server_state.h), whose WATCH
+// it relies on. If that connection is gone, the order fails and is not sent. So an order reaches
+// only the process that was seen, and a late order of a former leader does nothing once the view
+// has changed. An order is one write:
+//
+//   CONFIG SET maxmemory 0                   if `max_memory` is not 0: a full server queues nothing
+//   CONFIG SET min-replicas-to-write 0       if `min_replicas` is not 0
+//   MULTI · the commands of the action · EXEC
+//   CONFIG SET maxmemory …, CONFIG SET min-replicas-to-write …      the same values again
+//
+// HOST and PORT of a backend are its `replicate_from`, or else its address. "Announce" stands for
+// CONFIG SET replica-announce-ip HOST · CONFIG SET replica-announce-port PORT with the receiver's
+// own values, by which FAILOVER TO finds the receiver later; it is left out if there is no port.
+#pragma once
+
+#include <cstdint>
+#include <variant>
+#include <vector>
+
+#include "consensus/cluster/shard.h"
+
+namespace quorate::failover {
+
+/// SET ~q:view MARK
+struct WriteView {
+  cluster::DataMark mark;
+};
+
+/// CONFIG SET for each field. This action is sent without MULTI and without the lines around
+/// it, because the settings may be what makes the server refuse MULTI.
+struct SetLimits {
+  cluster::ServerLimits limits;
+};
+
+/// ACL SETUSER quorate-follower reset on >PASSWORD +psync +sync +replconf +ping
+struct SetReplicaPassword {
+  cluster::Nonce password;  ///< sent as 32 hexadecimal digits
+};
+
+/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// CLIENT KILL TYPE master · REPLICAOF HOST PORT
+struct ReplicaOf {
+  cluster::BackendSerial primary{};
+  cluster::Nonce password;
+};
+
+/// CONFIG SET masteruser quorate-follower · CONFIG SET masterauth forgotten
+struct ForgetPassword {};
+
+/// REPLICAOF NO ONE
+struct Detach {};
+
+/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// FAILOVER TO HOST PORT TIMEOUT TIMEOUT_MS
+struct FailoverTo {
+  cluster::BackendSerial failover_target{};
+  cluster::Nonce password;
+  uint32_t timeout_ms = 0;
+};
+
+/// FAILOVER ABORT
+struct FailoverAbort {};
+
+/// REPLICAOF NO ONE · CONFIG SET masteruser "" · CONFIG SET masterauth "" ·
+/// CONFIG SET replica-announce-ip "" · CONFIG SET replica-announce-port 0
+struct Release {};
+
+/// CLIENT KILL ID for each connection. It needs no condition, and is sent like SetLimits.
+struct KillClients {
+  std::vector<uint64_t> ids;
+};
+
+using ServerAction =
+    std::variant<WriteView, SetLimits, SetReplicaPassword, ReplicaOf, ForgetPassword, Detach,
+                 FailoverTo, FailoverAbort, Release, KillClients>;
+
+/// Returns true if the action needs the WATCH of a look.
+inline bool is_conditional(const ServerAction& action) {
+  return !std::holds_alternative<SetLimits>(action) && !std::holds_alternative<KillClients>(action);
+}
+
+struct ServerCommand {
+  ServerAction action;
+  uint64_t max_memory = 0;
+  uint32_t min_replicas = 0;
+};
+
+enum class CommandEnd : uint8_t {
+  kDone,
+  kOvertaken,  ///< nothing was done: EXEC answered nil, or the look's connection was gone
+  kRefused,    ///< a command of the action was answered with an error
+  kUnknown,    ///< the order was sent, and no answer came
+};
+
+}  // namespace quorate::failover

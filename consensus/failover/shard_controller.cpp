@@ -1,0 +1,102 @@
+#include "consensus/failover/shard_controller.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/cluster/failover_mutation.h"
+#include "consensus/failover/upkeep.h"
+
+namespace quorate::failover {
+namespace {
+
+/// A primary serves although it refuses what a copy needs. `is_used` keeps that from being told
+/// twice.
+std::string warning_of(const ServerState& seen, bool is_used) {
+  const Capabilities& tried = seen.capabilities;
+  return is_used && !tried.refusal.empty() ? tried.refusal : tried.warning;
+}
+
+}  // namespace
+
+void ShardController::step(const cluster::ClusterMap& map, base::Instant now,
+                           Failover::Output& output) {
+  if (std::exchange(stepped_, map.index) != map.index || now >= due_) {
+    const cluster::Pool& pool = map.pools.at(pool_);
+    const cluster::Shard& shard = *pool.find_shard(name_);
+    servers_.open(map, pool, shard, now, output);
+    if (servers_.notice_primary_term()) primary_term_ = {};
+    primary_ = shard.primary.backend;
+    if (servers_.may_decide()) decide();
+    due_ = servers_.close();
+  }
+  output.wake = std::min(output.wake, due_);
+}
+
+void ShardController::decide() {
+  if (note_fitness(servers_)) return;
+  const bool hands_over = servers_.shard().failover_target != cluster::BackendSerial{};
+  if (hands_over) primary_term_.switchover.step(servers_);
+  if (hands_over || primary_term_.promotion.step(servers_))
+    return keep_servers(servers_, primary_term_.offsets);
+  primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
+  keep_view(servers_);
+  keep_servers(servers_, primary_term_.offsets);
+  primary_term_.fencing.step(servers_);
+  if (!cluster::has_shard_replicas(servers_.pool().rules.consistency)) {
+    primary_term_ = {.fencing = std::move(primary_term_.fencing)};
+    return;
+  }
+  primary_term_.switchover.consider(servers_);
+  primary_term_.replica_sync.step(servers_);
+}
+
+void ShardController::on_poll_reply(LogicalTime request, ServerState server_state,
+                                    base::Instant now) {
+  if (wake().on_poll_reply(request, std::move(server_state), now) != primary_) return;
+  if (const ServerState* primary = servers_.sound_primary()) {
+    primary_term_.offsets.note(primary->offset, now);
+    primary_term_.offsets.note_acks(primary->acks, now);
+  }
+}
+
+bool ShardController::serves(cluster::BackendSerial backend) const {
+  return std::ranges::count(servers_.backends(), backend) > 0;
+}
+
+ServerReport ShardController::report_of(const cluster::ClusterMap& map,
+                                        cluster::BackendSerial backend) const {
+  ServerReport report = primary_term_.replica_sync.report_of(backend);
+  const PollStatus& poll_status = servers_.poll_status(backend);
+  if (auto words = primary_term_.promotion.join_refusal_of(backend); !words.empty()) {
+    report.join_refusal = std::move(words);
+  } else if (backend == primary_) {
+    report.join_refusal = primary_term_.switchover.join_refusal();
+  }
+  if (report.join_refusal.empty() && !poll_status.refusal.empty()) {
+    report.join_refusal = "refuses an order of the group: " + poll_status.refusal;
+  }
+  const auto named = map.backends.find(backend);
+  const cluster::Shard* shard =
+      named != map.backends.end() ? cluster::shard_of(map, named->second) : nullptr;
+  const cluster::ManagedServer* known = shard != nullptr ? shard->find_managed(backend) : nullptr;
+  if (report.join_refusal.empty() && known != nullptr && known->has_diverged &&
+      shard->find_replica(backend) == nullptr) {
+    report.join_refusal =
+        "has skipped replicated commands that it could not run, so it is not promoted";
+  }
+  if (poll_status.seen) report.warning = warning_of(*poll_status.seen, report.join_refusal.empty());
+  if (poll_status.seen && named != map.backends.end() &&
+      cluster::is_foreign(map, named->second, poll_status.seen->mark.origin,
+                          poll_status.seen->keys) &&
+      !mutated(cluster::ShardMutation::kIgnoreOrigin)) {
+    report.foreign = poll_status.seen->mark;
+    report.join_refusal = cluster::refusal_of_foreign(
+        map, named->second, report.foreign, poll_status.seen->keys, poll_status.seen->run_id);
+  }
+  if (backend != primary_ && poll_status.seen && poll_status.seen->is_linked) {
+    report.lag = primary_term_.offsets.lag_of(poll_status.seen->offset, poll_status.asked_at);
+  }
+  return report;
+}
+
+}  // namespace quorate::failover

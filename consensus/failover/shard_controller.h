@@ -1,0 +1,62 @@
+// ShardController: the failover of one shard. It asks its parts in the order of urgency: who leads
+// (Switchover, Promotion), who is waited for (InSyncReplicas), the servers' state (upkeep.h), who
+// joins (ReplicaSync), and which proxies must be kept out (Fencing). All parts begin anew with each
+// primary term.
+#pragma once
+
+#include <functional>
+#include <string>
+
+#include "consensus/failover/fencing.h"
+#include "consensus/failover/in_sync_replicas.h"
+#include "consensus/failover/offset_history.h"
+#include "consensus/failover/promotion.h"
+#include "consensus/failover/replica_sync.h"
+#include "consensus/failover/shard_servers.h"
+#include "consensus/failover/switchover.h"
+
+namespace quorate::failover {
+
+class ShardController {
+ public:
+  ShardController(uint64_t number, cluster::PoolSerial pool, std::string name,
+                  const std::function<cluster::Nonce()>& draw,
+                  const cluster::MembersByBackend& answering_others)
+      : pool_(pool), name_(std::move(name)), servers_(number, draw, answering_others) {}
+
+  /// Does nothing unless the map or an answer is new, or a time has come. REQUIRES: `map` has the
+  /// shard.
+  void step(const cluster::ClusterMap& map, base::Instant now, Failover::Output& output);
+
+  void on_poll_reply(LogicalTime request, ServerState server_state, base::Instant now);
+  /// Returns the desk, for an answer after which the next step must run.
+  ShardServers& wake() {
+    due_ = {};
+    return servers_;
+  }
+
+  bool serves(cluster::BackendSerial backend) const;
+  ServerReport report_of(const cluster::ClusterMap& map, cluster::BackendSerial backend) const;
+
+ private:
+  struct PrimaryTerm {
+    OffsetHistory offsets;
+    Promotion promotion;
+    Switchover switchover;
+    InSyncReplicas in_sync_replicas;
+    ReplicaSync replica_sync;
+    Fencing fencing;
+  };
+
+  void decide();
+
+  cluster::PoolSerial pool_;
+  std::string name_;
+  ShardServers servers_;
+  PrimaryTerm primary_term_;
+  cluster::BackendSerial primary_{};
+  raft::Index stepped_ = 0;
+  base::Instant due_{};
+};
+
+}  // namespace quorate::failover

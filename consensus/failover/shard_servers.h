@@ -1,0 +1,172 @@
+// ShardServers: the leader's dealings with the servers of one shard and with the log. It keeps the
+// last sighting of each server, paces the looks, and lets one proposal be open at a time. It
+// decides nothing about who leads or follows; the parts of ShardController do, through it.
+//
+// The fence. An order that can destroy data or move the lead needs clear(), which holds if
+//   - the look has shown a view that is not above the map's, or
+//   - a proposal of this leader was applied after the look, so its map was the newest then.
+// Whoever lets a server count or lead afterwards must first write a higher view there. That write
+// breaks the look's WATCH, and the order does nothing.
+//
+// A foreign server (data_mark.h) gets no order at all.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "consensus/failover/failover.h"
+
+namespace quorate::failover {
+
+/// Orders the events of one desk. ServerRequests and proposals use their moment as Ticket::serial.
+using LogicalTime = uint64_t;
+
+/// What the leader knows about one server.
+struct PollStatus {
+  /// The answer to the last look. Both are empty before it, and from an order until the next look.
+  std::optional<ServerState> seen;
+  std::optional<Miss> miss;
+  std::string why_missed;
+  LogicalTime asked = 0;  ///< of that look
+  base::Instant asked_at{};
+  base::Instant answered_at{};
+
+  std::string run_id;                        ///< of the last sighting, however old
+  uint64_t offset = 0;                       ///< likewise
+  uint64_t linked_offset = 0;                ///< the last offset of this process with its link up
+  base::Instant moved_at{};                  ///< when `offset` was first seen
+  base::Instant silent_from = base::kNever;  ///< when the oldest look without a sighting began
+  base::Instant switching_from = base::kNever;  ///< since when is_switching_over is seen
+
+  std::string refusal;  ///< the error of a recent order, or empty
+  size_t refused_action = 0;
+  base::Instant refused_at{};
+};
+
+class ShardServers {
+ public:
+  ShardServers(uint64_t number, const std::function<cluster::Nonce()>& draw,
+               const cluster::MembersByBackend& answering_others)
+      : number_(number), draw_(draw), answering_others_(answering_others) {}
+
+  // ---- For ShardController.
+
+  /// Begins a step. The arguments stay valid until close().
+  void open(const cluster::ClusterMap& map, const cluster::Pool& pool, const cluster::Shard& shard,
+            base::Instant now, Failover::Output& output);
+  /// Returns true if the primary term is another one than in the last step. All sightings are
+  /// forgotten.
+  bool notice_primary_term();
+  /// Returns false while a proposal is open, or the map does not show it yet.
+  bool may_decide() const;
+  /// Sends the looks that are due, and returns the time of the next step.
+  base::Instant close();
+  /// Gives up all servers.
+  void finish(Failover::Output& output) const;
+
+  /// Returns the server that was seen, or 0 if the sighting is of no use.
+  cluster::BackendSerial on_poll_reply(LogicalTime request, ServerState server_state,
+                                       base::Instant now);
+  void on_poll_failed(LogicalTime request, Miss miss, std::string_view why, base::Instant now);
+  void on_command_end(LogicalTime request, CommandEnd end, std::string_view error,
+                      base::Instant now);
+  void on_proposal_end(LogicalTime proposal, bool is_applied, base::Instant now);
+
+  // ---- For the parts that decide, during a step.
+
+  const cluster::ClusterMap& map() const { return *map_; }
+  const cluster::Pool& pool() const { return *pool_; }
+  const cluster::Shard& shard() const { return *shard_; }
+  base::Instant now() const { return now_; }
+  base::Instant primary_term_seen_at() const { return primary_term_seen_at_; }
+  /// Returns a moment before all later errands.
+  LogicalTime tick() { return ++clock_; }
+  cluster::Nonce draw_password() const { return draw_(); }
+
+  /// The servers of the shard in the map, without removed ones.
+  const std::vector<cluster::BackendSerial>& backends() const { return backends_; }
+  /// Returns kRemoved also for a backend that the map has forgotten.
+  cluster::BackendState state_of(cluster::BackendSerial backend) const;
+  const PollStatus& poll_status(cluster::BackendSerial backend) const;
+  /// See Failover::set_answering_others().
+  bool answers_others(cluster::BackendSerial backend) const {
+    return answering_others_.contains(backend);
+  }
+  /// Returns true if one voter other than the leader gets answers from both servers.
+  bool answer_same_voter(cluster::BackendSerial one, cluster::BackendSerial other) const;
+  /// Returns the server's sighting if its look began after `after`, else nullptr.
+  const ServerState* seen(cluster::BackendSerial backend, LogicalTime after = 0) const;
+  /// Returns the primary's sighting if it shows the process of the map, able to take writes.
+  const ServerState* sound_primary(LogicalTime after = 0) const;
+
+  /// Asks for the next look at most `pause` after the last one.
+  void hurry(cluster::BackendSerial backend, base::Duration pause = {});
+  /// Makes the next look at the server prompt it (Look::prompts).
+  void prompt(cluster::BackendSerial backend);
+  /// Returns false while an errand is open. Otherwise asks for a look with this Look::fence.
+  bool list_clients(cluster::BackendSerial backend, uint32_t fence);
+  /// Returns true if the fence lets an order to the server pass. Otherwise it may propose.
+  bool clear(cluster::BackendSerial backend);
+  /// Returns true if a proposal of this leader was applied after the look. Otherwise it may
+  /// propose.
+  bool confirm_leadership(cluster::BackendSerial backend);
+  /// Returns the mark that the shard's data should have in `view`.
+  cluster::DataMark mark(uint32_t view, uint32_t fence) const;
+  /// Returns the order's moment, or 0 if the server cannot take the order now.
+  LogicalTime command(cluster::BackendSerial backend, const ServerAction& action);
+  bool is_open(cluster::BackendSerial backend, LogicalTime command) const;
+  /// Returns true if `order` is the last order of its kind that the server has carried out.
+  bool is_done(cluster::BackendSerial backend, LogicalTime command) const;
+  /// Proposes `next`, unless a proposal is open.
+  void propose(cluster::Shard next, cluster::SetShard::OutsideWrites outside = {});
+
+ private:
+  struct Entry {
+    PollStatus poll_status;
+    std::string address;
+    LogicalTime request = 0;  // the open one
+    base::Instant request_at{};
+    std::optional<size_t> action;  // of the open errand, if it is an order
+    std::array<LogicalTime, std::variant_size_v<ServerAction>> done{};
+    base::Instant poll_at{};
+    bool prompts = false;
+    uint32_t fence = 0;
+    bool is_confirmed = false;  // a proposal of this leader was applied after the look
+  };
+
+  void match_servers();
+  void judge_mark(cluster::BackendSerial backend, ServerState& seen) const;
+  bool can_send(cluster::BackendSerial backend, const Entry& entry) const;
+  void poll(cluster::BackendSerial backend, Entry& entry);
+  std::map<cluster::BackendSerial, Entry>::iterator find_request(LogicalTime request);
+
+  uint64_t number_;
+  const std::function<cluster::Nonce()>& draw_;
+  const cluster::MembersByBackend& answering_others_;
+  const cluster::ClusterMap* map_ = nullptr;
+  const cluster::Pool* pool_ = nullptr;
+  const cluster::Shard* shard_ = nullptr;
+  Failover::Output* output_ = nullptr;
+  base::Instant now_{};
+
+  LogicalTime clock_ = 0;
+  std::optional<raft::Index> matched_;
+  std::vector<cluster::BackendSerial> backends_;
+  std::map<cluster::BackendSerial, Entry> entries_;
+
+  uint32_t since_ = 0;
+  cluster::ShardServer primary_;
+  LogicalTime primary_term_seen_ = 0;
+  base::Instant primary_term_seen_at_{};
+
+  LogicalTime proposal_ = 0;     // the open one
+  uint32_t proposed_index_ = 0;  // the index that the last proposal expects
+  uint32_t outdated_index_ = 0;  // the map is behind while the shard's index is not above this
+  base::Instant rest_until_{};
+  cluster::BackendSerial pinned_{};  // gets no look, because the proposal vouches for its last one
+};
+
+}  // namespace quorate::failover

@@ -1,0 +1,262 @@
+#include "consensus/group/ejection_vote.h"
+
+#include <algorithm>
+
+#include "consensus/cluster/pool_access.h"
+#include "consensus/group/mutation.h"
+#include "consensus/raft/majority.h"
+
+namespace quorate::group {
+namespace {
+
+using cluster::BackendState;
+
+Duration milliseconds(uint64_t count) {
+  return std::chrono::milliseconds(static_cast<int64_t>(count));
+}
+
+/// Returns the minimum time out of service after `flaps` consecutive ejections.
+Duration time_off(const cluster::DetectionRules& rules, uint32_t flaps) {
+  if (flaps <= 1 || mutated(Mutation::kForgetBackoff)) return Duration(0);
+  const uint32_t doublings = std::min(flaps - 2, 30u);
+  return milliseconds(
+      std::min<uint64_t>(uint64_t{rules.backoff_ms} << doublings, rules.backoff_max_ms));
+}
+
+/// Returns the voters whose majority decides on the pool's backends, or nullopt if all do. Where
+/// some voters may not connect, the others decide, as far as they run.
+std::optional<raft::Configuration> checking_voters(const cluster::ClusterMap& map,
+                                                   const cluster::Pool& pool,
+                                                   const raft::Configuration& all) {
+  const auto abstains = [&](MemberId id) { return !cluster::may_connect(map, id, pool); };
+  if (std::ranges::none_of(all.voters, abstains)) return std::nullopt;
+  raft::Configuration checking;
+  for (const MemberId id : all.voters) {
+    const auto is_its = [id](const auto& entry) { return entry.second.member == id; };
+    if (!abstains(id) && std::ranges::any_of(map.sessions, is_its)) checking.voters.push_back(id);
+  }
+  return checking;
+}
+
+/// Limits the rate of NoteIdentity, which would repeat forever if several servers share an address.
+constexpr Duration kBetweenNotes = std::chrono::seconds(1);
+
+}  // namespace
+
+// ---- Events.
+
+void EjectionVote::begin(const cluster::ClusterMap& map, Instant now) {
+  ballots_.clear();
+  heard_.clear();
+  renewed_.clear();
+  proposed_.clear();
+  next_deadline_ = base::kNever;
+  follow(map, now);
+}
+
+void EjectionVote::follow(const cluster::ClusterMap& map, Instant now) {
+  std::erase_if(ballots_, [&](const auto& one) { return !map.backends.contains(one.first); });
+  std::erase_if(heard_, [&](const auto& one) { return !map.sessions.contains(one.first); });
+  std::erase_if(renewed_, [&](const auto& one) { return !map.leases.contains(one.first); });
+  for (const auto& [serial, backend] : map.backends) {
+    const auto [place, is_new] = ballots_.try_emplace(serial);
+    Ballot& one = place->second;
+    if (!is_new && one.state == backend.state) continue;
+    one.state = backend.state;
+    one.since = now;
+    one.held = false;
+  }
+  for (const auto& [id, session] : map.sessions) heard_.try_emplace(id, LastContact{now, 0});
+  for (const auto& [id, lease] : map.leases) renewed_.try_emplace(id, now);
+}
+
+void EjectionVote::extend_timeouts(Duration gap) {
+  for (auto& [id, contact] : heard_) contact.when += gap;
+  for (auto& [id, when] : renewed_) when += gap;
+}
+
+void EjectionVote::on_report(MemberId from, const HealthReport& report, Instant stamp,
+                             Instant now) {
+  const Duration held = std::min(report.held, now - stamp);
+  for (const ProbeSummary& summary : report.summaries) {
+    const auto found = ballots_.find(summary.backend);
+    if (found == ballots_.end()) continue;
+    // The report was sent at `stamp + held` at the earliest.
+    Instant seen = stamp + held - summary.age;
+    if (mutated(Mutation::kTrustLateReports)) seen = now - summary.age;
+    VoterResult& known = found->second.results[from];
+    if (seen < known.seen) continue;
+    known = {summary.failures, summary.answers, seen, summary.run_id};
+  }
+  for (const SessionContact& session : report.sessions) {
+    heard(session.session, now - session.age, session.confirmed);
+  }
+}
+
+void EjectionVote::heard(SessionId session, Instant when, Index confirmed) {
+  const auto found = heard_.find(session);
+  if (found == heard_.end()) return;
+  LastContact& contact = found->second;
+  contact.when = std::max(contact.when, when);
+  contact.confirmed = std::max(contact.confirmed, confirmed);
+}
+
+void EjectionVote::renewed(cluster::LeaseId lease, Instant now) {
+  const auto found = renewed_.find(lease);
+  if (found != renewed_.end()) found->second = now;
+}
+
+std::vector<SessionStatus> EjectionVote::sessions() const {
+  std::vector<SessionStatus> all;
+  for (const auto& [id, contact] : heard_) {
+    if (contact.confirmed > 0) all.push_back({id, contact.confirmed, contact.when});
+  }
+  return all;
+}
+
+// ---- Conclusions.
+
+std::vector<EjectionVote::Proposal> EjectionVote::decide(const cluster::ClusterMap& map,
+                                                         const raft::Configuration& configuration,
+                                                         Instant now) {
+  next_deadline_ = base::kNever;
+  std::vector<Proposal> proposals;
+  judge_backends(map, configuration, now, proposals);
+  judge_sessions(map, now, proposals);
+  judge_leases(map, now, proposals);
+  return proposals;
+}
+
+std::vector<MemberId> EjectionVote::agreeing_voters(
+    const Ballot& one, const raft::Configuration& configuration,
+    bool (*holds)(const VoterResult&, const cluster::DetectionRules&),
+    const cluster::DetectionRules& rules, Instant now) const {
+  const Duration fresh =
+      milliseconds(rules.interval_ms) + milliseconds(rules.deadline_ms) + options_.evidence_slack;
+  std::vector<MemberId> result;
+  for (const auto& [id, voter_result] : one.results) {
+    if (!configuration.is_voter(id) || !holds(voter_result, rules)) continue;
+    if (now - voter_result.seen > fresh && !mutated(Mutation::kTrustOldEvidence)) continue;
+    result.push_back(id);
+  }
+  const auto agrees = [&](MemberId id) { return std::ranges::binary_search(result, id); };
+  if (result.empty() || mutated(Mutation::kEjectByOneVoter)) return result;
+  if (!raft::joint_majority_has(configuration, agrees)) result.clear();
+  return result;
+}
+
+std::optional<cluster::Change> EjectionVote::judge(const cluster::ClusterMap& map,
+                                                   const cluster::Backend& backend, Ballot& one,
+                                                   const raft::Configuration& configuration,
+                                                   Instant now) {
+  const cluster::PoolRules& pool = map.pools.at(backend.pool).rules;
+  const cluster::DetectionRules& rules = pool.detection;
+  if (cluster::is_in_service(map, backend)) {
+    if (rules.count == 0) return std::nullopt;
+    const auto fails = [](const VoterResult& t, const cluster::DetectionRules& r) {
+      return t.failures >= (mutated(Mutation::kEjectAfterOneFailure) ? 1 : r.count);
+    };
+    const bool was_steady = now - one.since >= milliseconds(rules.steady_ms);
+    auto seen_by = agreeing_voters(one, configuration, fails, rules, now);
+    if (seen_by.empty()) {
+      one.held = false;
+      return std::nullopt;
+    }
+    return cluster::EjectBackend{backend.serial, cluster::Cause::kEvidence, was_steady,
+                                 std::move(seen_by)};
+  }
+  const bool comes_back = backend.state == BackendState::kEjected && !backend.by_operator;
+  // A replica must be admitted and resynced first; validate() checks that.
+  const bool joins =
+      backend.state == BackendState::kJoining && (!pool.is_quorum() || backend.incarnation);
+  if (!comes_back && !joins) return std::nullopt;
+  // A healthy replica returns without backoff, or the next failure could lose the quorum.
+  const bool at_once = joins || keeps_copies(pool.consistency);
+  const Instant not_before = one.since + (at_once ? Duration(0) : time_off(rules, backend.flaps));
+  if (now < not_before) {
+    wake_at(not_before);
+    return std::nullopt;
+  }
+  const auto answers = [](const VoterResult& t, const cluster::DetectionRules& r) {
+    return t.answers >= r.readmit_count;
+  };
+  auto seen_by = agreeing_voters(one, configuration, answers, rules, now);
+  if (seen_by.empty()) return std::nullopt;
+  return cluster::ReadyBackend{backend.serial, cluster::Cause::kEvidence, std::move(seen_by)};
+}
+
+/// Returns a NoteIdentity if the most recent probe has found a different server process.
+std::optional<cluster::Change> EjectionVote::identify(const cluster::Backend& backend, Ballot& one,
+                                                      Instant now) {
+  const VoterResult* last = nullptr;
+  for (const auto& [id, voter_result] : one.results) {
+    if (voter_result.answers == 0 || voter_result.run_id.empty()) continue;
+    if (last == nullptr || voter_result.seen > last->seen) last = &voter_result;
+  }
+  if (last == nullptr || last->run_id == backend.run_id) return std::nullopt;
+  if (backend.state == BackendState::kRemoved) return std::nullopt;
+  if (one.noted != Instant{} && now - one.noted < kBetweenNotes) return std::nullopt;
+  one.noted = now;
+  return cluster::NoteIdentity{backend.serial, backend.run_id, last->run_id};
+}
+
+void EjectionVote::judge_backends(const cluster::ClusterMap& map,
+                                  const raft::Configuration& configuration, Instant now,
+                                  std::vector<Proposal>& proposals) {
+  std::map<cluster::PoolSerial, raft::Configuration> fewer;
+  for (const auto& [serial, pool] : map.pools) {
+    if (auto voters = checking_voters(map, pool, configuration)) fewer[serial] = *std::move(voters);
+  }
+  for (auto& [serial, one] : ballots_) {
+    if (proposed_.contains(serial)) continue;
+    const cluster::Backend& backend = map.backends.at(serial);
+    const auto own = fewer.find(backend.pool);
+    auto change = judge(map, backend, one, own != fewer.end() ? own->second : configuration, now);
+    if (!change) change = identify(backend, one, now);
+    if (!change) continue;
+    if (const auto refusal = cluster::validate(map, *change)) {
+      if (std::exchange(one.held, true)) continue;
+      const bool resyncs = std::holds_alternative<cluster::ReadyBackend>(*change) &&
+                           backend.state == cluster::BackendState::kJoining && backend.incarnation;
+      held_.push_back(
+          {EventKind::kHeld, refusal->text, resyncs ? Condition::kResyncing : Condition::kNone});
+      continue;
+    }
+    proposed_.insert(serial);
+    proposals.push_back({serial, std::move(*change)});
+  }
+}
+
+void EjectionVote::judge_sessions(const cluster::ClusterMap& map, Instant now,
+                                  std::vector<Proposal>& proposals) {
+  for (const auto& [id, session] : map.sessions) {
+    if (proposed_.contains(id)) continue;
+    const bool optional = session.ttl_ms != 0;
+    const Duration time =
+        optional ? milliseconds(session.ttl_ms) : options_.session_timeout * multiplier_;
+    const Instant end = heard_.at(id).when + time;
+    if (now <= end) {
+      wake_at(end + Duration(1));
+      continue;
+    }
+    proposed_.insert(id);
+    const auto cause = optional ? cluster::SessionEnd::kExpired : cluster::SessionEnd::kLost;
+    proposals.push_back({id, cluster::EndSession{id, cause}});
+  }
+}
+
+void EjectionVote::judge_leases(const cluster::ClusterMap& map, Instant now,
+                                std::vector<Proposal>& proposals) {
+  for (const auto& [id, lease] : map.leases) {
+    if (proposed_.contains(id)) continue;
+    const Instant end = renewed_.at(id) + milliseconds(lease.ttl_ms);
+    if (now < end) {
+      wake_at(end);
+      continue;
+    }
+    proposed_.insert(id);
+    proposals.push_back({id, cluster::EndLease{id, true}});
+  }
+}
+
+}  // namespace quorate::group

@@ -1,0 +1,215 @@
+#include "consensus/group/observer_core.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/assert.h"
+#include "consensus/group/observer_core_state.h"
+
+namespace quorate::group {
+namespace {
+
+using Reason = Refused::Reason;
+
+constexpr Duration kSessionRetryInterval = std::chrono::milliseconds(200);
+
+}  // namespace
+
+ObserverCore::State::State(ProcessInfo process, const Options& options,
+                           std::vector<std::string> voters, uint64_t seed, Instant now)
+    : process_(std::move(process)),
+      options_(options),
+      random_(seed),
+      now_(now),
+      voters_(std::move(voters)),
+      next_try_(now),
+      published_(std::make_shared<const cluster::ClusterMap>()),
+      behind_since_(now) {}
+
+// ---- Time.
+
+void ObserverCore::State::on_time(Instant now) {
+  ASSERT(now >= now_);
+  now_ = now;
+  const Duration timeout = interval() * options_.max_missed_keepalives;
+  if (link_ == Link::kNone && now >= next_try_) connect();
+  if (link_ == Link::kConnecting && now > heard_ + timeout) leave("connect timed out");
+  if (link_ == Link::kOpen && now > heard_ + timeout) leave("the voter stopped responding");
+  if (link_ == Link::kOpen && now >= next_confirm_) confirm();
+  expire_requests();
+  want_session();
+  check_whether_behind();
+}
+
+Instant ObserverCore::State::next_deadline() const {
+  Instant next = base::kNever;
+  if (link_ == Link::kNone) {
+    next = next_try_;
+  } else {
+    next = heard_ + interval() * options_.max_missed_keepalives + Duration(1);
+  }
+  if (link_ == Link::kOpen) next = std::min(next, next_confirm_);
+  for (const auto& [number, pending] : pending_) next = std::min(next, pending.deadline);
+  return next;
+}
+
+void ObserverCore::State::set_voters(std::vector<std::string> voters) {
+  voters_ = std::move(voters);
+}
+
+// ---- Requests.
+
+void ObserverCore::State::send(const ObserverMessage& message) {
+  output_.send.push_back(std::make_shared<const std::string>(encode(message)));
+}
+
+void ObserverCore::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row,
+                                     Instant now) {
+  now_ = now;
+  if (link_ == Link::kOpen && failures_in_a_row > 0) send(Traffic{backend, failures_in_a_row});
+}
+
+void ObserverCore::State::request(RequestId id, Request what, Instant now) {
+  now_ = now;
+  start(id, std::move(what));
+}
+
+void ObserverCore::State::start(std::optional<RequestId> id, Request what) {
+  const uint64_t number = ++last_request_;
+  pending_.emplace(number, Pending{id, std::move(what), now_ + options_.request_timeout, false});
+  if (pending_.size() > options_.max_requests) {
+    return finish(number, Refused{Reason::kBusy, "too many requests are under way"});
+  }
+  send_waiting();
+}
+
+void ObserverCore::State::send_waiting() {
+  if (link_ != Link::kOpen) return;
+  std::map<uint64_t, Refused> unreadable;
+  for (auto& [number, pending] : pending_) {
+    if (std::exchange(pending.sent, true)) continue;
+    if (auto refused = refusal_to_send(pending.what, voters_program_)) {
+      unreadable.emplace(number, *std::move(refused));
+    } else {
+      send(Propose{number, pending.what});
+    }
+  }
+  for (auto& [number, refused] : unreadable) finish(number, std::move(refused));
+}
+
+void ObserverCore::State::handle(const ProposeEnd& message) {
+  if (pending_.contains(message.request)) finish(message.request, message.outcome);
+}
+
+void ObserverCore::State::finish(uint64_t number, Outcome outcome) {
+  const auto found = pending_.find(number);
+  const std::optional<RequestId> id = found->second.id;
+  pending_.erase(found);
+  if (id) {
+    output_.ended.push_back({*id, std::move(outcome)});
+    return;
+  }
+  session_asked_ = false;
+  if (const auto* done = std::get_if<Done>(&outcome)) {
+    session_index_ = done->index;
+    session_refusal_.clear();
+    return;
+  }
+  next_session_try_ = now_ + kSessionRetryInterval;
+  const auto* refused = std::get_if<Refused>(&outcome);
+  if (refused == nullptr || refused->reason != Reason::kInvalid) return;
+  if (std::exchange(session_refusal_, refused->text) != refused->text) {
+    note(EventKind::kSession, "no session: " + refused->text);
+  }
+}
+
+void ObserverCore::State::expire_requests() {
+  std::vector<uint64_t> over;
+  for (const auto& [number, pending] : pending_) {
+    if (now_ >= pending.deadline) over.push_back(number);
+  }
+  for (const uint64_t number : over) {
+    const bool sent = pending_.at(number).sent;
+    finish(number, sent ? Outcome(Unknown{})
+                        : Outcome(Refused{Reason::kNoLeader, "no voter is reachable"}));
+  }
+}
+
+void ObserverCore::State::want_session() {
+  const bool missing = process_.must_open(map_, session_);
+  if (!missing || !outdated_.empty() || session_asked_ || link_ != Link::kOpen || !has_map_) return;
+  if (map_.index < session_index_ || now_ < next_session_try_) return;
+  session_asked_ = true;
+  start(std::nullopt, cluster::OpenSession{.nonce = process_.nonce,
+                                           .name = process_.name,
+                                           .address = process_.address,
+                                           .coordinator = process_.coordinator,
+                                           .ttl_ms = process_.session_ttl_ms,
+                                           .zone = process_.zone_in(map_)});
+}
+
+// ---- Output.
+
+ObserverOutput ObserverCore::State::take_output() {
+  if (std::exchange(map_changed_, false)) {
+    published_ = std::make_shared<const cluster::ClusterMap>(map_);
+    output_.map = published_;
+  }
+  return std::exchange(output_, {});
+}
+
+ObserverCoreStatus ObserverCore::State::status(Instant now) const {
+  ObserverCoreStatus status;
+  status.voter = voter_;
+  status.connected = link_ == Link::kOpen && heard_anything_;
+  status.index = map_.index;
+  status.term = term_;
+  status.leader = leader_;
+  status.voters_index = voters_index_;
+  status.behind_since = behind_since_;
+  const bool silent = now > heard_ + interval() * options_.max_missed_keepalives;
+  if (silent && behind_since_ == base::kNever) status.behind_since = heard_;
+  status.is_voter_set_back = is_voter_set_back_;
+  status.session = session_;
+  status.outdated = outdated_;
+  return status;
+}
+
+// ---- The public interface.
+
+ObserverCore::ObserverCore(ProcessInfo process, const Options& options,
+                           std::vector<std::string> voters, uint64_t seed, Instant now)
+    : state_(std::make_unique<State>(std::move(process), options, std::move(voters), seed, now)) {}
+ObserverCore::~ObserverCore() = default;
+
+void ObserverCore::on_connected(raft::MemberId member, const cluster::Program& program,
+                                Instant now) {
+  state_->on_connected(member, program, now);
+}
+void ObserverCore::on_lost(Instant now) { state_->on_lost(now); }
+bool ObserverCore::on_message(std::string_view bytes, Instant now) {
+  return state_->on_message(bytes, now);
+}
+void ObserverCore::on_traffic(BackendSerial backend, uint32_t failures_in_a_row, Instant now) {
+  state_->on_traffic(backend, failures_in_a_row, now);
+}
+void ObserverCore::on_time(Instant now) { state_->on_time(now); }
+void ObserverCore::set_health(HealthSummary health) { state_->set_health(std::move(health)); }
+std::shared_ptr<const Connectivity> ObserverCore::connectivity() const {
+  return state_->connectivity();
+}
+void ObserverCore::set_voters(std::vector<std::string> voters) {
+  state_->set_voters(std::move(voters));
+}
+void ObserverCore::request(RequestId id, Request what, Instant now) {
+  state_->request(id, std::move(what), now);
+}
+ObserverOutput ObserverCore::take_output() { return state_->take_output(); }
+Instant ObserverCore::next_deadline() const { return state_->next_deadline(); }
+const cluster::ClusterMap& ObserverCore::map() const { return state_->map(); }
+std::shared_ptr<const cluster::ClusterMap> ObserverCore::published() const {
+  return state_->published();
+}
+ObserverCoreStatus ObserverCore::status(Instant now) const { return state_->status(now); }
+
+}  // namespace quorate::group

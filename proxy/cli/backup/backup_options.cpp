@@ -1,0 +1,113 @@
+#include "proxy/cli/backup/backup_options.h"
+
+#include <unistd.h>
+
+#include <iostream>
+#include <memory>
+#include <string>
+
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/commands.h"
+#include "proxy/cli/tls_flags.h"
+#include "proxy/config/units.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using SharedBackupOptions = std::shared_ptr<backup::Options>;
+using BackupCommand = int (*)(const backup::Options&, std::ostream& out, std::ostream& err);
+
+CLI::App* add_backup_verb(CLI::App& above, const char* verb, const char* what, BackupCommand run,
+                          const SharedBackupOptions& options, int& result) {
+  auto* command = above.add_subcommand(verb, what);
+  command->add_option("-p,--pool", options->pool, "the pool; needed if there are several");
+  command->add_option("--admin", options->admin, "the proxy's admin address")
+      ->capture_default_str();
+  command->add_option("--user", options->login.user, "log in to the pool as this user");
+  command
+      ->add_option("--password-file", options->login.password_file,
+                   "a file with the password for the pool (default: $QUORATE_PASSWORD)")
+      ->type_name("FILE");
+  command
+      ->add_option_function<std::string>(
+          "--retry-for",
+          [options](const std::string& text) {
+            const auto length = config::parse_duration(text);
+            if (!length.ok()) throw CLI::ValidationError("--retry-for", length.error());
+            options->retry_for = length.value();
+          },
+          "how long to wait for a server that fails (default: 30s)")
+      ->type_name("TIME");
+  command->callback([options, run, &result] {
+    options->admin = answering_admin(options->admin);
+    options->is_terminal = ::isatty(STDERR_FILENO) != 0;
+    result = run(*options, std::cout, std::cerr);
+  });
+  return command;
+}
+
+void add_database_option(CLI::App& command, const SharedBackupOptions& options) {
+  command.add_option_function<unsigned>(
+      "--database", [options](unsigned database) { options->database = database; },
+      "copy only this Redis database, into database 0 of the pool");
+}
+
+void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int& result) {
+  auto* redis = add_backup_verb(
+      import, "redis", "copy a live Redis server into a pool, and follow its changes until Enter",
+      backup::run_import, options, result);
+  redis
+      ->add_option("address", options->source,
+                   "host:port, unix:/path or redis://user:password@host:port; rediss:// for TLS")
+      ->required();
+  redis->add_option("--source-user", options->source_login.user,
+                    "log in to the server as this user");
+  redis
+      ->add_option("--source-password-file", options->source_login.password_file,
+                   "a file with the server's password (default: $QUORATE_SOURCE_PASSWORD)")
+      ->type_name("FILE");
+  add_tls_flags(*redis, options->source_tls, "source-", "the server");
+  add_database_option(*redis, options);
+  redis->add_flag("--replace", options->replaces,
+                  "accept a pool that has keys: overwrite them, and delete\n"
+                  "those that the server lacks");
+  redis->add_flag("--once", options->is_once, "end after the copy, without waiting for Enter");
+  redis->add_flag("--no-compare", options->skips_comparison,
+                  "do not compare every key at the end; the switch is shorter");
+  redis
+      ->add_option_function<std::string>(
+          "--backlog",
+          [options](const std::string& text) {
+            const auto size = config::parse_size(text);
+            if (!size.ok()) throw CLI::ValidationError("--backlog", size.error());
+            options->backlog_bytes = size.value();
+          },
+          "memory for the names of changed keys; if they need more,\n"
+          "every key is copied again (default: 64MiB)")
+      ->type_name("SIZE");
+  redis->footer("conf/coming-from/redis.md has the steps.");
+}
+
+}  // namespace
+
+void add_backup_commands(CLI::App& app, int& result) {
+  const auto options = std::make_shared<backup::Options>();
+  auto* backup = add_backup_verb(app, "backup", "save every key of a pool, while clients go on",
+                                 backup::run_backup, options, result);
+  backup->add_option("file", options->file, "the file to write; replaced only by a whole backup")
+      ->required();
+  backup->footer("Each key is saved at a moment of its own. conf/backup.md has the details.");
+
+  auto* restore = add_backup_verb(app, "restore", "check a backup, and write its keys into a pool",
+                                  backup::run_restore, options, result);
+  restore->add_option("file", options->file, "a file of `quorate backup`")->required();
+  restore->add_flag("--replace", options->replaces,
+                    "overwrite keys that the pool already has (default: keep them)");
+  restore->add_flag("--dry-run", options->is_dry_run, "check the file and write nothing");
+  add_database_option(*restore, options);
+
+  add_import_redis(*app.get_subcommand("import"), options, result);
+}
+
+}  // namespace quorate::cli

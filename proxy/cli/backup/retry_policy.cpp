@@ -1,0 +1,36 @@
+#include "proxy/cli/backup/retry_policy.h"
+
+#include <chrono>
+#include <optional>
+#include <string>
+#include <thread>
+
+#include "proxy/cli/backup/error.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::backup {
+
+void RetryPolicy::run(const std::function<void()>& step) {
+  constexpr std::chrono::milliseconds kPause{200};
+  std::optional<base::Instant> deadline;
+  for (int failures = 0;; ++failures) {
+    check();
+    try {
+      return step();
+    } catch (const TransientError& error) {
+      if (deadline && common::monotonic_now() >= *deadline) {
+        throw Error(error.what(), error.exit_code());
+      }
+      if (!deadline) deadline = common::monotonic_now() + length_;
+      if (failures == 1) progress_.note(std::string(error.what()) + "; trying again");
+    }
+    has_repeated_ = true;
+    std::this_thread::sleep_for(kPause);
+  }
+}
+
+void RetryPolicy::check() const {
+  if (signals_.count() > tolerated_) throw Error("stopped by " + signals_.last());
+}
+
+}  // namespace quorate::backup

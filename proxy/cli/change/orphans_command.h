@@ -1,0 +1,38 @@
+// `quorate backend orphans`, and the handling of orphans (proxy/control/changes/orphans.h) in
+// commands that change a ring. The proxy does the work; this file sends the request and prints the
+// counts.
+#pragma once
+
+#include <iosfwd>
+#include <string>
+#include <vector>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "proxy/cli/change/change_command.h"
+
+namespace quorate::cli {
+
+/// Prints the counts of each server of `options.pool`; deletes with `options.delete_orphans`.
+/// Returns the exit code, which is kExitFailed if a server could not be swept.
+int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& err);
+
+struct KeysInPlan {
+  std::vector<std::string> lines;  ///< about orphans, and about keys that would not be found
+  bool may_have_keys = true;       ///< false if every server was searched, and has no key
+};
+
+/// Counts the keys that `change`, a body for /api/v1/change, affects. With `hides_keys`, the lines
+/// say how many keys would not be found.
+KeysInPlan keys_in_plan(const ChangeOptions& options, const nlohmann::ordered_json& change,
+                        bool hides_keys);
+
+/// Deletes the orphans that are there before `change` is made. Returns the exit code.
+int delete_orphans_before(const ChangeOptions& options, const nlohmann::ordered_json& change,
+                          std::ostream& err);
+/// Returns the exit code. Waits until the ring has the change, then deletes the new orphans. `done`
+/// is the proxy's reply to the change.
+int delete_orphans_after(const ChangeOptions& options, const nlohmann::ordered_json& done,
+                         std::ostream& err);
+
+}  // namespace quorate::cli

@@ -1,0 +1,137 @@
+// The environment of a drill against quorate: the desk of a proxy starts and ends the drill's
+// leases.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <random>
+#include <utility>
+
+#include "proxy/cli/drill/drill_environment.h"
+#include "proxy/cli/drill/drill_targets.h"
+#include "proxy/common/clock.h"
+#include "proxy/drill/report/report.h"
+
+namespace quorate::cli {
+
+namespace {
+
+/// With this text the desk knows a repeated "begin".
+std::string random_drill_id() {
+  std::random_device device;
+  return fmt::format("{:08x}{:08x}", device(), device());
+}
+
+class FleetEnvironment final : public DrillEnvironment {
+ public:
+  FleetEnvironment(AdminPorts& ports, FleetInfo fleet_info, bool allows_outage)
+      : ports_(ports), fleet_info_(std::move(fleet_info)), allows_outage_(allows_outage) {}
+
+  std::optional<DrillProblem> begin(drill::DrillRecord& record, base::Duration length,
+                                    const CanaryOptions& common, CanarySet& canary_set) override {
+    using std::chrono::milliseconds;
+    const int64_t asked_ms = common::wall_now() / milliseconds(1);
+    const auto answer = ports_.post_drill({{"do", "begin"},
+                                           {"id", random_drill_id()},
+                                           {"title", record.title},
+                                           {"by", record.by},
+                                           {"length_ms", length / milliseconds(1)}});
+    if (!answer.ok()) return answer.error();
+    number_ = record.number = field<uint64_t>(answer.value(), "number");
+    record.began_ms = field<int64_t>(answer.value(), "began_ms");
+    // A time between the question and the answer shows no difference between the clocks.
+    const int64_t answered_ms = std::max<int64_t>(asked_ms, common::wall_now() / milliseconds(1));
+    shift_ms_ = record.began_ms - std::clamp(record.began_ms, asked_ms, answered_ms);
+    poller_.emplace(ports_, number_, fleet_info_.fleet);
+    for (drill::PoolRecord& pool : record.pools) {
+      if (!pool.without_canaries.empty()) continue;
+      CanaryOptions options = canary_options(common, pool.name, fleet_info_);
+      options.secret = field<std::string>(answer.value(), "secret");
+      options.key_prefix = fmt::format("~q:d:{}:", number_);
+      pool.without_canaries = canary_set.start(options);
+    }
+    return std::nullopt;
+  }
+
+  int64_t shift_ms() const override { return shift_ms_; }
+
+  DrillResult<drill::StepPlan> check(const drill::Step& step) override {
+    if (!step.has_target()) return drill::StepPlan{.step = step};
+    const auto now = read_fleet_info(ports_);
+    if (!now.ok()) return base::Failure{now.error()};
+    drill::Step resolved = step;
+    if (std::string unknown = resolve_targets(resolved, now.value().fleet); !unknown.empty()) {
+      return base::Failure{DrillProblem{.text = std::move(unknown)}};
+    }
+    drill::StepPlan plan = drill::plan_step(resolved, now.value().fleet);
+    if (plan.refusals.empty() || allows_outage_) return plan;
+    return base::Failure{DrillProblem{.text = fmt::format("{}", fmt::join(plan.refusals, "; "))}};
+  }
+
+  DrillResult<drill::FaultWindow> inject(const control::Fault& fault) override {
+    control::Fault numbered = fault;
+    numbered.drill = number_;
+    const auto answer =
+        ports_.post_drill({{"do", "fault"},
+                           {"number", number_},
+                           {"fault", AdminPorts::Json::parse(control::encode(numbered))}});
+    if (!answer.ok()) return base::Failure{answer.error()};
+    return drill::FaultWindow{.began_ms = field<int64_t>(answer.value(), "began_ms"),
+                              .ended_ms = field<int64_t>(answer.value(), "ends_ms")};
+  }
+
+  std::string lift() override {
+    const auto answer = ports_.post_drill({{"do", "lift"}, {"number", number_}});
+    return answer.ok() || !poller_->last_poll().stopped.empty() ? "" : answer.error().text;
+  }
+
+  PollResult last_poll(bool watches_recovery, const CanarySet& /*flock*/) override {
+    poller_->watch_fleet(watches_recovery);
+    return poller_->last_poll();
+  }
+
+  std::string end(drill::DrillRecord record, std::string& warning) override {
+    poller_->watch_fleet(false);
+    const auto observations =
+        ports_.get_with_client_data(fmt::format("/api/v1/drill/observations?number={}", number_));
+    if (observations.ok()) record.observations = json_text(observations.value());
+    std::string report = drill::make_report(record, earlier_report(record.kind));
+    const auto kept = ports_.post("/api/v1/drills", report);
+    if (!kept.ok()) warning = "no proxy has kept the report: " + kept.error().text;
+    poller_.reset();
+    // Without this order the desk ends the drill a few seconds later.
+    static_cast<void>(ports_.post_drill({{"do", "end"}, {"number", number_}}));
+    return report;
+  }
+
+ private:
+  std::string earlier_report(const std::string& kind) {
+    const auto list = ports_.get("/api/v1/drills");
+    if (!list.ok()) return {};
+    for (const AdminPorts::Json& row : part(list.value(), "drills")) {
+      const auto verdict = field<std::string>(row, "verdict");
+      const bool is_judged = verdict == "passed" || verdict == "failed";
+      if (!is_judged || field<std::string>(row, "kind") != kind) continue;
+      const auto report =
+          ports_.get(fmt::format("/api/v1/drills/{}", field<uint64_t>(row, "number")));
+      return report.ok() ? json_text(report.value()) : "";
+    }
+    return {};
+  }
+
+  AdminPorts& ports_;
+  const FleetInfo fleet_info_;
+  const bool allows_outage_;
+  uint64_t number_ = 0;
+  int64_t shift_ms_ = 0;
+  std::optional<DrillPoller> poller_;
+};
+
+}  // namespace
+
+std::unique_ptr<DrillEnvironment> fleet_environment(AdminPorts& ports, FleetInfo fleet_info,
+                                                    bool allows_outage) {
+  return std::make_unique<FleetEnvironment>(ports, std::move(fleet_info), allows_outage);
+}
+
+}  // namespace quorate::cli

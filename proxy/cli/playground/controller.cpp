@@ -1,0 +1,108 @@
+#include "proxy/cli/playground/controller.h"
+
+#include <fmt/chrono.h>
+#include <fmt/format.h>
+
+#include <ctime>
+#include <map>
+#include <sstream>
+#include <string_view>
+#include <utility>
+
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/playground/keys.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::cli::playground {
+
+namespace {
+
+int64_t unix_ms() { return common::wall_now().count() / 1000; }
+
+std::map<std::string, std::string> server_names(const LocalCluster& local_cluster) {
+  std::map<std::string, std::string> names;
+  for (const LocalCluster::Process& process : local_cluster.processes()) {
+    if (process.role != LocalCluster::Role::kProxy) names[loopback(process.port)] = process.name;
+  }
+  return names;
+}
+
+}  // namespace
+
+Controller::Controller(LocalCluster& local_cluster, StatusPoller& poller, const Canaries& load)
+    : local_cluster_(local_cluster),
+      poller_(poller),
+      load_(load),
+      formatter_(server_names(local_cluster), unix_ms()) {
+  look();
+}
+
+void Controller::look() {
+  if (drill_ && !drill_->runs()) {
+    drill_.reset();
+    cut_off_.reset();
+  }
+  scene_ = poller_.look(cut_off_);
+  scene_.has_drill = scene_.has_drill || drill_;
+  scene_.headline = formatter_.with_names(scene_.headline);
+  scene_.load = load_.progress();
+  for (const PolledEvent& event : poller_.recent_events()) {
+    if (const std::string text = formatter_.tell(event); !text.empty()) say("  " + text);
+  }
+}
+
+void Controller::press(char key) {
+  if (std::string_view("kpznr").find(key) == std::string_view::npos) return;
+  look();
+  if (key == 'r') {
+    say(bring_all_back() ? "r: all come back; killed servers start empty" : "r: nothing is away");
+    return;
+  }
+  const Disruption disruption = choose_disruption(key, scene_, disruptions_);
+  say(fmt::format("{}: {}", key, disruption.text));
+  if (disruption.is_refused()) return;
+  ++disruptions_;
+  formatter_.on_key(unix_ms());
+  for (const size_t index : disruption.kills) local_cluster_.kill(index);
+  if (disruption.cuts_off) cut_off(*disruption.cuts_off);
+}
+
+void Controller::cut_off(size_t index) {
+  std::vector<std::string> others;
+  std::string admin;
+  for (size_t other = LocalCluster::kServers; other < LocalCluster::kInstances; ++other) {
+    if (other == index) continue;
+    others.push_back(local_cluster_.processes()[other].name);
+    admin = loopback(local_cluster_.processes()[other].port);
+  }
+  auto child = Child::start({own_program(), "drill", "cut", local_cluster_.processes()[index].name,
+                             fmt::format("{}", fmt::join(others, ",")), "--for", "8s", "--warm-up",
+                             "0s", "--yes", "--admin", admin, "--out", local_cluster_.folder()},
+                            local_cluster_.folder() + "/drill.log");
+  if (!child.ok()) return say(child.error());
+  drill_.emplace(std::move(child).value());
+  cut_off_ = index;
+}
+
+bool Controller::bring_all_back() {
+  bool was_away = scene_.has_drill || drill_;
+  if (was_away) {
+    std::ostringstream ignored;  // the drill ends by itself if no proxy answers
+    admin_post(poller_.admin(), "/api/v1/drill", R"({"do":"stop","by":"the playground"})", ignored);
+  }
+  for (size_t index = 0; index < local_cluster_.processes().size(); ++index) {
+    if (local_cluster_.runs(index)) continue;
+    was_away = true;
+    if (const std::string why = local_cluster_.start_process(index); !why.empty()) say(why);
+  }
+  if (was_away) formatter_.on_key(unix_ms());
+  return was_away;
+}
+
+void Controller::say(const std::string& text) {
+  event_log_.push_back(fmt::format("{:%H:%M:%S}  {}", fmt::localtime(std::time(nullptr)), text));
+}
+
+std::vector<std::string> Controller::take_event_log() { return std::exchange(event_log_, {}); }
+
+}  // namespace quorate::cli::playground

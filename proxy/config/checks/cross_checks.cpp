@@ -1,0 +1,151 @@
+#include "proxy/config/checks/cross_checks.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "consensus/base/limits.h"
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/config/address.h"
+#include "proxy/config/checks/cluster_checks.h"
+#include "proxy/config/checks/consistency_checks.h"
+#include "proxy/config/checks/pool_checks.h"
+#include "proxy/config/checks/rule_checks.h"
+#include "proxy/config/checks/tls_checks.h"
+#include "proxy/config/checks/zone_checks.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/tls_profiles.h"
+#include "proxy/config/units.h"
+
+namespace quorate::config {
+namespace {
+
+/// A listening address and the table that sets it.
+struct Listener {
+  const Address* address;
+  std::string owner;  // "[pool.cache]"
+  Location location;
+};
+
+std::vector<Listener> listeners_of(const Settings& settings, const Locations& locations) {
+  std::vector<Listener> listeners;
+  if (settings.admin.listen && locations.is_valid("admin.listen")) {
+    listeners.push_back(
+        {&*settings.admin.listen, "[admin]", locations.of("admin.listen", "admin")});
+  }
+  if (settings.cluster.grouped() && settings.cluster.listen &&
+      locations.is_valid("cluster.listen")) {
+    listeners.push_back(
+        {&*settings.cluster.listen, "[cluster]", locations.of("cluster.listen", "cluster")});
+  }
+  for (const PoolSettings& pool : settings.pools) {
+    const std::string path = "pool." + pool.name;
+    for (size_t i = 0; i < pool.listen.size(); ++i) {
+      const std::string element = path + ".listen." + std::to_string(i);
+      if (!locations.is_valid(element)) continue;
+      listeners.push_back({&pool.listen[i], "[" + path + "]", locations.of(element, path)});
+    }
+  }
+  return listeners;
+}
+
+// Reports a conflict at the later of the two lines. The default admin address has no line, so the
+// error then points at the other listener.
+void check_listeners(const Settings& settings, const Locations& locations, Findings& findings) {
+  std::vector<Listener> listeners = listeners_of(settings, locations);
+  std::stable_sort(listeners.begin(), listeners.end(), [](const Listener& a, const Listener& b) {
+    return a.location.line < b.location.line;
+  });
+  for (size_t later = 1; later < listeners.size(); ++later) {
+    for (size_t earlier = 0; earlier < later; ++earlier) {
+      if (!overlap(*listeners[earlier].address, *listeners[later].address)) continue;
+      const Location& first = listeners[earlier].location;
+      findings.error(
+          listeners[later].location,
+          listeners[earlier].owner + " listens on this address too" +
+              (first.line > 0 ? ", on line " + std::to_string(first.line) : ", by default"));
+      break;
+    }
+  }
+}
+
+void check_bounds(const Settings& settings, const Locations& locations, Findings& findings) {
+  if (settings.pools.size() > cluster::kMaxPools) {
+    const std::string first_beyond = "pool." + settings.pools[cluster::kMaxPools].name;
+    findings.error(locations.of(first_beyond, first_beyond),
+                   "more than " + std::to_string(cluster::kMaxPools) + " pools");
+  }
+  size_t backends = 0;
+  for (const PoolSettings& pool : settings.pools) {
+    backends += pool.backends.size();
+    if (backends <= cluster::kMaxBackends) continue;
+    const std::string table = "pool." + pool.name;
+    return findings.error(
+        locations.of(table + ".backends", table),
+        "more than " + std::to_string(cluster::kMaxBackends) + " backends in all pools");
+  }
+}
+
+/// A server is emptied before it receives replicas, so no other pool may use it.
+void check_shared_servers(const Settings& settings, const Locations& locations,
+                          Findings& findings) {
+  for (const PoolSettings& pool : settings.pools) {
+    if (!keeps_copies(pool.consistency)) continue;
+    for (const PoolSettings& other : settings.pools) {
+      if (&other == &pool || (keeps_copies(other.consistency) && &other > &pool)) continue;
+      for (size_t i = 0; i < pool.backends.size(); ++i) {
+        const std::string path = "pool." + pool.name + ".backends." + std::to_string(i);
+        const bool is_shared = std::ranges::any_of(other.backends, [&](const BackendSettings& one) {
+          return arrives_at(pool.backends[i].address, one.address);
+        });
+        if (!is_shared || !locations.is_valid(path)) continue;
+        findings.error(locations.of(path + ".address", path),
+                       "[pool." + other.name +
+                           "] uses this server, too: a quorum pool needs its own servers" +
+                           (pool.is_quorum() ? ", and deletes all other data on them" : ""));
+      }
+    }
+  }
+}
+
+void check_admin(const Settings& settings, const Locations& locations, Findings& findings) {
+  const auto& listen = settings.admin.listen;
+  if (!listen || !locations.is_valid("admin.listen") || is_loopback(*listen)) return;
+  const TlsSettings* profile = find_profile(settings, settings.admin.tls.name);
+  if (profile != nullptr && profile->clients == tls::Clients::kRequired) return;
+  findings.warning(
+      locations.of("admin.listen", "admin"),
+      "the admin address has no password: anyone who can connect to it sees the pools");
+}
+
+void check_memory(const Settings& settings, const Locations& locations, Findings& findings) {
+  const uint64_t needed = uint64_t{settings.workers} * limits::kMemoryPerWorker;
+  if (settings.max_memory == 0 || settings.max_memory >= needed) return;
+  findings.warning(locations.of("max_memory", "workers"),
+                   "max_memory may be exceeded: " + std::to_string(settings.workers) +
+                       " workers need at least " + size_text(needed));
+}
+
+}  // namespace
+
+void run_cross_checks(const Settings& settings, const Locations& locations, Findings& findings) {
+  const bool is_alone = !settings.cluster.grouped() && locations.is_valid("cluster.member");
+  for (const PoolSettings& pool : settings.pools) {
+    const TableFindings table("pool." + pool.name, locations, findings);
+    check_rules(settings, pool, table);
+    check_pool(pool, table);
+    check_consistency(pool, table, is_alone);
+    check_dns_names(pool, table);
+    if (!findings.has_errors()) check_zones(pool, table);
+    if (!findings.has_errors()) check_ring_builds(pool, table);
+  }
+  check_bounds(settings, locations, findings);
+  check_listeners(settings, locations, findings);
+  check_shared_servers(settings, locations, findings);
+  check_admin(settings, locations, findings);
+  check_memory(settings, locations, findings);
+  check_tls(settings, locations, findings);
+  check_cluster(settings, TableFindings("cluster", locations, findings));
+}
+
+}  // namespace quorate::config

@@ -1,0 +1,16 @@
+// The cross-checks: they find values that are valid alone but wrong or useless together. An error
+// rejects the file; a warning does not.
+//
+// cross_checks.cpp has the checks that span several tables. pool_checks.h, consistency_checks.h and
+// cluster_checks.h each look at one table.
+#pragma once
+
+#include "proxy/config/parser/diagnostic.h"
+#include "proxy/config/parser/locations.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::config {
+
+void run_cross_checks(const Settings& settings, const Locations& locations, Findings& findings);
+
+}  // namespace quorate::config

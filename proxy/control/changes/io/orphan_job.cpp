@@ -1,0 +1,148 @@
+#include "proxy/control/changes/io/orphan_job.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/admin/replies.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/common/untrusted_json.h"
+#include "proxy/control/changes/operator_plan.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint64_t kKeysForPlan = 1'000'000;
+constexpr std::chrono::seconds kSweepTimeout{10};
+
+OrphanJob::Answer orphan_answer(int status, nlohmann::ordered_json body) {
+  body["ok"] = status == 200;
+  return {status, body.dump(-1, ' ', false, nlohmann::json::error_handler_t::replace) + "\n"};
+}
+
+OrphanJob::Answer orphan_refusal(const char* outcome, const std::string& text) {
+  return orphan_answer(409, {{"outcome", outcome}, {"text", text}});
+}
+
+/// Returns nullptr if there is no such pool. An empty name stands for the only pool.
+const relay::PoolPlan* served_pool(const relay::ServingPlan& plan, const std::string& name) {
+  std::vector<const relay::PoolPlan*> found;
+  for (const auto& pool : plan.pools) {
+    if (pool != nullptr && (name.empty() || pool->name == name)) found.push_back(pool.get());
+  }
+  return found.size() == 1 ? found.front() : nullptr;
+}
+
+}  // namespace
+
+OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& context) {
+  auto body = common::parse_untrusted_json<nlohmann::json>(text);
+  if (!body.is_object()) return orphan_refusal("invalid", "the body is not a JSON object");
+  if (body.contains("id")) {
+    if (deletes_ && !context.has_leader) is_outdated_ = true;
+    return id_ != 0 && body["id"] == id_ ? progress()
+                                         : orphan_refusal("gone", "this sweep no longer exists");
+  }
+  std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
+  OperatorCommand command;
+  if (body.contains("change")) {
+    auto parsed = parse_operator_command(body["change"].dump(), context.map);
+    if (!parsed.ok()) return orphan_refusal("invalid", parsed.error());
+    command = std::move(parsed).value();
+    name = command.pool;
+  }
+  const relay::PoolPlan* pool = served_pool(*context.plan, name);
+  if (pool == nullptr) {
+    return orphan_refusal("no_pool", name.empty() ? "which pool? Name it with --pool"
+                                                  : "this proxy serves no pool \"" + name + "\"");
+  }
+  if (!OrphanFinder::applies_to(*pool, context.map)) {
+    return orphan_refusal(
+        "invalid", "pool " + pool->name +
+                       " has no orphans: it has replicas or discovery, or places keys at random");
+  }
+  if (!is_done_) return orphan_refusal("busy", "another sweep for orphans is under way");
+  deletes_ = body["delete"] == true;
+  if (deletes_ && !context.has_leader) {
+    return orphan_refusal("no_leader",
+                          "this proxy cannot reach its cluster: its ring may be outdated");
+  }
+  const auto after =
+      command.steps.empty()
+          ? context.plan
+          : PlanBuilder(context.builder).build(context.settings, map_after(command, context.map));
+  begin(*pool, OrphanFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
+        servers_in_use(pool->id, *context.plan, *after, context.map),
+        body.contains("change") && !deletes_);
+  return progress();
+}
+
+void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
+                      std::vector<ServerInUse> others, bool is_for_plan) {
+  ++id_;
+  pool_ = pool.id;
+  pool_name_ = pool.name;
+  epoch_ = pool.epoch;
+  servers_.clear();
+  asked_at_ = common::monotonic_now();
+  is_outdated_ = false;
+  is_done_ = false;
+  SweepOptions order{.protocol = pool.protocol, .deletes = deletes_, .timeout = kSweepTimeout};
+  if (is_for_plan) {  // an operator waits, perhaps to remove a server that has failed
+    order.max_keys = kKeysForPlan / std::max<size_t>(finders.size(), 1);
+    order.timeout = std::max<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(2));
+  }
+  thread_ = std::jthread([this, order, all = std::move(finders),
+                          in_use = std::move(others)](std::stop_token stop) mutable {
+    order.interruption = [&]() -> std::string {
+      if (is_outdated_) return "the ring has changed, or the cluster is unreachable";
+      const bool is_abandoned = common::monotonic_now() - asked_at_.load() > kSweepTimeout;
+      return is_abandoned || stop.stop_requested() ? "the sweep was interrupted" : "";
+    };
+    const auto refusals =
+        order.deletes ? find_aliases(all, in_use, order) : std::vector<std::string>(all.size());
+    for (size_t i = 0; i < all.size(); ++i) {
+      const OrphanFinder& finder = all[i];
+      if (!refusals[i].empty()) {
+        servers_.push_back({.label = finder.server().label, .counts = {}, .problem = refusals[i]});
+        continue;
+      }
+      const SweptServer& swept = servers_.emplace_back(sweep_orphans(finder, order));
+      if (swept.counts.deleted == 0) continue;
+      common::log_info(
+          "orphans deleted",
+          {{"pool", pool_name_}, {"backend", swept.label}, {"keys", swept.counts.deleted}});
+    }
+    is_done_ = true;
+  });
+}
+
+OrphanJob::Answer OrphanJob::progress() {
+  asked_at_ = common::monotonic_now();
+  admin::SweepReply reply{.ok = true, .id = id_, .pool = pool_name_, .done = is_done_};
+  if (reply.done) {
+    auto& servers = reply.servers.emplace();
+    for (const SweptServer& server : servers_) {
+      servers.push_back({.address = server.label,
+                         .keys = server.counts.keys,
+                         .orphans = server.counts.orphans,
+                         .returning = server.counts.returning,
+                         .leaving = server.counts.leaving,
+                         .deleted = server.counts.deleted,
+                         .partial = server.is_partial,
+                         .problem = server.problem});
+    }
+  }
+  return orphan_answer(200, admin::json_of(std::move(reply)));
+}
+
+void OrphanJob::on_plan(const relay::ServingPlan& plan) {
+  const bool is_same = pool_ < plan.pools.size() && plan.pools[pool_] != nullptr &&
+                       plan.pools[pool_]->epoch == epoch_;
+  if (!is_same) is_outdated_ = true;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,58 @@
+// OrphanJob: POST /api/v1/orphans. Runs one sweep for orphans at a time, on a thread of its own.
+//
+//   {"pool":"cache","delete":false}     starts a sweep; the reply has the sweep's "id"
+//   {"change":{"do":"backend add",…}} starts a sweep that previews this change without making it,
+//                                     and counts at most a million keys
+//   {"id":7}                          polls: returns "done", and then the counts of the "servers"
+//
+// A sweep ends early if its pool's ring changes, or if no poll arrives for 10 s.
+// Called on the control thread only.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "proxy/control/changes/io/orphan_sweep.h"
+#include "proxy/control/plan/plan_builder.h"
+
+namespace quorate::control {
+
+class OrphanJob {
+ public:
+  /// The state of the process; `builder` has made `plan` from `settings` and `map`.
+  struct Context {
+    const config::Settings& settings;
+    const cluster::ClusterMap& map;
+    const PlanBuilder& builder;
+    OrphanFinder::Plan plan;
+    bool has_leader;  ///< false if the group is unreachable, so that the ring may be outdated
+  };
+  using Answer = std::pair<int, std::string>;  ///< HTTP status and JSON
+
+  Answer answer(const std::string& text, const Context& context);
+  /// Ends the sweep if its pool's ring has changed. REQUIRES: no worker has `plan` yet.
+  void on_plan(const relay::ServingPlan& plan);
+  bool is_sweeping() const { return !is_done_; }
+
+ private:
+  void begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
+             std::vector<ServerInUse> others, bool is_for_plan);
+  Answer progress();
+
+  uint64_t id_ = 0;
+  cluster::PoolId pool_ = 0;
+  std::string pool_name_;
+  uint64_t epoch_ = 0;
+  bool deletes_ = false;
+  std::atomic<bool> is_outdated_{false};
+  std::atomic<base::Instant> asked_at_{};
+  std::atomic<bool> is_done_{true};
+  std::vector<SweptServer> servers_;  // belongs to the thread until is_done_
+  std::jthread thread_;               // declared last, so that the thread is joined first
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,325 @@
+#include "proxy/control/changes/io/orphan_sweep.h"
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <map>
+#include <span>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "backends/memcached/own_requests.h"
+#include "backends/redis/identity.h"
+#include "backends/redis/shard_poll.h"
+#include "backends/wire/memcached/memcached_text.h"
+#include "backends/wire/resp_tree.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/text.h"
+#include "proxy/client/endpoints.h"
+#include "proxy/client/server_connection.h"
+#include "proxy/member/random.h"
+
+namespace quorate::control {
+
+namespace {
+
+using client::ServerConnection;
+
+constexpr size_t kKeysAtOnce = 500;
+constexpr uint64_t kKeysInSample = 10'000;
+/// Fewer keys may all be orphans by chance.
+constexpr uint64_t kKeysThatTell = 20;
+/// Limit of memcached keys that are buffered for deletion. More orphans need another listing.
+constexpr size_t kMaxKeptOrphans = 250'000;
+
+/// Returns the numbers of the lines "db3:keys=…" in the reply to INFO keyspace.
+std::vector<uint32_t> databases_in(std::string_view info) {
+  std::vector<uint32_t> databases;
+  for (size_t at = info.find("\ndb"); at != std::string_view::npos;
+       at = info.find("\ndb", at + 1)) {
+    const std::string_view rest = info.substr(at + 3, 12);
+    if (const auto number = base::parse_integer<uint32_t>(rest.substr(0, rest.find(':')))) {
+      databases.push_back(*number);
+    }
+  }
+  return databases;
+}
+
+/// Returns the key of a line "key=a%20b exp=…". REQUIRES: the line begins with "key=".
+std::string key_in_dump(std::string_view line) {
+  const std::string_view text = line.substr(4, line.find_first_of(" \r\n") - 4);
+  std::string key;
+  for (size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%' && text.size() - i > 2) {
+      std::from_chars(text.data() + i + 1, text.data() + i + 3, byte, 16);
+      i += 2;
+    }
+    key.push_back(static_cast<char>(byte));
+  }
+  return key;
+}
+
+/// Keys of binary clients may hold blanks and line ends; such keys travel in base64.
+void append_delete(std::string_view key, std::string& out) {
+  if (std::ranges::all_of(key, [](unsigned char c) { return c > ' '; })) {
+    out.append("delete ").append(key).append("\r\n");
+    return;
+  }
+  out.append("md ");
+  wire::append_base64(key, out);
+  out.append(" b\r\n");
+}
+
+ServerConnection connect_to(const relay::BackendPlan& server, const SweepOptions& order) {
+  return {client::address_of(server),
+          order.protocol,
+          {.user = server.user, .password = server.password},
+          order.timeout};
+}
+
+/// Returns a text that is the same for all addresses of a server, or "" if the server gives none.
+/// The first address of a memcached stores its own text under `key`.
+std::string identity_of(const relay::BackendPlan& server, const std::string& key, bool may_store,
+                        const SweepOptions& order) {
+  ServerConnection connection = connect_to(server, order);
+  if (order.protocol == cluster::Protocol::kRedis) {
+    return redis::read_identity(connection.ask({"INFO", "server"})).run_id;
+  }
+  const std::string address = client::address_of(server).text();
+  if (may_store) {
+    connection.send("add " + key + " 0 600 " + std::to_string(address.size()) + "\r\n" + address +
+                    "\r\n");
+    connection.receive();
+  }
+  connection.send("get " + key + "\r\n");
+  const std::string line = connection.receive();
+  if (line.starts_with("VALUE ")) return connection.receive();
+  return line == "END\r\n" && !may_store ? address : "";
+}
+
+/// Returns why the server's mark forbids deletions, or "".
+std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions& order) {
+  ServerConnection connection = connect_to(server, order);
+  std::string request;
+  std::optional<cluster::DataMark> mark;
+  if (order.protocol == cluster::Protocol::kRedis) {
+    redis::ask_for_mark(request);
+    connection.send(request);
+    mark = redis::mark_in(connection.receive());
+  } else {
+    memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
+    connection.send(request);
+    if (connection.receive().starts_with("VALUE ")) {
+      const std::string line = connection.receive();
+      mark = cluster::parse_mark(line.substr(0, line.find('\r')));
+    }
+  }
+  if (!connection.ok()) return connection.problem();
+  if (mark && !server.mark_check) return "the server has the data of a pool with replicas";
+  uint32_t known_fence = 0;
+  return server.mark_check.judge(mark, known_fence).refusal;
+}
+
+class ServerSweep {
+ public:
+  ServerSweep(const OrphanFinder& finder, const SweepOptions& order)
+      : finder_(finder), order_(order) {}
+
+  SweptServer run() {
+    result_.label = finder_.server().label;
+    result_.problem = finder_.refusal({});
+    if (goes_on()) order_.protocol == cluster::Protocol::kRedis ? sweep_redis() : sweep_memcached();
+    return result_;
+  }
+
+ private:
+  ServerConnection connect() const { return connect_to(finder_.server(), order_); }
+
+  bool goes_on() {
+    if (result_.problem.empty()) result_.problem = order_.interruption();
+    result_.is_partial = listed_ >= order_.max_keys;
+    return result_.problem.empty() && !result_.is_partial;
+  }
+
+  void fail(const ServerConnection& server, std::string_view command, std::string_view reply) {
+    const auto line = reply.substr(0, std::min<size_t>(reply.find_first_of("\r\n"), 200));
+    result_.problem =
+        server.ok() ? std::string(command).append(": ").append(line) : server.problem();
+  }
+
+  void sweep_redis() {
+    ServerConnection server = connect();
+    const std::string who = server.ask({"INFO", "server"});
+    const std::string keyspace = server.ask({"INFO", "keyspace"});
+    if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
+    result_.problem = finder_.refusal(redis::read_identity(who).run_id);
+    for (const uint32_t database : databases_in(keyspace)) {
+      if (!finder_.covers(database) || !goes_on()) continue;
+      const std::string reply = server.ask({"SELECT", std::to_string(database)});
+      if (!reply.starts_with('+')) return fail(server, "SELECT", reply);
+      scan(server);
+    }
+  }
+
+  void scan(ServerConnection& server) {
+    std::string cursor = "0";
+    do {
+      const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysAtOnce)});
+      const auto tree = wire::parse_resp_tree(reply);
+      if (!tree.ok() || tree.value().elements.size() != 2) return fail(server, "SCAN", reply);
+      cursor = tree.value().elements[0].text;
+      listed_ += kKeysAtOnce;  // even for an empty page: a bad server's cursor may never end
+      std::vector<std::string_view> words = {"UNLINK"};
+      for (const wire::RespTree& key : tree.value().elements[1].elements) {
+        if (finder_.count(key.text, result_.counts)) words.push_back(key.text);
+      }
+      if (!order_.deletes || words.size() == 1 || !goes_on()) continue;
+      std::string command;
+      wire::append_command(command, words);
+      server.send(command);
+      const std::string count = server.receive();
+      if (!count.starts_with(':')) return fail(server, "UNLINK", count);
+      result_.counts.deleted +=
+          base::parse_integer<uint32_t>(count.substr(1, count.size() - 3)).value_or(0);
+    } while (cursor != "0" && goes_on());
+  }
+
+  // Deletion waits for the end of the dump: a blocked crawler may hold an item's lock.
+  void sweep_memcached() {
+    std::vector<std::string> orphans;
+    do {
+      const uint64_t deleted = result_.counts.deleted;
+      result_.counts = {.keys = deleted, .orphans = deleted, .deleted = deleted};
+      orphans.clear();
+      dump(orphans);
+      if (!orphans.empty()) remove(orphans);
+    } while (orphans.size() == kMaxKeptOrphans && goes_on());
+  }
+
+  /// Returns the first line of the dump. "hash" lists every item; "all", for older servers, may
+  /// miss items that move between the LRUs meanwhile.
+  std::string begin_dump(ServerConnection& server) {
+    constexpr std::chrono::milliseconds kBusyPause{100};
+    std::string_view command = "lru_crawler metadump hash\r\n";
+    std::string line;
+    for (auto tries = order_.timeout / kBusyPause + 2; tries > 0; --tries) {
+      server.send(command);
+      line = server.receive();
+      if (line.starts_with("BADCLASS")) {
+        command = "lru_crawler metadump all\r\n";
+      } else if (line.starts_with("BUSY") && goes_on()) {
+        std::this_thread::sleep_for(kBusyPause);
+      } else {
+        break;
+      }
+    }
+    return line;
+  }
+
+  void dump(std::vector<std::string>& orphans) {
+    ServerConnection server = connect();
+    for (std::string line = begin_dump(server); line != "END\r\n" && goes_on();
+         line = server.receive()) {
+      std::string key = line.starts_with("key=") ? key_in_dump(line) : std::string();
+      if (key.empty() || key.size() > limits::kMemcachedKeyBytes) {
+        return fail(server, "lru_crawler metadump", line);
+      }
+      ++listed_;
+      if (finder_.count(key, result_.counts) && order_.deletes) orphans.push_back(std::move(key));
+      if (orphans.size() == kMaxKeptOrphans) return;
+    }
+  }
+
+  void remove(std::span<const std::string> keys) {
+    ServerConnection server = connect();
+    std::string refusal;  // the last error; the remaining keys are still deleted
+    while (!keys.empty() && server.ok() && goes_on()) {
+      const size_t count = std::min(keys.size(), kKeysAtOnce);
+      std::string commands;
+      for (const std::string& key : keys.first(count)) append_delete(key, commands);
+      keys = keys.subspan(count);
+      server.send(commands);
+      for (size_t i = 0; i < count; ++i) {
+        const std::string reply = server.receive();
+        if (reply == "DELETED\r\n" || reply.starts_with("HD")) {
+          ++result_.counts.deleted;
+        } else if (reply != "NOT_FOUND\r\n" && !reply.starts_with("NF")) {
+          refusal = reply;
+        }
+      }
+    }
+    if (!server.ok() || !refusal.empty()) fail(server, "delete", refusal);
+  }
+
+  const OrphanFinder& finder_;
+  const SweepOptions& order_;
+  SweptServer result_;
+  uint64_t listed_ = 0;
+};
+
+}  // namespace
+
+std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
+                                      const std::vector<ServerInUse>& others,
+                                      const SweepOptions& order) {
+  const bool is_redis = order.protocol == cluster::Protocol::kRedis;
+  const std::string key = "~q:sweep:" + std::to_string(member::random_number());
+  std::map<std::string, std::string> identities;  // by address
+  const auto identify = [&](const relay::BackendPlan& server,
+                            bool may_store) -> const std::string& {
+    const auto [known, is_new] = identities.try_emplace(client::address_of(server).text());
+    if (is_new && order.interruption().empty())
+      known->second = identity_of(server, key, may_store, order);
+    return known->second;
+  };
+  for (const OrphanFinder& finder : finders) identify(finder.server(), true);
+
+  std::vector<std::string> refusals;
+  for (const OrphanFinder& finder : finders) {
+    const std::string& own = identify(finder.server(), true);
+    const std::string address = client::address_of(finder.server()).text();
+    std::string& refusal = refusals.emplace_back();
+    if (own.empty()) refusal = "the server does not answer, or does not tell which server it is";
+    for (const ServerInUse& other : others) {
+      if (!refusal.empty()) break;
+      if (other.server != nullptr && client::address_of(*other.server).text() == address) continue;
+      const std::string its =
+          other.server != nullptr ? identify(*other.server, false) : other.run_id;
+      if (its == own) {
+        refusal = "the same server is in use under another address, in pool " + other.pool;
+      } else if (other.server == nullptr && !is_redis) {
+        refusal =
+            "this proxy does not serve pool " + other.pool + ", which may use this server, too";
+      } else if (its.empty() && other.has_keys) {
+        refusal = other.server->label + " does not answer, and may be the same server";
+      }
+    }
+  }
+  for (const OrphanFinder& finder : finders) {
+    if (is_redis || identify(finder.server(), true).empty()) continue;
+    ServerConnection connection = connect_to(finder.server(), order);
+    connection.send("delete " + key + "\r\n");
+    connection.receive();
+  }
+  return refusals;
+}
+
+SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order) {
+  if (!order.deletes) return ServerSweep(finder, order).run();
+  // A pool without replicas has no marks, so only the keys show that servers have changed places.
+  SweepOptions sample = order;
+  sample.deletes = false;
+  sample.max_keys = kKeysInSample;
+  SweptServer seen = ServerSweep(finder, sample).run();
+  if (seen.problem.empty()) seen.problem = refusal_by_mark(finder.server(), order);
+  if (seen.problem.empty() && finder.is_on_ring() && seen.counts.keys >= kKeysThatTell &&
+      seen.counts.orphans == seen.counts.keys) {
+    seen.problem = "none of " + std::to_string(seen.counts.keys) +
+                   " keys belongs to the server, so it may have the data of another address";
+  }
+  return seen.problem.empty() ? ServerSweep(finder, order).run() : seen;
+}
+
+}  // namespace quorate::control

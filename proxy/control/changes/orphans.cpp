@@ -1,0 +1,146 @@
+#include "proxy/control/changes/orphans.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/config/settings.h"
+
+namespace quorate::control {
+
+std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
+                                        const relay::ServingPlan& after,
+                                        const cluster::ClusterMap& map) {
+  const relay::PoolPlan& swept = *after.pools[pool];
+  std::vector<ServerInUse> servers;
+  std::set<cluster::BackendSerial> served;
+  std::set<cluster::BackendId> listed;
+  for (const relay::ServingPlan* plan : {&after, &now}) {
+    for (const auto& backend : plan->backends) {
+      if (backend == nullptr || backend->is_placeholder() || !listed.insert(backend->id).second)
+        continue;
+      served.insert(backend->serial);
+      const relay::PoolPlan& its = *plan->pools[backend->pool];
+      if (its.protocol != swept.protocol) continue;
+      const bool has_keys = plan == &after && std::ranges::count(swept.nodes, backend->id) != 0;
+      servers.push_back({.server = backend, .pool = its.name, .has_keys = has_keys});
+    }
+  }
+  for (const auto& [serial, other] : map.backends) {
+    const cluster::PoolRules& rules = map.pools.at(other.pool).rules;
+    if (served.contains(serial) || other.state == cluster::BackendState::kRemoved ||
+        rules.protocol != swept.protocol) {
+      continue;
+    }
+    servers.push_back({.server = nullptr, .pool = rules.name, .run_id = other.run_id});
+  }
+  return servers;
+}
+
+bool OrphanFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {
+  const cluster::Pool* agreed = map.find_pool(pool.name);
+  return agreed != nullptr && !pool.is_quorum() && !pool.follows_servers &&
+         agreed->rules.placement.distribution != ring::Distribution::kRandom;
+}
+
+std::vector<OrphanFinder> OrphanFinder::of_pool(cluster::PoolId pool, const Plan& now,
+                                                const Plan& after, const cluster::ClusterMap& map,
+                                                bool deletes) {
+  std::vector<OrphanFinder> finders;
+  const auto add = [&](const std::shared_ptr<const relay::BackendPlan>& backend) {
+    if (std::ranges::none_of(finders, [&](const OrphanFinder& one) { return one.is(*backend); })) {
+      finders.push_back(OrphanFinder(backend, now, after, map));
+    }
+  };
+  const relay::PoolPlan& next = *after->pools[pool];
+  for (const relay::ShardPlan& shard : next.shards) {
+    add(after->backends[shard.primary]);
+    // Only a Redis primary passes its deletions on.
+    if (!deletes || next.protocol == cluster::Protocol::kRedis) continue;
+    for (const cluster::BackendId replica : shard.replicas) add(after->backends[replica]);
+  }
+  if (!deletes) {  // the keys of a shard that leaves are counted, too
+    for (const relay::ShardPlan& shard : now->pools[pool]->shards)
+      add(now->backends[shard.primary]);
+  }
+  if (!next.shards.empty()) return finders;
+  for (const auto& backend : after->backends) {
+    if (backend != nullptr && backend->pool == pool && !backend->is_placeholder()) add(backend);
+  }
+  return finders;
+}
+
+OrphanFinder::OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, const Plan& now,
+                           const Plan& after, const cluster::ClusterMap& map)
+    : server_(std::move(backend)),
+      address_(config::Address{server_->host, server_->port, server_->path}.text()),
+      now_(share_in(*now)),
+      after_(share_in(*after)) {
+  std::set<cluster::BackendSerial> served;
+  for (const auto& other : now->backends) {
+    if (other == nullptr) continue;
+    served.insert(other->serial);
+    if (config::Address{other->host, other->port, other->path}.text() != address_) {
+      if (!other->run_id.empty()) other_run_ids_.insert(other->run_id);
+    } else if (other->database != server_->database) {
+      other_databases_.insert(other->database);
+    } else if (other->pool != server_->pool) {
+      refusal_ = "pool " + now->pools[other->pool]->name + " uses this server, too";
+    }
+  }
+  // The database number is unknown for a pool that only other proxies serve.
+  for (const auto& [serial, other] : map.backends) {
+    if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
+    if (other.rules.address != address_) continue;
+    refusal_ = "pool " + map.pools.at(other.pool).rules.name + " uses this server, too";
+  }
+  if (now->backends[now_.pool->nodes.front()]->is_placeholder()) {
+    refusal_ = "no backend is on the ring, so no key has an owner";
+  }
+}
+
+bool OrphanFinder::is(const relay::BackendPlan& other) const {
+  return other.host == server_->host && other.port == server_->port &&
+         other.path == server_->path && other.database == server_->database;
+}
+
+OrphanFinder::Share OrphanFinder::share_in(const relay::ServingPlan& plan) const {
+  Share share{.pool = plan.pools[server_->pool], .is_own = {}};
+  for (const cluster::BackendId member : share.pool->nodes) {
+    share.is_own.push_back(is(*plan.backends[member]));
+  }
+  for (size_t i = 0; i < share.pool->shards.size(); ++i) {
+    for (const cluster::BackendId replica : share.pool->shards[i].replicas) {
+      if (is(*plan.backends[replica])) share.is_own[i] = true;
+    }
+  }
+  return share;
+}
+
+bool OrphanFinder::Share::has(std::string_view key) const {
+  const auto member = pool->placement.explain(key).node;
+  return !member || is_own[*member];
+}
+
+bool OrphanFinder::is_on_ring() const { return std::ranges::count(now_.is_own, true) != 0; }
+
+std::string OrphanFinder::refusal(std::string_view run_id) const {
+  return other_run_ids_.contains(run_id) ? "the same server is in use under another address"
+                                         : refusal_;
+}
+
+bool OrphanFinder::covers(uint32_t database) const {
+  return server_->database != 0 ? database == server_->database
+                                : !other_databases_.contains(database);
+}
+
+bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
+  // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
+  if (now_.pool->shards.empty() ? key == cluster::kViewKey : key.starts_with("~q:")) return false;
+  ++counts.keys;
+  const bool is_own = now_.has(key);
+  if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);
+  if (!is_own) ++counts.orphans;
+  return !is_own;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,90 @@
+// Orphans: keys that lie on a server which does not own them, in a pool without a quorum.
+//
+// A change of the ring moves no data, so the old owner keeps its copy of each key that moves. If a
+// later change gives the key back to that server, clients read the old value again.
+//
+// This file decides which servers are searched and which keys are orphans. It is pure:
+// proxy/process/orphan_sweep lists the keys and deletes them.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::control {
+
+/// The keys that were seen on one server.
+struct OrphanCount {
+  uint64_t keys = 0;
+  uint64_t orphans = 0;    ///< keys that the server does not own now
+  uint64_t returning = 0;  ///< orphans that the server owns after the change
+  uint64_t leaving = 0;    ///< keys that become orphans through the change
+  uint64_t deleted = 0;
+};
+
+/// A server that some pool uses, or is about to use.
+struct ServerInUse {
+  /// nullptr if this proxy does not serve the pool.
+  std::shared_ptr<const relay::BackendPlan> server;
+  std::string pool;
+  std::string run_id{};   ///< from the map; only without `server`
+  bool has_keys = false;  ///< it has keys of the pool that is swept, also after the change
+};
+
+/// Returns the servers of all pools that have the protocol of `pool`.
+std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::ServingPlan& now,
+                                        const relay::ServingPlan& after,
+                                        const cluster::ClusterMap& map);
+
+/// Finds the orphans on one server, for the current ring and for the ring after a change.
+class OrphanFinder {
+ public:
+  using Plan = std::shared_ptr<const relay::ServingPlan>;
+
+  /// Returns false if the pool has a quorum or discovery, or places keys at random.
+  static bool applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map);
+  /// Returns a finder for each server that the pool has in `after`, which may be `now`. Of a
+  /// shard, only the servers that must be searched to count its keys, or else to delete them.
+  /// REQUIRES: applies_to() the pool; both plans have it under this id; `now` was made from `map`.
+  static std::vector<OrphanFinder> of_pool(cluster::PoolId pool, const Plan& now, const Plan& after,
+                                           const cluster::ClusterMap& map, bool deletes = false);
+
+  const relay::BackendPlan& server() const { return *server_; }
+  bool is_on_ring() const;
+  /// Returns why an apparent orphan may still be in use on this server, or "" if a sweep is safe.
+  /// `run_id` is the server's run_id, or empty.
+  std::string refusal(std::string_view run_id) const;
+  /// Returns true if the pool's clients reach this Redis database, and no other backend names it.
+  bool covers(uint32_t database) const;
+  /// Returns true if the key is an orphaned key now. Adds the key to `counts`.
+  bool count(std::string_view key, OrphanCount& counts) const;
+
+ private:
+  /// A ring, with a flag for each member that is this server.
+  struct Share {
+    std::shared_ptr<const relay::PoolPlan> pool;
+    std::vector<bool> is_own;
+    bool has(std::string_view key) const;
+  };
+
+  OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, const Plan& now,
+               const Plan& after, const cluster::ClusterMap& map);
+  bool is(const relay::BackendPlan& other) const;
+  Share share_in(const relay::ServingPlan& plan) const;
+
+  std::shared_ptr<const relay::BackendPlan> server_;
+  std::string address_;
+  Share now_;
+  Share after_;
+  std::string refusal_;
+  std::set<uint32_t> other_databases_;
+  std::set<std::string, std::less<>> other_run_ids_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,81 @@
+#include "proxy/control/faults/io/fault_tracker.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+
+namespace quorate::control {
+
+namespace {
+
+void log_fault_event(const FaultEvent& event) {
+  using Kind = FaultEvent::Kind;
+  const Fault& fault = event.active.fault;
+  const auto length_ms = static_cast<uint64_t>(
+      std::chrono::round<std::chrono::milliseconds>(event.active.ends - event.active.began)
+          .count());
+  if (event.kind == Kind::kBegan) {
+    return common::log_warn("drill fault began", {{"drill", fault.drill},
+                                                  {"fault", describe(fault)},
+                                                  {"for_ms", length_ms},
+                                                  {"hint", "quorate drill stop ends it"}});
+  }
+  const char* why = event.kind == Kind::kExpired ? "its time is over" : "the drill has ended it";
+  common::log_info(
+      "drill fault ended",
+      {{"drill", fault.drill}, {"fault", describe(fault)}, {"after_ms", length_ms}, {"why", why}});
+}
+
+}  // namespace
+
+void FaultTracker::update(const std::map<cluster::LeaseId, cluster::Lease>& leases) {
+  active_.on_leases(leases, common::monotonic_now(), cluster_ms());
+  set_timer();
+}
+
+void FaultTracker::set_timer() {
+  for (FaultEvent& event : active_.take_events()) untold_.push_back(std::move(event));
+  const base::Instant now = common::monotonic_now();
+  const base::Instant due = untold_.empty() ? active_.next_deadline() : now;
+  if (due == base::kNever || is_closed_) return;
+  if (timer_.data == nullptr) uv_timer_init(loop_, &timer_);
+  timer_.data = this;
+  const auto wait = std::chrono::ceil<std::chrono::milliseconds>(due - now);
+  uv_update_time(loop_);
+  uv_timer_start(
+      &timer_, [](uv_timer_t* timer) { static_cast<FaultTracker*>(timer->data)->on_timer(); },
+      static_cast<uint64_t>(std::max<int64_t>(wait.count(), 0)), 0);
+}
+
+void FaultTracker::on_timer() {
+  active_.on_time(common::monotonic_now());
+  for (FaultEvent& event : active_.take_events()) untold_.push_back(std::move(event));
+  for (const FaultEvent& event : std::exchange(untold_, {})) {
+    log_fault_event(event);
+    for (const Listener& listener : listeners_) listener(event);
+  }
+  set_timer();
+}
+
+void FaultTracker::close() {
+  is_closed_ = true;
+  if (timer_.data != nullptr) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+}
+
+ProxyName FaultTracker::self() const {
+  return {.name = settings_.cluster.grouped() ? settings_.cluster.member : "-",
+          .zone = settings_.cluster.zone};
+}
+
+int64_t FaultTracker::cluster_ms() const {
+  const base::Duration time = settings_.cluster.grouped()
+                                  ? common::monotonic_now().time_since_epoch() +
+                                        base::WallTime(facts_.cluster_offset_us.load())
+                                  : base::Duration(common::wall_now());
+  return time / std::chrono::milliseconds(1);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,314 @@
+#include "proxy/control/health/io/health_checker.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "backends/io/fault_injector.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/plan/server_plan.h"
+#include "proxy/member/group_log.h"
+#include "proxy/member/random.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Marks the id of a backend whose pool is not in this proxy's file. No plan uses this bit.
+constexpr cluster::BackendId kForeignBackend = 0x8000'0000;
+
+/// Health ejects only without a cluster: in a cluster the voters decide.
+HealthOptions health_rules(const config::PoolSettings& pool, bool alone) {
+  // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
+  const bool judges = alone && pool.discovery == config::Discovery::kNone;
+  return {.eject_after = judges ? pool.eject_after : 0,
+          .readmit_after = pool.readmit_after,
+          .min_up = pool.min_up};
+}
+
+std::string_view why(const relay::LinkEvent& event) {
+  switch (event.loss) {
+    case relay::LinkLoss::kRefused: return "cannot connect";
+    case relay::LinkLoss::kGreeting: return event.refusal;
+    case relay::LinkLoss::kTimedOut: return "connect timed out";
+    case relay::LinkLoss::kClosed: return "closed";
+    case relay::LinkLoss::kStuck: return "no answer in time";
+    case relay::LinkLoss::kProtocol: return "protocol error";
+    case relay::LinkLoss::kUnwanted: return "not needed any more";
+  }
+  return "?";
+}
+
+}  // namespace
+
+HealthChecker::HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                             const config::Settings& settings, const Topology& topology,
+                             const Workers& workers, Discoverer& discoverer,
+                             IncidentTracker& incident_tracker)
+    : loop_(loop),
+      phase_(phase),
+      settings_(settings),
+      topology_(topology),
+      workers_(workers),
+      discoverer_(discoverer),
+      incident_tracker_(incident_tracker),
+      prober_(
+          loop, buffer, member::random_number(),
+          [this](const ProbeResult& result) { on_probe(result); },
+          [this](cluster::BackendId id, relay::BackendNews news) { notify_workers(id, news); }) {}
+
+void HealthChecker::set_membership(member::Membership& membership) {
+  membership_ = &membership;
+  is_alone_ = !settings_.cluster.grouped();
+}
+
+void HealthChecker::update_targets() {
+  const bool ordered = membership_ != nullptr && membership_->orders_probes();
+  std::vector<ProbeTarget> targets;
+  for (const config::PoolSettings& pool : settings_.pools) {
+    for (const auto& plan : topology_.plan().pools) {
+      if (plan == nullptr || plan->name != pool.name) continue;
+      std::vector<cluster::BackendId> backends;
+      for (const auto& backend : topology_.plan().backends) {
+        if (backend == nullptr || backend->pool != plan->id || backend->is_placeholder()) continue;
+        backends.push_back(backend->id);
+        targets.push_back({.backend = backend,
+                           .protocol = pool.protocol,
+                           .interval = ordered && pool.discovery == config::Discovery::kNone
+                                           ? base::Duration::zero()
+                                           : pool.probe_interval,
+                           .timeout = pool.probe_timeout,
+                           .busy_timeout = pool.limits.busy_timeout,
+                           .is_large = plan->is_quorum() || plan->has_shard_replicas()});
+      }
+      health_.set_pool(plan->id, health_rules(pool, is_alone_), backends);
+    }
+  }
+  if (ordered) add_foreign_targets(targets);
+  prober_.set_targets(targets);
+}
+
+/// A voter also checks the backends of pools that it does not serve, if they need no TLS. The voter
+/// has no password for such a backend, so NOAUTH counts as a healthy reply.
+void HealthChecker::add_foreign_targets(std::vector<ProbeTarget>& targets) const {
+  for (const auto& [serial, agreed] : topology_.map().backends) {
+    const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
+    if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
+    if (!pool.is_plain_text) continue;
+    auto backend = std::make_shared<relay::BackendPlan>(server_plan(nullptr, agreed.rules.address));
+    backend->id = kForeignBackend | cluster::number(serial);
+    backend->serial = serial;
+    backend->label = agreed.rules.address;
+    targets.push_back({.backend = std::move(backend),
+                       .protocol = pool.rules.protocol,
+                       .interval = base::Duration::zero(),
+                       .timeout = base::Duration::zero(),
+                       .busy_timeout = config::PoolSettings().limits.busy_timeout});
+  }
+}
+
+/// Returns serial 0 if the plan no longer has the backend.
+cluster::BackendSerial HealthChecker::serial_of(cluster::BackendId id) const {
+  if (id >= kForeignBackend) return cluster::BackendSerial{id & ~kForeignBackend};
+  const relay::BackendPlan* backend = topology_.find_backend(id);
+  return backend != nullptr ? backend->serial : cluster::BackendSerial{};
+}
+
+void HealthChecker::on_probe_order(const group::ProbeOrder& order) {
+  const auto known = topology_.backend_of(order.backend);
+  const cluster::BackendId id = known ? *known : kForeignBackend | cluster::number(order.backend);
+  if (!prober_.has_target(id))
+    return membership_->on_probe({.probe = order.probe, .undecided = true});
+  // The result must arrive before the deadline, even if the result is "undecided".
+  prober_.ask(id, order.probe, (order.deadline - common::monotonic_now()) * 4 / 5);
+}
+
+/// Returns the run_id to report, or "" in a quorum pool, where Admission reports it.
+std::string HealthChecker::run_id_for_map(const ProbeResult& result) const {
+  const auto agreed = topology_.map().backends.find(serial_of(result.backend));
+  const bool admitted = agreed == topology_.map().backends.end() ||
+                        topology_.map().pools.at(agreed->second.pool).rules.is_quorum();
+  return admitted ? std::string() : result.run_id;
+}
+
+/// Records a new run_id in the map. In a cluster, the leader does this.
+void HealthChecker::note_identity(const ProbeResult& result) {
+  const auto agreed = topology_.map().backends.find(serial_of(result.backend));
+  if (result.run_id.empty() || agreed == topology_.map().backends.end()) return;
+  if (agreed->second.run_id == result.run_id) return;
+  const cluster::NoteIdentity change{agreed->first, agreed->second.run_id, result.run_id};
+  membership_->request(cluster::Change(change), [](const group::Outcome&) {});
+}
+
+bool HealthChecker::is_silenced() const {
+  return io::FaultInjector::of(loop_)->table().silences_proxy();
+}
+
+/// A busy server is silent for every proxy. Returns true if the link state of another voter still
+/// shows answers, although it would show a busy server by now, or would have expired.
+bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
+  constexpr uint32_t kSilentProbes = 3;  // one probe may have spanned a pause of this process
+  const cluster::ClusterMap& map = topology_.map();
+  const auto backend = map.backends.find(serial_of(result.backend));
+  const cluster::Member* self = map.find_member(settings_.cluster.member);
+  if (!result.undecided || !result.failure.starts_with("no answer") ||
+      backend == map.backends.end() ||
+      membership_->connectivity()
+          ->voters_answered_by(map, backend->second, self != nullptr ? self->id : raft::MemberId{})
+          .empty()) {
+    silent_probes_.erase(result.backend);
+    return false;
+  }
+  const cluster::DetectionRules& rules = map.pools.at(backend->second.pool).rules.detection;
+  const base::Duration flood = settings_.cluster.election_timeout / 2;
+  const base::Duration check =
+      std::chrono::milliseconds(uint64_t{rules.interval_ms} + rules.deadline_ms);
+  // An observer gets the link states one flood later.
+  const base::Duration news =
+      std::max(check + flood, 6 * flood) + (result.order == 0 ? flood : base::Duration{});
+  const uint32_t multiplier = incident_tracker_.local_health().multiplier(common::monotonic_now());
+  return ++silent_probes_[result.backend] >= kSilentProbes * multiplier &&
+         result.outage >= news * multiplier;
+}
+
+void HealthChecker::on_probe(const ProbeResult& result) {
+  if (is_silenced()) return;
+  incident_tracker_.on_probe(result);  // first, because the result may change the map at once
+  if (result.order != 0) {
+    const bool refused_only =
+        result.backend >= kForeignBackend && result.failure.find("NOAUTH") != std::string::npos;
+    membership_->on_probe({.probe = result.order,
+                           .answered = result.answered || refused_only,
+                           .undecided = result.undecided && !refused_only,
+                           .latency = result.latency,
+                           .run_id = run_id_for_map(result),
+                           .failure = result.failure});
+  }
+  if (is_silent_only_here(result)) prober_.give_up(result.backend);
+  if (result.undecided) {
+    health_.on_undecided(result.backend, result.outage);
+    return probe_soon(result.backend);
+  }
+  if (result.backend >= kForeignBackend) return;
+  if (is_alone_) note_identity(result);
+  health_.set_multiplier(incident_tracker_.local_health().multiplier(common::monotonic_now()));
+  health_.on_probe(result.backend, result.answered);
+  apply_health();
+  if (health_.in_doubt(result.backend)) probe_soon(result.backend);
+}
+
+void HealthChecker::probe_soon(cluster::BackendId id) {
+  if (phase_ == Phase::kStopping) return;
+  prober_.hurry(id);
+  if (membership_ != nullptr && membership_->orders_probes())
+    membership_->on_traffic(serial_of(id), 1);
+}
+
+void HealthChecker::notify_workers(cluster::BackendId id, relay::BackendNews news) {
+  if (phase_ == Phase::kStopping || id >= kForeignBackend) return;
+  if (news == relay::BackendNews::kReplaced) {
+    common::log_info("backend replaced by another server",
+                     {{"pool", topology_.pool_of(id)}, {"backend", topology_.label_of(id)}});
+  }
+  for (auto& worker : workers_) worker->take_backend_news(id, news);
+}
+
+void HealthChecker::on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events) {
+  if (phase_ == Phase::kStopping) return;  // the membership is closed
+  if (is_silenced()) return;
+  for (const relay::LinkEvent& event : events) {
+    const std::string label = topology_.label_of(event.backend);
+    const std::string pool = topology_.pool_of(event.backend);
+    switch (event.kind) {
+      case relay::LinkEvent::Kind::kMismatch:
+        common::log_warn("replies out of step", {{"pool", pool},
+                                                 {"backend", label},
+                                                 {"why", event.mismatch},
+                                                 {"clients_closed", event.closed_clients},
+                                                 {"worker", worker}});
+        continue;  // a mismatch is no evidence about the backend's health
+      case relay::LinkEvent::Kind::kDown:
+        common::log_debug(
+            "worker has no connection",
+            {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        incident_tracker_.on_no_connection(
+            event.backend, event.loss == relay::LinkLoss::kGreeting ? why(event) : "");
+        break;
+      case relay::LinkEvent::Kind::kUp:
+        common::log_debug("worker is connected",
+                          {{"pool", pool}, {"backend", label}, {"worker", worker}});
+        break;
+      case relay::LinkEvent::Kind::kLost:
+        common::log_debug(
+            "connection lost",
+            {{"pool", pool}, {"backend", label}, {"why", why(event)}, {"worker", worker}});
+        break;
+      case relay::LinkEvent::Kind::kReadonly:
+        common::log_warn("backend is read-only, connecting again",
+                         {{"pool", pool}, {"backend", label}});
+        notify_workers(event.backend, relay::BackendNews::kReadonly);
+        prober_.look_for_replacement(event.backend);
+        break;
+      case relay::LinkEvent::Kind::kLate:
+      case relay::LinkEvent::Kind::kFailed:
+      case relay::LinkEvent::Kind::kMoved: break;
+    }
+    const relay::BackendPlan* backend = topology_.find_backend(event.backend);
+    const bool follows =
+        backend != nullptr && topology_.plan().pools[backend->pool]->follows_servers;
+    if (event.kind != relay::LinkEvent::Kind::kMoved) prober_.hurry(event.backend);
+    if (event.kind == relay::LinkEvent::Kind::kUp) continue;
+    if (follows) {
+      if (event.kind != relay::LinkEvent::Kind::kLate) discoverer_.hint(pool);
+    } else if (const auto serial = serial_of(event.backend); serial != cluster::BackendSerial{}) {
+      membership_->on_traffic(serial, std::max(event.failures_in_a_row, 1U));
+    }
+  }
+}
+
+void HealthChecker::on_reload() {
+  // A redefined pool starts with all backends up, so the ejections must be repeated.
+  for (const cluster::BackendId id : std::set(health_.ejected())) eject(id);
+  apply_health();
+}
+
+/// Without a cluster, proposes Health's verdicts to the map. The map may refuse an ejection because
+/// of min_up or a zone.
+void HealthChecker::apply_health() {
+  const auto changes = health_.take_changes();
+  if (!is_alone_ || phase_ == Phase::kStopping) return;
+  for (const HealthChange& change : changes) {
+    change.ejected ? eject(change.backend) : readmit(change.backend);
+  }
+  std::vector<cluster::BackendId> joined;
+  for (const auto& backend : topology_.plan().backends) {
+    if (backend == nullptr || backend->is_placeholder()) continue;
+    // A backend with a new login has a new id, under which Health has never ejected it.
+    const bool waits = backend->state == cluster::BackendState::kJoining ||
+                       (backend->state == cluster::BackendState::kEjected &&
+                        !topology_.map().backends.at(backend->serial).by_operator);
+    if (waits && health_.steady(backend->id)) joined.push_back(backend->id);
+  }
+  for (const cluster::BackendId id : joined) readmit(id);
+}
+
+void HealthChecker::eject(cluster::BackendId id) {
+  const cluster::EjectBackend change{
+      topology_.plan().backends[id]->serial, cluster::Cause::kEvidence, false, {raft::MemberId{1}}};
+  membership_->request(cluster::Change(change), [this, id](const group::Outcome& outcome) {
+    if (std::holds_alternative<group::Done>(outcome)) return;
+    health_.forget_ejection(id);
+    common::log_debug("backend not ejected",
+                      {{"backend", topology_.label_of(id)}, {"why", member::text_of(outcome)}});
+  });
+}
+
+void HealthChecker::readmit(cluster::BackendId id) {
+  const cluster::ReadyBackend change{
+      topology_.plan().backends[id]->serial, cluster::Cause::kEvidence, {raft::MemberId{1}}};
+  membership_->request(cluster::Change(change), [](const group::Outcome&) {});
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,79 @@
+// HealthChecker: runs the health checks of the backends and passes on the results.
+//
+//   Prober ── results ─────► HealthChecker ──► in a cluster: Membership, where the voters decide
+//   workers ── link events ─►          └─► alone: Health decides; HealthChecker ejects or readmits
+//
+// A link event never ejects a backend; the event only makes the next probe come sooner. An ejection
+// is a change of the map, so it reaches the workers with the next plan (Process::on_map).
+//
+// Runs on the control loop. Called by Process.
+#pragma once
+
+#include <uv.h>
+
+#include <map>
+#include <string>
+#include <vector>
+
+#include "proxy/control/discovery/io/discoverer.h"
+#include "proxy/control/health/health.h"
+#include "proxy/control/health/io/prober.h"
+#include "proxy/control/io/worker_queries.h"
+#include "proxy/control/phase.h"
+#include "proxy/control/plan/io/topology.h"
+
+namespace quorate::control {
+
+class IncidentTracker;
+
+class HealthChecker {
+ public:
+  /// All arguments must outlive this object.
+  HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                const config::Settings& settings, const Topology& topology, const Workers& workers,
+                Discoverer& discoverer, IncidentTracker& incident_tracker);
+
+  /// REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership);
+  /// Probes the backends of the current plan from now on.
+  void update_targets();
+  /// Makes the map agree with Health again, after a reload has redefined pools.
+  void on_reload();
+  void forget(cluster::PoolId pool) { health_.remove_pool(pool); }
+  void on_probe_order(const group::ProbeOrder& order);
+  void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
+  void close() { prober_.close(); }
+
+  const Health& health() const { return health_; }
+
+ private:
+  /// Returns true while a drill makes this proxy act dead or frozen. Its failures are then no
+  /// evidence about the backends.
+  bool is_silenced() const;
+  void add_foreign_targets(std::vector<ProbeTarget>& targets) const;
+  cluster::BackendSerial serial_of(cluster::BackendId id) const;
+  bool is_silent_only_here(const ProbeResult& result);
+  void on_probe(const ProbeResult& result);
+  std::string run_id_for_map(const ProbeResult& result) const;
+  void note_identity(const ProbeResult& result);
+  void probe_soon(cluster::BackendId id);
+  void notify_workers(cluster::BackendId id, relay::BackendNews news);
+  void apply_health();
+  void eject(cluster::BackendId id);
+  void readmit(cluster::BackendId id);
+
+  const uv_loop_t* loop_;
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const Workers& workers_;
+  Discoverer& discoverer_;
+  IncidentTracker& incident_tracker_;
+  member::Membership* membership_ = nullptr;
+  bool is_alone_ = false;  ///< true if the membership has no cluster
+  Health health_;
+  Prober prober_;
+  std::map<cluster::BackendId, uint32_t> silent_probes_;  ///< for is_silent_only_here()
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,25 @@
+// EventBatch: what the pure classes of the incident list want written to the log and to the
+// timeline.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "proxy/control/incidents/timeline.h"
+
+namespace quorate::control {
+
+struct LogLine {
+  EventLevel level = EventLevel::kInfo;
+  std::string_view event;                                        ///< a constant
+  std::vector<std::pair<std::string_view, std::string>> fields;  ///< empty values are left out
+};
+
+struct EventBatch {
+  std::vector<LogLine> lines;
+  std::vector<TimelineEvent> events;
+};
+
+}  // namespace quorate::control

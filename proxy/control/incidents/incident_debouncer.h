@@ -1,0 +1,55 @@
+// IncidentDebouncer: follows the findings through time. It knows since when each lasts, and decides
+// when one goes into the log and the timeline. Pure.
+//
+// The incident list shows a finding at once. The log waits a moment for one that may pass, and
+// longer while a proxy or a pool starts. An end is logged when the finding has stayed away for a
+// moment. Invariant: an incident has either no line, or one at its beginning and one at its end.
+// One that begins as degraded has one more line when it first is down.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "proxy/control/incidents/event_batch.h"
+#include "proxy/control/incidents/incident.h"
+#include "proxy/control/incidents/situation.h"
+
+namespace quorate::control {
+
+class IncidentDebouncer {
+ public:
+  static constexpr uint64_t kSeenWaitMs = 1000;
+  static constexpr uint64_t kPassingWaitMs = 2000;
+  static constexpr uint64_t kStartWaitMs = 10'000;
+  static constexpr uint64_t kEndWaitMs = 500;
+
+  /// Takes all that is wrong now. With `is_history`, the map may be an old one.
+  void on_findings(std::vector<Finding> findings, bool is_history, uint64_t now_ms,
+                   EventBatch& batch);
+
+  const IncidentList& incidents() const { return incidents_; }
+
+ private:
+  struct Entry {
+    Incident incident;
+    uint64_t seen_ms = 0;       ///< when the first finding came
+    uint64_t ended_ms = 0;      ///< 0 while the findings go on
+    uint64_t last_sign_ms = 0;  ///< of the last finding
+    bool is_told = false;
+    Severity told = Severity::kDegraded;  ///< the worst that a line has said
+  };
+
+  void note(Finding finding, bool is_history, uint64_t now_ms, EventBatch& batch);
+  bool is_due(const Entry& entry, Certainty certainty, bool is_history, uint64_t now_ms) const;
+
+  std::map<std::string, Entry> entries_;  ///< by id
+  uint64_t started_ms_ = 0;
+  /// The pools, and the cluster as "", that have had findings without a break since the start.
+  std::set<std::string> starting_;
+  IncidentList incidents_;
+};
+
+}  // namespace quorate::control

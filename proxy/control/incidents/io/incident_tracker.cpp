@@ -1,0 +1,345 @@
+#include "proxy/control/incidents/io/incident_tracker.h"
+
+#include <fmt/format.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <filesystem>
+#include <fstream>
+#include <system_error>
+
+#include "backends/tls/tally.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/control/incidents/io/cluster_time.h"
+#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/plan/seed.h"
+#include "proxy/member/group_log.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint16_t kUsualAdminPort = 9180;
+/// The incident list is also made this often while nothing happens, for the reasons that only time
+/// shows.
+constexpr uint64_t kAssessEveryMs = 400;
+constexpr uint64_t kAssessInIncidentMs = 150;
+/// A proxy that gets no session has caught up when it has been in touch this long, without a lag.
+constexpr uint64_t kWithoutSessionMs = 2000;
+/// The cluster needs this long to recover from a drill's fault.
+constexpr uint64_t kAfterFaultMs = 3000;
+
+config::LogLevel log_level_of(EventLevel level) {
+  switch (level) {
+    case EventLevel::kInfo: break;
+    case EventLevel::kWarn: return config::LogLevel::kWarn;
+    case EventLevel::kError: return config::LogLevel::kError;
+  }
+  return config::LogLevel::kInfo;
+}
+
+std::string admin_option_of(const config::Settings& settings, uint16_t port) {
+  if (!settings.admin.listen) return {};
+  config::Address address = *settings.admin.listen;
+  if (address.host == "0.0.0.0" || address.host == "::") address.host = "127.0.0.1";
+  address.port = port;
+  return address.host == "127.0.0.1" && port == kUsualAdminPort ? "" : " --admin " + address.text();
+}
+
+/// Each client that leaves frees a descriptor for a moment, so a shortage is told for this long.
+constexpr base::Duration kDescriptorShortageTime = std::chrono::seconds(3);
+
+/// ThreadSanitizer does not see F_DUPFD, and would take such a copy for a worker's closed socket.
+bool has_free_descriptor() {
+  const int probe = ::eventfd(0, EFD_CLOEXEC);
+  return probe >= 0 ? ::close(probe) == 0 : errno != EMFILE;
+}
+
+/// Returns 0 if the kernel does not tell. Both numbers are the host's, also in a container.
+double runnable_threads_per_core() {
+  std::ifstream file("/proc/loadavg");  // "0.20 0.18 0.12 1/80 11206"
+  double average = 0;
+  double runnable = 0;
+  file >> average >> average >> average >> runnable;
+  return runnable / std::max(1.0, static_cast<double>(::sysconf(_SC_NPROCESSORS_ONLN)));
+}
+
+}  // namespace
+
+uint64_t IncidentTracker::now_ms() const { return cluster_time_ms(from_.facts); }
+
+void IncidentTracker::set_admin_port(uint16_t admin_port) {
+  admin_option_ = admin_option_of(from_.settings, admin_port);
+}
+
+void IncidentTracker::set_membership(member::Membership& membership, uint16_t admin_port) {
+  membership_ = &membership;
+  set_admin_port(admin_port);
+  std::error_code error;
+  config_file_ = std::filesystem::absolute(from_.config_file, error).string();
+  if (error) config_file_ = from_.config_file;
+  has_caught_up_ = !from_.settings.cluster.grouped();
+}
+
+void IncidentTracker::on_group_events(const std::vector<group::Event>& events) {
+  for (const group::Event& event : events) {
+    member::log_event(event, !has_caught_up_);
+    if (event.kind == group::EventKind::kApplied && !has_caught_up_) ++old_changes_;
+    if (!event.agreeing_voters.empty() && has_caught_up_) {
+      map_reporter_.on_seen_by(event.ejected, event.agreeing_voters);
+    }
+    if (event.kind == group::EventKind::kLeader && has_caught_up_) {
+      note_leader(membership_->member_status());
+    }
+  }
+}
+
+void IncidentTracker::on_topology() {
+  is_stale_ = true;
+  const Topology& topology = from_.topology;
+  if (plan_epoch_ != topology.plan().epoch) {
+    plan_epoch_ = topology.plan().epoch;
+    const uint64_t now = now_ms();
+    note_drill();
+    map_reporter_.on_plan(topology.shared_map(), topology.plan(), has_caught_up_, now, batch_);
+    backends_.on_plan(topology.map(), topology.plan(), has_caught_up_, now, batch_);
+    publish();
+  }
+  if (!has_caught_up_ && membership_ != nullptr) catch_up(membership_->member_status());
+}
+
+/// The map has this process's session only after all that was decided before the process began.
+void IncidentTracker::catch_up(const member::MemberStatus& member_status) {
+  const cluster::ClusterMap& map = from_.topology.map();
+  if (!member_status.has_leader || member_status.behind != 0 || !map.cluster) {
+    has_leader_since_ms_ = 0;
+    return;
+  }
+  if (has_leader_since_ms_ == 0) has_leader_since_ms_ = now_ms();
+  const bool is_observer = member_status.role == "observer";
+  const bool gets_none = is_observer && !from_.settings.cluster.session;
+  // An observer's id is its session.
+  const auto session =
+      is_observer ? static_cast<cluster::SessionId>(member_status.id) : membership_->session();
+  if (!map.sessions.contains(session) && !gets_none &&
+      elapsed_ms(has_leader_since_ms_, now_ms()) < kWithoutSessionMs) {
+    return;
+  }
+  has_caught_up_ = is_stale_ = true;
+  common::log_info("caught up", {{"changes", old_changes_}, {"applied", map.index}});
+  note_leader(member_status);
+}
+
+void IncidentTracker::note_leader(const member::MemberStatus& member_status) {
+  if (member_status.leader.empty() ||
+      std::exchange(leader_, member_status.leader) == member_status.leader)
+    return;
+  common::log_info("leader", {{"member", leader_}, {"term", member_status.term}});
+  from_.timeline.add({.time_ms = now_ms(),
+                      .kind = EventKind::kLeader,
+                      .member = leader_,
+                      .text = fmt::format("member {} leads the cluster", leader_)});
+}
+
+void IncidentTracker::note_drill() {
+  const uint64_t now = now_ms();
+  const cluster::ClusterMap& map = from_.topology.map();
+  if (fault_leases_.empty() && elapsed_ms(injected_ms_, now) > kAfterFaultMs)
+    injected_.proxies.clear();
+  std::vector<cluster::LeaseId> leases;
+  for (const ActiveFault& active : from_.faults.all()) leases.push_back(active.lease);
+  if (!leases.empty()) injected_ms_ = now;
+  if (leases == fault_leases_) return;
+  fault_leases_ = std::move(leases);
+  injected_.backends.clear();
+  injected_.partly.clear();
+  if (!fault_leases_.empty()) injected_.proxies.clear();
+  for (const ActiveFault& active : from_.faults.all()) {
+    const Fault& fault = active.fault;
+    injected_.drill = fault.drill;
+    // Health checks and members do not notice a fault for some clients.
+    auto& addresses = fault.clients < 1 ? injected_.partly : injected_.backends;
+    addresses.insert(fault.backends.begin(), fault.backends.end());
+    for (const auto& [serial, backend] : map.backends) {
+      if (!fault.zone.empty() && backend.rules.zone == fault.zone) {
+        addresses.insert(backend.rules.address);
+      }
+    }
+    if (fault.clients < 1) continue;
+    for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
+      injected_.proxies.insert(names->begin(), names->end());
+    }
+    for (const auto& [id, member] : map.members) {
+      if (!fault.zone.empty() && member.zone == fault.zone) injected_.proxies.insert(member.name);
+    }
+  }
+  backends_.set_injected(injected_);
+}
+
+void IncidentTracker::on_probe(const ProbeResult& result) {
+  using End = CheckResult::End;
+  if (!result.answered) note_drill();
+  const End end = result.answered    ? End::kAnswered
+                  : result.undecided ? End::kUndecided
+                                     : End::kFailed;
+  backends_.on_check(result.backend, {end, result.failure, result.run_id}, now_ms(), batch_);
+  publish();
+}
+
+void IncidentTracker::on_no_connection(cluster::BackendId backend, std::string_view refusal) {
+  note_drill();
+  backends_.on_no_connection(backend, refusal, now_ms(), batch_);
+  publish();
+}
+
+void IncidentTracker::on_reports(const std::vector<relay::WorkerReport>& reports) {
+  workers_.on_reports(reports, from_.topology.plan(), backends_, now_ms());
+  failures_.on_reports(reports, from_.topology.plan(), incidents(), injected_, now_ms());
+}
+
+void IncidentTracker::on_tick() {
+  const base::Instant tick = common::monotonic_now();
+  const base::Duration delay = tick - tick_due_.value_or(tick);
+  local_health_.on_delay(delay, tick);
+  host_load_.on_tick(delay, runnable_threads_per_core);
+  if (!has_free_descriptor()) lacks_descriptors_until_ = tick + kDescriptorShortageTime;
+  tick_due_ = tick + std::chrono::milliseconds(100);
+  const member::MemberStatus member_status = membership_->member_status();
+  if (has_caught_up_) {
+    note_leader(member_status);
+  } else {
+    catch_up(member_status);
+  }
+  const bool has_changed =
+      std::exchange(had_leader_, member_status.has_leader) != member_status.has_leader;
+  const uint64_t now = now_ms();
+  if (member_status.has_leader) leader_seen_ms_ = now;
+  const auto table = membership_->connectivity();
+  const bool has_news = !table->members.empty() && std::exchange(connectivity_, table) != table;
+  const uint64_t every_ms = incidents().active.empty() ? kAssessEveryMs : kAssessInIncidentMs;
+  if (is_stale_ || has_changed || has_news || now < assessed_ms_ ||
+      now - assessed_ms_ >= every_ms) {
+    fresh_incidents();
+  }
+  // A proxy that starts has incidents that say nothing about the cluster.
+  membership_->set_health(has_caught_up_ ? summary_for_peers(incidents(), from_.topology.plan())
+                                         : group::HealthSummary());
+  handshakes_.on_counts(tls::Tally::of_process().counts(), common::monotonic_now(), batch_);
+  publish();
+}
+
+void IncidentTracker::note_refusals() {
+  const cluster::ClusterMap& map = from_.topology.map();
+  for (const auto& backend : from_.topology.plan().backends) {
+    const auto agreed =
+        backend != nullptr ? map.backends.find(backend->serial) : map.backends.end();
+    if (agreed == map.backends.end()) continue;
+    std::string refusal = agreed->second.join_refusal.text;
+    if (refusal.empty())
+      refusal = from_.quorum_controller.admission().standing_refusal(backend->serial);
+    if (refusal.empty())
+      refusal = from_.quorum_controller.copy_alarms().failure_at(backend->serial);
+    if (refusal.empty() && agreed->second.state == cluster::BackendState::kJoining) {
+      refusal = from_.quorum_controller.copy_alarms().failure_in(map, agreed->second.pool);
+    }
+    backends_.set_refusal(backend->id, std::move(refusal));
+  }
+}
+
+ClusterCondition IncidentTracker::cluster_condition(
+    const member::MemberStatus& member_status) const {
+  return {.is_alone = !from_.settings.cluster.grouped(),
+          .has_leader = member_status.has_leader,
+          .is_removed = member_status.role == "removed",
+          .is_disk_stalled = member_status.is_disk_stalled,
+          .self = member_status.member,
+          .leader = member_status.leader,
+          .stopped = member_status.stopped,
+          .outdated = member_status.outdated,
+          .problem = member_status.problem,
+          .voter_problems = member_status.voter_problems,
+          .unreached = membership_->unreached_members(),
+          .connectivity = *membership_->connectivity(),
+          .leader_seen_ms = leader_seen_ms_};
+}
+
+std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
+                                        const member::MemberStatus& member_status) const {
+  if (pool.follows_servers) {
+    std::string problem = from_.discoverer.problem(pool.name);
+    if (from_.discoverer.found(pool.name) != nullptr) return problem;
+    return "discovery has not found its servers yet" + (problem.empty() ? "" : ": " + problem);
+  }
+  const cluster::Pool* agreed = from_.topology.map().find_pool(pool.name);
+  if (agreed != nullptr) {
+    return agreed->rules.protocol == pool.protocol ? ""
+                                                   : "the cluster has it with another protocol";
+  }
+  const auto& dns_problems = from_.resolver.problems();
+  if (dns_problems.contains(pool.name)) return dns_problems.at(pool.name);
+  if (!member_status.has_leader) {
+    return member_status.outdated.empty() ? "not served until the cluster is reachable"
+                                          : "not served, because this proxy is too old";
+  }
+  const std::string why = wait_for_version(from_.settings, pool.name, from_.topology.map());
+  return why.empty() ? "not defined in the cluster yet" : why;
+}
+
+const IncidentList& IncidentTracker::fresh_incidents() {
+  const member::MemberStatus member_status = membership_->member_status();
+  note_drill();
+  note_refusals();
+  Situation situation{
+      .map = from_.topology.map(),
+      .plan = from_.topology.plan(),
+      .backends = backends_,
+      .workers = workers_,
+      .failures = failures_,
+      .cluster = cluster_condition(member_status),
+      .dns_problems = from_.resolver.problems(),
+      .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
+      .busy_scripts = from_.facts.busy_scripts.all(),
+      .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
+      .is_overloaded =
+          local_health_.is_overloaded(common::monotonic_now()) || host_load_.is_overloaded(),
+      .lacks_descriptors = common::monotonic_now() < lacks_descriptors_until_,
+      .injected = injected_,
+      .config_file = config_file_,
+      .admin_option = admin_option_,
+      .now_ms = now_ms()};
+  for (const auto& pool : situation.plan.pools) {
+    std::string problem = pool != nullptr ? problem_of(*pool, member_status) : std::string();
+    if (!problem.empty()) situation.pool_problems[pool->name] = std::move(problem);
+  }
+  for (const auto& pool : from_.topology.plan().pools) {
+    if (pool != nullptr && from_.facts.pool_unacked[pool->id] != 0)
+      situation.unacked_pools.insert(pool->id);
+  }
+  for (const config::PoolSettings& pool : from_.settings.pools) {
+    if (pool.resolve == config::Resolve::kAll) situation.dns_pools.insert(pool.name);
+  }
+  debouncer_.on_findings(assess(situation, shares_), !has_caught_up_, situation.now_ms, batch_);
+  readiness_.on_incidents(incidents(), situation);
+  publish();
+  is_stale_ = false;
+  assessed_ms_ = situation.now_ms;
+  return incidents();
+}
+
+void IncidentTracker::publish() {
+  if (!batch_.events.empty()) is_stale_ = true;
+  for (TimelineEvent& event : batch_.events) from_.timeline.add(std::move(event));
+  for (LogLine& line : batch_.lines) {
+    std::vector<common::LogField> fields;
+    for (auto& [name, value] : line.fields) {
+      if (!value.empty()) fields.emplace_back(name, std::move(value));
+    }
+    common::log_at(log_level_of(line.level), line.event, fields);
+  }
+  batch_ = {};
+}
+
+}  // namespace quorate::control

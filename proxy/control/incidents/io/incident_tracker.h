@@ -1,0 +1,131 @@
+// IncidentTracker: keeps the incident list of what is wrong (control/incidents/incident.h). It
+// gives the pure classes their time and their facts, and writes their news to the log and the
+// timeline.
+//
+// A proxy that starts or joins first gets its cluster's history. That is not news: it is logged at
+// level debug, and ends with one line, "caught up".
+//
+// Runs on the control loop. Process and HealthChecker call it when something happens, so the times
+// in the timeline are exact.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "consensus/group/local_health.h"
+#include "proxy/control/discovery/io/discoverer.h"
+#include "proxy/control/discovery/io/resolver.h"
+#include "proxy/control/faults/active_faults.h"
+#include "proxy/control/health/io/prober.h"
+#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/control/incidents/host_load.h"
+#include "proxy/control/incidents/incident_debouncer.h"
+#include "proxy/control/incidents/map_change_reporter.h"
+#include "proxy/control/incidents/peer_incidents.h"
+#include "proxy/control/incidents/timeline.h"
+#include "proxy/control/metrics/tls_report.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/quorum/io/quorum_controller.h"
+#include "proxy/relay/shared/process_facts.h"
+
+namespace quorate::control {
+
+class IncidentTracker {
+ public:
+  /// All must outlive the tracker, which uses none of them before set_membership().
+  struct Sources {
+    const config::Settings& settings;
+    const std::string& config_file;
+    const relay::ProcessFacts& facts;
+    const Topology& topology;
+    const Discoverer& discoverer;
+    const Resolver& resolver;
+    QuorumController& quorum_controller;
+    const ActiveFaults& faults;
+    Timeline& timeline;
+  };
+
+  IncidentTracker(const Sources& sources, MapChangeReporter::LostKeys lost_keys)
+      : from_(sources), map_reporter_(std::move(lost_keys)) {}
+
+  /// `admin_port` is the port that was bound, or 0.
+  void set_membership(member::Membership& membership, uint16_t admin_port);
+  void set_admin_port(uint16_t admin_port);
+
+  /// Logs the events. They come before the map that they have changed.
+  void on_group_events(const std::vector<group::Event>& events);
+  /// Call it after each map, and after each plan that the workers have got.
+  void on_topology();
+
+  /// Returns the absolute path of the configuration file.
+  const std::string& config_file() const { return config_file_; }
+  void on_probe(const ProbeResult& result);
+  void on_no_connection(cluster::BackendId backend, std::string_view refusal);
+  void on_reports(const std::vector<relay::WorkerReport>& reports);
+  /// REQUIRES: a call every 100 ms.
+  void on_tick();
+
+  /// Returns the incident list of this moment.
+  const IncidentList& fresh_incidents();
+  /// Returns the incident list of the last tick.
+  const IncidentList& incidents() const { return debouncer_.incidents(); }
+  const BackendTracker& backends() const { return backends_; }
+  const WorkerSymptoms& workers() const { return workers_; }
+  const ErrorRateMonitor& failures() const { return failures_; }
+  const Timeline& timeline() const { return from_.timeline; }
+  /// Returns why this proxy does not know the pool's servers, or may have old ones; or "".
+  std::string problem_of(const relay::PoolPlan& pool,
+                         const member::MemberStatus& member_status) const;
+  /// Returns why a load balancer should prefer other proxies, or "". See fresh_incidents().
+  const std::string& unready_reason() const { return readiness_.reason(); }
+  bool has_caught_up() const { return has_caught_up_; }
+  const group::LocalHealth& local_health() const { return local_health_; }
+  uint64_t now_ms() const;
+
+ private:
+  void catch_up(const member::MemberStatus& member_status);
+  void note_leader(const member::MemberStatus& member_status);
+  void note_drill();
+  void note_refusals();
+  ClusterCondition cluster_condition(const member::MemberStatus& member_status) const;
+  void publish();
+
+  const Sources from_;
+  member::Membership* membership_ = nullptr;
+  std::string config_file_;
+  std::string admin_option_;
+
+  BackendTracker backends_;
+  MapChangeReporter map_reporter_;
+  WorkerSymptoms workers_;
+  ErrorRateMonitor failures_;
+  HandshakeLog handshakes_;
+  KeyShares shares_;
+  IncidentDebouncer debouncer_;
+  ReadinessCheck readiness_;
+  EventBatch batch_;
+  group::LocalHealth local_health_;
+  HostLoad host_load_;
+  std::optional<base::Instant> tick_due_;
+  base::Instant lacks_descriptors_until_{};
+
+  bool has_caught_up_ = false;
+  uint64_t old_changes_ = 0;
+  uint64_t has_leader_since_ms_ = 0;
+  uint64_t plan_epoch_ = 0;
+  std::string leader_;
+  std::vector<cluster::LeaseId> fault_leases_;  ///< the faults that `injected_` was made from
+  FaultTargets injected_;
+  uint64_t injected_ms_ = 0;  ///< the last time at which a fault was active
+  bool is_stale_ = true;      ///< true if the next tick must assess again
+  bool had_leader_ = false;
+  uint64_t leader_seen_ms_ = 0;
+  std::shared_ptr<const group::Connectivity> connectivity_;  ///< at the last tick
+  uint64_t assessed_ms_ = 0;
+};
+
+}  // namespace quorate::control

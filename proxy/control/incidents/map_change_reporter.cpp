@@ -1,0 +1,157 @@
+#include "proxy/control/incidents/map_change_reporter.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "consensus/cluster/shard_name.h"
+#include "proxy/control/incidents/phrases.h"
+#include "proxy/control/shards/shard_report.h"
+
+namespace quorate::control {
+
+namespace {
+
+std::string_view event_of(cluster::BackendState state) {
+  switch (state) {
+    case cluster::BackendState::kEjected: return "backend ejected";
+    case cluster::BackendState::kDraining: return "backend draining";
+    case cluster::BackendState::kRemoved: return "backend removed";
+    case cluster::BackendState::kUp:
+    case cluster::BackendState::kJoining: break;  // neither state says that a server is in use
+  }
+  return {};
+}
+
+void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
+                    const cluster::Pool& pool, uint64_t now_ms, EventBatch& batch) {
+  if (before.epoch == pool.epoch) return;
+  std::map<std::string_view, cluster::BackendSerial> primaries;
+  for (const cluster::Shard& shard : before.shards) primaries[shard.name] = shard.primary.backend;
+  for (const cluster::Shard& shard : pool.shards) {
+    const auto was = primaries.find(shard.name);
+    if (was == primaries.end() || was->second == shard.primary.backend) continue;
+    const std::string& address = map.backends.at(shard.primary.backend).rules.address;
+    batch.events.push_back(
+        {.time_ms = now_ms,
+         .kind = EventKind::kPrimaryChanged,
+         .pool = pool.rules.name,
+         .backend = address,
+         .epoch = pool.epoch,
+         .text = fmt::format("{} now leads shard {} of {}", address,
+                             cluster::shown_shard_name(shard.name), pool.rules.name)});
+  }
+}
+
+}  // namespace
+
+void MapChangeReporter::on_seen_by(cluster::BackendSerial backend,
+                                   std::vector<cluster::MemberId> members) {
+  seen_by_[backend] = std::move(members);
+}
+
+void MapChangeReporter::on_plan(std::shared_ptr<const cluster::ClusterMap> map,
+                                const relay::ServingPlan& plan, bool is_live, uint64_t now_ms,
+                                EventBatch& batch) {
+  const auto before = std::exchange(map_, std::move(map));
+  if (is_live && before != map_) {
+    for (const auto& [serial, backend] : map_->backends) {
+      const auto was = before->backends.find(serial);
+      if (was != before->backends.end()) tell_backend(*map_, was->second, backend, now_ms, batch);
+    }
+    for (const auto& [serial, pool] : map_->pools) {
+      const auto was = before->pools.find(serial);
+      if (was == before->pools.end()) continue;
+      tell_primaries(*map_, was->second, pool, now_ms, batch);
+      tell_losses(was->second, pool, now_ms, batch);
+    }
+  }
+  seen_by_.clear();
+  auto former_epochs = std::exchange(epochs_, {});
+  for (const auto& pool : plan.pools) {
+    if (pool == nullptr) continue;
+    epochs_[pool->id] = pool->epoch;
+    const uint64_t was = former_epochs[pool->id];
+    if (!is_live || was == 0 || was == pool->epoch) continue;
+    batch.events.push_back(
+        {.time_ms = now_ms,
+         .kind = EventKind::kRingChanged,
+         .pool = pool->name,
+         .epoch = pool->epoch,
+         .text = fmt::format("the ring of {} has changed (epoch {})", pool->name, pool->epoch)});
+  }
+}
+
+void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const cluster::Backend& before,
+                                     const cluster::Backend& backend, uint64_t now_ms,
+                                     EventBatch& batch) const {
+  const cluster::Pool& pool = map.pools.at(backend.pool);
+  const std::string& address = backend.rules.address;
+  if (!before.run_id.empty() && !backend.run_id.empty() && before.run_id != backend.run_id) {
+    batch.lines.push_back(
+        {EventLevel::kInfo,
+         "backend has restarted",
+         {{"pool", pool.rules.name}, {"backend", address}, {"run_id", backend.run_id}}});
+  }
+  const std::string_view event = event_of(backend.state);
+  if (before.state == backend.state || event.empty()) return;
+  const bool is_ejected = backend.state == cluster::BackendState::kEjected;
+  std::vector<std::string> seen_by;
+  if (const auto found = seen_by_.find(backend.serial); found != seen_by_.end()) {
+    for (const cluster::MemberId id : found->second) {
+      const auto member = map.members.find(id);
+      if (member != map.members.end()) seen_by.push_back(member->second.name);
+    }
+  }
+  const bool by_operator = is_ejected && backend.by_operator;
+  batch.lines.push_back({is_ejected ? EventLevel::kWarn : EventLevel::kInfo,
+                         event,
+                         {{"pool", pool.rules.name},
+                          {"backend", address},
+                          {"epoch", std::to_string(pool.epoch)},
+                          {"seen_by", fmt::format("{}", fmt::join(seen_by, ","))},
+                          {"by", by_operator ? "operator" : ""}}});
+  if (!is_ejected) return;
+  const std::string cause = by_operator       ? " by an operator"
+                            : seen_by.empty() ? ""
+                                              : " (seen by " + listed(seen_by) + ")";
+  batch.events.push_back(
+      {.time_ms = now_ms,
+       .kind = EventKind::kEjected,
+       .level = EventLevel::kWarn,
+       .pool = pool.rules.name,
+       .backend = address,
+       .seen_by = std::move(seen_by),
+       .epoch = pool.epoch,
+       .text = fmt::format("{} of {} is ejected{}", address, pool.rules.name, cause)});
+}
+
+void MapChangeReporter::tell_losses(const cluster::Pool& before, const cluster::Pool& pool,
+                                    uint64_t now_ms, EventBatch& batch) const {
+  if (before.losses == pool.losses) return;
+  for (const cluster::Loss& loss : pool.losses.records) {
+    const cluster::LossFindings& found = loss.findings;
+    if (found.stage == cluster::LossStage::kNew || found.stage == cluster::LossStage::kHarmless) {
+      continue;
+    }
+    const auto was = std::ranges::find(before.losses.records, loss.number, &cluster::Loss::number);
+    if (was != before.losses.records.end() && was->findings.stage == found.stage) continue;
+    const bool is_exact = found.stage == cluster::LossStage::kCounted;
+    batch.events.push_back(
+        {.time_ms = now_ms,
+         .kind = EventKind::kWritesLost,
+         .level = is_exact && found.writes == 0 ? EventLevel::kInfo : EventLevel::kError,
+         .pool = pool.rules.name,
+         .backend = loss.former_address,
+         .member = found.member,
+         .text = fmt::format("failover {} of {} has lost {}", loss.number, pool.rules.name,
+                             loss_text(pool, loss)),
+         .number = loss.number,
+         .count = std::max(found.writes, found.keys),
+         .is_exact = is_exact,
+         .keys = is_exact ? lost_keys_(pool.serial, loss.number) : std::vector<std::string>(),
+         .file = found.file.empty() ? "" : fmt::format("{}/{}", kLostFolder, found.file)});
+  }
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,38 @@
+// Small phrases that the incident list, the log and the command line share.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::control {
+
+/// Returns 0 if the clock has been set back.
+constexpr uint64_t elapsed_ms(uint64_t then_ms, uint64_t now_ms) {
+  return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+/// Returns "310 ms", "2.9 s", "38 s", "4 min", "3 h" or "2 d".
+std::string length_text(uint64_t length_ms);
+/// Returns length_text() without its blank, for a field of the log.
+std::string length_word(uint64_t length_ms);
+/// Returns "0", "0.05", "3.2" or "1388".
+std::string rate_text(double per_second);
+/// Returns "0.21ms", "7.7ms" or "62ms".
+std::string latency_text(double microseconds);
+/// Returns "1 shard" or "2 shards".
+std::string counted(size_t count, std::string_view thing);
+/// Returns "a, b and c", or "a, b, c and 5 more".
+std::string listed(const std::vector<std::string>& names);
+
+inline constexpr const char* kAllKeys = "all keys";
+/// Returns "about 34 % of the keys" for a share from 0 to 1.
+std::string share_text(double share);
+/// Returns the share of a quorum pool's keys that so many slots have, or kAllKeys.
+std::string slots_text(uint32_t slots);
+/// Returns "refuses writes and reads of …", given one of the texts above.
+std::string refusal_text(const std::string& keys);
+
+}  // namespace quorate::control

@@ -1,0 +1,131 @@
+#include "proxy/control/incidents/worker_symptoms.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "proxy/control/incidents/phrases.h"
+#include "proxy/quorum/repair/copy_problems.h"
+
+namespace quorate::control {
+
+namespace {
+
+struct WriteError {
+  link::ErrorCode code;
+  std::string_view word;
+};
+constexpr WriteError kWriteErrorCodes[] = {{link::ErrorCode::kOom, "OOM"},
+                                           {link::ErrorCode::kReadonly, "READONLY"},
+                                           {link::ErrorCode::kMisconf, "MISCONF"},
+                                           {link::ErrorCode::kNoreplicas, "NOREPLICAS"},
+                                           {link::ErrorCode::kLoading, "LOADING"}};
+
+/// READONLY, NOREPLICAS and LOADING are part of a failover, and the proxy retries them for a while.
+constexpr uint64_t kRetriedMs = 2000;
+/// Every takeover leaves slots without an owner for a moment.
+constexpr uint32_t kReportsWithoutOwner = 3;
+constexpr size_t kRefusalBytes = 300;
+
+}  // namespace
+
+std::string damage_text(const quorum::ServerDamage& damage) {
+  return fmt::format("slot {}: {}", damage.slot, damage.what);
+}
+
+void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
+                                const relay::ServingPlan& plan, const BackendTracker& tracker,
+                                uint64_t now_ms) {
+  damage_.clear();
+  for (auto& [pool, unowned] : unowned_) unowned.slots = 0;
+  std::map<cluster::BackendId, Counts> sums;
+  for (const relay::WorkerReport& report : reports) {
+    for (const relay::WorkerReport::Pool& pool : report.pools) {
+      unowned_[pool.id].slots += pool.alarms.unowned_slots;
+      for (const quorum::ServerDamage& one : pool.alarms.damage) {
+        damage_.try_emplace(one.backend, damage_text(one));
+      }
+    }
+    for (const relay::WorkerReport::Backend& backend : report.backends) {
+      Counts& sum = sums[backend.id];
+      for (size_t i = 0; i < kWriteErrors; ++i) {
+        sum.write_errors[i] +=
+            backend.counters.error_replies[static_cast<size_t>(kWriteErrorCodes[i].code)];
+      }
+      sum.failures += backend.counters.unavailable + backend.counters.connect_failures;
+      sum.is_down = sum.is_down || backend.down;
+      if (backend.down && !backend.last_refusal.empty()) sum.refusal = backend.last_refusal;
+    }
+  }
+  for (auto& [pool, unowned] : unowned_)
+    unowned.reports = unowned.slots != 0 ? unowned.reports + 1 : 0;
+  std::erase_if(backends_, [&](const auto& one) { return tracker.find(one.first) == nullptr; });
+  for (auto& [id, counts] : sums) {
+    const BackendCondition* condition = tracker.find(id);
+    if (condition == nullptr) continue;
+    const relay::PoolPlan& pool = *plan.pools[condition->pool_id];
+    compare(backends_[id], std::move(counts), condition->in_use,
+            pool.follows_servers || pool.has_shard_replicas(), now_ms);
+  }
+}
+
+void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,
+                             uint64_t now_ms) {
+  const Counts before = std::exchange(backend.counts, std::move(counts));
+  const Counts& now = backend.counts;
+  // What a server has answered during an outage belongs to that outage.
+  if (!is_in_use || std::exchange(backend.was_out, false)) {
+    backend = {.counts = now, .was_out = !is_in_use};
+    return;
+  }
+  if (elapsed_ms(backend.write_error_ms, now_ms) > kKeptMs) {
+    backend.write_error = {};
+    backend.first_write_error_ms = 0;
+  }
+  for (size_t i = 0; i < kWriteErrors; ++i) {
+    if (now.write_errors[i] <= before.write_errors[i]) continue;
+    const link::ErrorCode code = kWriteErrorCodes[i].code;
+    const bool may_pass = code == link::ErrorCode::kLoading ||
+                          (may_fail_over && (code == link::ErrorCode::kReadonly ||
+                                             code == link::ErrorCode::kNoreplicas));
+    backend.write_error_ms = now_ms;
+    if (backend.first_write_error_ms == 0) backend.first_write_error_ms = now_ms;
+    if (may_pass && elapsed_ms(backend.first_write_error_ms, now_ms) < kRetriedMs) continue;
+    backend.write_error = kWriteErrorCodes[i].word;
+    break;
+  }
+  if (!now.is_down) {
+    backend.connection_problem.clear();
+  } else if (before.is_down && now.failures > before.failures) {
+    backend.connection_problem =
+        "passes its health checks, but the connections for commands fail" +
+        (now.refusal.empty() ? "" : ": " + quorum::printable(now.refusal, kRefusalBytes));
+    backend.connection_problem_ms = now_ms;
+  } else if (elapsed_ms(backend.connection_problem_ms, now_ms) > kKeptMs) {
+    backend.connection_problem.clear();
+  }
+}
+
+std::string_view WorkerSymptoms::write_error(cluster::BackendId id) const {
+  const auto found = backends_.find(id);
+  return found != backends_.end() ? found->second.write_error : std::string_view();
+}
+
+std::string WorkerSymptoms::connection_problem(cluster::BackendId id) const {
+  const auto found = backends_.find(id);
+  return found != backends_.end() ? found->second.connection_problem : std::string();
+}
+
+std::string WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {
+  const auto found = damage_.find(serial);
+  return found != damage_.end() ? found->second : std::string();
+}
+
+uint32_t WorkerSymptoms::unowned_slots(cluster::PoolId pool) const {
+  const auto found = unowned_.find(pool);
+  return found != unowned_.end() && found->second.reports >= kReportsWithoutOwner
+             ? found->second.slots
+             : 0;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,78 @@
+// WorkerSymptoms: the troubles that only the workers see, because the health checks pass: refused
+// writes, refused connections, damaged data and slots without an owner. Pure.
+//
+// The workers report about once a second. A refusal shows only while clients send commands, so it
+// is kept for kKeptMs after the last one.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/control/incidents/backend_tracker.h"
+#include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/shared/worker_report.h"
+
+namespace quorate::control {
+
+/// Returns "slot 12: …".
+std::string damage_text(const quorum::ServerDamage& damage);
+
+class WorkerSymptoms {
+ public:
+  static constexpr uint64_t kKeptMs = 10'000;
+
+  void on_reports(const std::vector<relay::WorkerReport>& reports, const relay::ServingPlan& plan,
+                  const BackendTracker& tracker, uint64_t now_ms);
+
+  /// Returns the code with which the server has lately refused writes, such as "OOM", or "".
+  std::string_view write_error(cluster::BackendId id) const;
+  /// Return the times of the first and last refusal. REQUIRES: write_error() is not empty.
+  uint64_t write_error_since_ms(cluster::BackendId id) const {
+    return backends_.at(id).first_write_error_ms;
+  }
+  uint64_t last_write_error_ms(cluster::BackendId id) const {
+    return backends_.at(id).write_error_ms;
+  }
+  /// Returns why commands fail for lack of a connection, although the health checks pass, or "".
+  std::string connection_problem(cluster::BackendId id) const;
+  std::string damage_at(cluster::BackendSerial serial) const;
+  uint32_t unowned_slots(cluster::PoolId pool) const;
+
+ private:
+  static constexpr size_t kWriteErrors = 5;
+
+  /// The sums of all workers.
+  struct Counts {
+    std::array<uint64_t, kWriteErrors> write_errors{};
+    uint64_t failures = 0;  ///< of commands that got no connection, and of connections
+    bool is_down = false;   ///< true if some worker cannot connect
+    std::string refusal;
+  };
+  struct Backend {
+    Counts counts;
+    bool was_out = false;  ///< true if the backend was not in use at the last report
+    std::string_view write_error;
+    uint64_t write_error_ms = 0;
+    uint64_t first_write_error_ms = 0;
+    std::string connection_problem;
+    uint64_t connection_problem_ms = 0;
+  };
+
+  struct Unowned {
+    uint32_t slots = 0;
+    uint32_t reports = 0;  ///< in a row, that had such slots
+  };
+
+  static void compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,
+                      uint64_t now_ms);
+
+  std::map<cluster::BackendId, Backend> backends_;
+  std::map<cluster::BackendSerial, std::string> damage_;
+  std::map<cluster::PoolId, Unowned> unowned_;
+};
+
+}  // namespace quorate::control

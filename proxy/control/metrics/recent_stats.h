@@ -1,0 +1,77 @@
+// RecentStats: turns the workers' counters, read about once a second, into the stats of the last
+// five seconds, and into ten minutes of history for each pool. Pure.
+//
+// A backend costs 1.5 KiB and a pool 30 KiB. Both are forgotten when they leave the plan.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/control/metrics/stats.h"
+#include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/shared/worker_report.h"
+
+namespace quorate::control {
+
+class RecentStats {
+ public:
+  static constexpr base::Duration kStep = std::chrono::seconds(1);
+  static constexpr size_t kRecentSteps = 5;
+  static constexpr size_t kHistorySteps = 600;
+
+  /// `reports` holds one report of each worker.
+  void on_reports(const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
+                  base::Instant now);
+
+  /// These two return empty stats until two reports have come.
+  Stats of_pool(const std::string& name) const;
+  Stats of_backend(const relay::BackendPlan& backend) const;
+  /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
+  std::string history_json(base::Instant now, uint64_t now_ms) const;
+  /// Drops the stats of a pool, because a later pool with its name counts from zero.
+  void forget(const std::string& pool) { pools_.erase(pool); }
+
+ private:
+  /// The counters of all workers at one time.
+  template <class Histogram>
+  struct Reading {
+    base::Instant time{};
+    uint64_t commands = 0;
+    uint64_t errors = 0;
+    uint64_t client_errors = 0;
+    Histogram latency;
+  };
+  using PoolReading = Reading<link::FineHistogram>;
+  using BackendReading = Reading<link::LatencyHistogram>;
+
+  struct Point {
+    double rate;
+    double error_rate;
+    std::optional<uint64_t> p99_us;
+  };
+  struct Pool {
+    std::vector<PoolReading> readings;  ///< the oldest first
+    std::deque<Point> history;
+  };
+  struct Backend {
+    cluster::BackendSerial serial{};  ///< the id of a removed backend may be used again
+    std::vector<BackendReading> readings;
+  };
+
+  void read_pools(const relay::ServingPlan& plan, const std::vector<relay::WorkerReport>& reports,
+                  base::Instant now);
+  void read_backends(const relay::ServingPlan& plan,
+                     const std::vector<relay::WorkerReport>& reports, base::Instant now);
+
+  std::map<std::string, Pool> pools_;
+  std::vector<Backend> backends_;  ///< by BackendId
+  std::optional<base::Instant> history_end_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,32 @@
+#include "proxy/control/metrics/stats.h"
+
+#include <cmath>
+
+#include <nlohmann/json.hpp>
+
+namespace quorate::control {
+
+bool is_clients_fault(link::ErrorCode code) {
+  using Code = link::ErrorCode;
+  return code == Code::kWrongtype || code == Code::kNoscript || code == Code::kExecabort ||
+         code == Code::kErr || code == Code::kClientError || code == Code::kTooLarge ||
+         code == Code::kOther;
+}
+
+bool is_servers_fault(link::ErrorCode code) {
+  return !is_clients_fault(code) && code != link::ErrorCode::kMoved &&
+         code != link::ErrorCode::kAsk;
+}
+
+double rounded_rate(double rate) { return std::round(rate * 100) / 100; }
+
+nlohmann::ordered_json json_of(const Stats& stats) {
+  using Json = nlohmann::ordered_json;
+  return {{"rate", rounded_rate(stats.rate)},
+          {"error_rate", rounded_rate(stats.error_rate)},
+          {"client_error_rate", rounded_rate(stats.client_error_rate)},
+          {"p50_us", stats.p50_us ? Json(*stats.p50_us) : Json()},
+          {"p99_us", stats.p99_us ? Json(*stats.p99_us) : Json()}};
+}
+
+}  // namespace quorate::control

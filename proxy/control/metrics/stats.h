@@ -1,0 +1,39 @@
+// Stats: the recent rate, errors and latency of a pool, a backend or a command.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include <nlohmann/json_fwd.hpp>
+
+#include "backends/link/counters.h"
+
+namespace quorate::control {
+
+struct Stats {
+  double rate = 0;                 ///< per second, as the two rates below
+  double error_rate = 0;           ///< the fleet's fault, unknown outcomes included
+  double client_error_rate = 0;    ///< the client's own fault
+  std::optional<uint64_t> p50_us;  ///< nullopt if nothing was answered
+  std::optional<uint64_t> p99_us;
+
+  /// Sets the two latencies from a link::Histogram.
+  template <class Histogram>
+  void set_latency(const Histogram& histogram) {
+    if (histogram.count() == 0) return;
+    p50_us = histogram.quantile_us(0.5);
+    p99_us = histogram.quantile_us(0.99);
+  }
+};
+
+/// Returns true for an error that is about the request, such as WRONGTYPE.
+bool is_clients_fault(link::ErrorCode code);
+/// Returns false for these errors, and for redirections.
+bool is_servers_fault(link::ErrorCode code);
+
+/// Returns `rate` with at most two decimals.
+double rounded_rate(double rate);
+
+nlohmann::ordered_json json_of(const Stats& stats);
+
+}  // namespace quorate::control

@@ -1,0 +1,166 @@
+#include "proxy/control/quorum/io/admission_client.h"
+
+#include <utility>
+
+#include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/requirements.h"
+#include "backends/redis/shard_poll.h"
+
+namespace quorate::control {
+
+namespace acceptor = redis::acceptor;
+
+/// Visits recur, so they load only the script that they run.
+constexpr size_t kScriptsOfVisit = static_cast<size_t>(acceptor::Script::kAdmit) + 1;
+
+AdmissionClient::AdmissionClient(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result)
+    : async_client_(loop, buffer), on_result_(std::move(on_result)) {}
+
+bool AdmissionClient::ask(AdmitTask task) {
+  const relay::BackendPlan& plan = *task.backend;
+  if (is_asking(plan.serial)) return false;
+  Exchange& exchange = exchanges_[plan.serial];
+  exchange = {.task = std::move(task), .result = {.backend = plan.serial}};
+  exchange.visit =
+      async_client_.open(plan, link::Flavor::kResp3, exchange.task.timeout,
+                         [this, &exchange](const std::string& why) { end(exchange, why); });
+  const auto greeting = redis::replica_greeting(
+      {.user = plan.user, .password = plan.password, .database = plan.database}, kScriptsOfVisit);
+  // Each reply is judged when it arrives, because a server may be silent after a refusal.
+  for (uint32_t left = greeting.replies; left > 0; --left) {
+    async_client_.ask(exchange.visit, left == greeting.replies ? greeting.bytes : "", 1,
+                      [this, &exchange, left](const auto& replies) {
+                        take_greeting(exchange, left, replies[0]);
+                      });
+  }
+  return true;
+}
+
+void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
+                                    std::string_view reply) {
+  auto verdict =
+      redis::judge_replica_greeting(replies_left, reply, exchange.result.who, kScriptsOfVisit);
+  if (!verdict.refusal.empty()) {
+    if (verdict.refusal.starts_with("NOAUTH") && exchange.task.backend->password.empty()) {
+      verdict.refusal =
+          "NOAUTH: the file has no password for this address; see backends and password_hosts";
+    }
+    // The result names the server, if known, even though the server cannot be used. A missing
+    // command does not pass by itself either.
+    const bool known = !exchange.result.who.run_id.empty() || reply.starts_with("-NOPERM") ||
+                       reply.starts_with("-ERR unknown");
+    if (known) exchange.result.refusal = verdict.refusal;
+    return end(exchange, known ? std::string() : verdict.refusal);
+  }
+  if (replies_left > 1) return;
+  redis::Pipeline questions;
+  questions.add({"HGET", acceptor::fence_key(exchange.task.pool), "i"});
+  questions.add({"HGET", acceptor::fence_key(exchange.task.pool), "w"});
+  redis::ask_for_mark(questions.bytes);
+  async_client_.ask(exchange.visit, questions.bytes, questions.count() + 1,
+                    [this, &exchange](const auto& replies) { take_marks(exchange, replies); });
+}
+
+void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::Replies& replies) {
+  using enum AdmitTask::Action;
+  const std::string& reply = replies[0];
+  if (reply.starts_with('-')) return refuse(exchange, "HGET", reply);
+  AdmitResult& result = exchange.result;
+  if (reply.starts_with('$')) {
+    const size_t line = reply.find("\r\n") + 2;
+    result.marker = reply.substr(line, reply.size() - line - 2);
+  }
+  result.is_being_emptied = replies[1].starts_with('$');
+  result.mark = redis::mark_in(replies[2]).value_or(cluster::DataMark());
+  const AdmitTask& task = exchange.task;
+  if (task.action == kRead) return end(exchange, {});
+  if (task.action == kTry) return try_commands(exchange);
+  std::string other = redis::mismatch(result.who, task.process);
+  if (other.empty() && result.mark.origin != task.origin) other = "has got other data";
+  if (!other.empty()) return end(exchange, std::move(other));
+  task.action == kAdmit ? admit(exchange) : write_mark(exchange);
+}
+
+void AdmissionClient::try_commands(Exchange& exchange) {
+  constexpr auto kMode = cluster::Consistency::kQuorum;
+  async_client_.ask(exchange.visit, redis::kBeginTrial, 1, [this, &exchange](const auto& begun) {
+    exchange.result.refusal = redis::refusal_of_trial(begun[0]);
+    if (!exchange.result.refusal.empty()) return end(exchange, {});
+    const redis::Pipeline commands = redis::trial_commands(kMode, {});
+    async_client_.ask(exchange.visit, commands.bytes, commands.count(),
+                      [this, &exchange](const auto& replies) {
+                        exchange.result.refusal = redis::read_trial(kMode, replies).refusal;
+                        end(exchange, {});
+                      });
+  });
+}
+
+void AdmissionClient::write_mark(Exchange& exchange) {
+  const AdmitTask& task = exchange.task;
+  const bool takes_over = task.action == AdmitTask::Action::kTakeOver;
+  redis::Pipeline commands;
+  if (takes_over) {
+    const std::string fence = acceptor::fence_key(task.pool);
+    commands.add({"MULTI"});
+    commands.add({"RENAME", acceptor::fence_key(task.origin.serial), fence});
+    commands.add({"HSET", fence, "c", acceptor::to_text(task.cluster)});
+  }
+  commands.add({"SET", cluster::kViewKey, to_text(task.mark)});
+  if (takes_over) commands.add({"EXEC"});
+  async_client_.ask(exchange.visit, commands.bytes, commands.count(),
+                    [this, &exchange, takes_over](const auto& replies) {
+                      // A full server refuses a mark, and serves all the same.
+                      for (const std::string& reply : replies) {
+                        if (takes_over && reply.starts_with('-'))
+                          return refuse(exchange, "its adoption", reply);
+                      }
+                      end(exchange, {});
+                    });
+}
+
+void AdmissionClient::admit(Exchange& exchange) {
+  const AdmitTask& task = exchange.task;
+  acceptor::Request request;
+  request.target.pool = task.pool;
+  request.what = acceptor::Admit{
+      .cluster = task.cluster,
+      .expected = acceptor::parse_nonce(exchange.result.marker).value_or(cluster::Nonce{}),
+      .next = task.next,
+      .keeps = task.keeps};
+  std::string bytes;
+  acceptor::encode(request, bytes);
+  async_client_.set_timeout(exchange.visit, task.timeout);
+  async_client_.ask(exchange.visit, bytes, 1, [this, &exchange](const auto& replies) {
+    take_admission(exchange, replies[0]);
+  });
+}
+
+void AdmissionClient::take_admission(Exchange& exchange, std::string_view reply) {
+  if (reply == acceptor::kAdmitAgain) return admit(exchange);
+  acceptor::Request request;
+  request.what = acceptor::Admit{};
+  const auto answer = acceptor::decode(acceptor::expected_of(request), reply);
+  switch (answer.kind) {
+    case acceptor::AnswerKind::kOk:
+    case acceptor::AnswerKind::kDuplicate: exchange.result.admitted = true; break;
+    case acceptor::AnswerKind::kForeign: exchange.result.refusal = answer.reply; break;
+    default: return refuse(exchange, "its admission", reply);
+  }
+  end(exchange, {});
+}
+
+void AdmissionClient::refuse(Exchange& exchange, std::string_view what, std::string_view reply) {
+  exchange.result.refusal =
+      "refuses " + redis::describe_error(what, reply.substr(1, reply.find('\r') - 1));
+  end(exchange, {});
+}
+
+void AdmissionClient::end(Exchange& exchange, std::string failure) {
+  AdmitResult result = std::move(exchange.result);
+  result.failure = std::move(failure);
+  async_client_.end(exchange.visit);
+  exchanges_.erase(result.backend);
+  on_result_(result);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,78 @@
+#include "proxy/control/quorum/io/quorum_controller.h"
+
+#include <algorithm>
+
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+
+namespace quorate::control {
+
+namespace {
+
+void log_loss(const CopyAlarms::Loss& loss) {
+  for (const std::string& key : loss.keys) {
+    common::log_warn("key lost: no server has a whole copy of its newest value",
+                     {{"pool", loss.pool}, {"key", key}});
+  }
+  if (loss.unnamed == 0) return;
+  common::log_warn("more keys lost, too many to list",
+                   {{"pool", loss.pool}, {"keys", loss.unnamed}});
+}
+
+}  // namespace
+
+QuorumController::QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                                   const config::Settings& settings, const Topology& topology,
+                                   const Health& health, WorkerQueries& queries)
+    : phase_(phase),
+      settings_(settings),
+      topology_(topology),
+      health_(health),
+      queries_(queries),
+      admission_(loop, buffer) {}
+
+void QuorumController::set_membership(member::Membership& membership) { membership_ = &membership; }
+
+void QuorumController::on_tick() {
+  if (phase_ != Phase::kStopping) slot_requests_.propose_due(*membership_, common::monotonic_now());
+  if (phase_ != Phase::kServing) return;
+  watch_copies(common::monotonic_now());
+  const auto is_quorum_pool = [](const auto& pool) { return pool != nullptr && pool->is_quorum(); };
+  if (std::ranges::any_of(topology_.plan_for_workers()->pools, is_quorum_pool))
+    admit_and_move(common::monotonic_now());
+}
+
+void QuorumController::admit_and_move(base::Instant now) {
+  admission_.on_tick(*membership_, topology_.plan_for_workers(), now);
+  const auto answers = [this](cluster::BackendSerial serial) {
+    const auto id = topology_.backend_of(serial);
+    return !id || health_.answers(*id);
+  };
+  mover_.on_tick(*membership_, settings_.cluster.moving_slots, answers, now);
+}
+
+void QuorumController::watch_copies(base::Instant now) {
+  if (!topology_.has_replicas() || !copy_alarms_.wants_reports(now)) return;
+  queries_.gather_reports([this](const std::vector<relay::WorkerReport>& reports) {
+    if (phase_ == Phase::kStopping) return;
+    const auto news = copy_alarms_.on_reports(reports, topology_.plan(), topology_.map(),
+                                              common::monotonic_now());
+    for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);
+    for (const cluster::BackendSerial serial : news.failing) {
+      const cluster::Backend& backend = topology_.map().backends.at(serial);
+      common::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).rules.name},
+                                       {"backend", backend.rules.address},
+                                       {"why", copy_alarms_.failure_at(serial)}});
+    }
+    if (news.notes.empty()) return;
+    for (const auto& [id, session] : topology_.map().sessions) {
+      if (id == topology_.plan().session || raft::number(session.member) == 0) continue;
+      for (const std::string& note : news.notes) {
+        membership_->forward_to_member(session.member, note, {});
+      }
+    }
+    membership_->flush_forwards();
+  });
+}
+
+}  // namespace quorate::control

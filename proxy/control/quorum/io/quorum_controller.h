@@ -1,0 +1,56 @@
+// QuorumController: drives the control thread's periodic work for pools with replicas.
+//
+//   SlotRequests      proposes the changes that the coordinators need
+//   ReplicaAdmission   decides which servers may hold replicas
+//   SlotMover       moves slots to the backends where they belong
+//   CopyAlarms  reports failed copies and lost keys
+//
+// Runs on the control loop. Process calls on_tick() ten times a second.
+#pragma once
+
+#include <uv.h>
+
+#include "proxy/control/health/health.h"
+#include "proxy/control/io/worker_queries.h"
+#include "proxy/control/phase.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/quorum/copy_alarms.h"
+#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/quorum/io/slot_mover.h"
+#include "proxy/control/quorum/io/slot_requests.h"
+
+namespace quorate::control {
+
+class QuorumController {
+ public:
+  /// All arguments must outlive this object.
+  QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
+                   const config::Settings& settings, const Topology& topology, const Health& health,
+                   WorkerQueries& queries);
+
+  /// REQUIRES: the loop has not run yet.
+  void set_membership(member::Membership& membership);
+  void on_tick();
+  void close() { admission_.close(); }
+
+  SlotRequests& slot_requests() { return slot_requests_; }
+  const ReplicaAdmission& admission() const { return admission_; }
+  CopyAlarms& copy_alarms() { return copy_alarms_; }
+
+ private:
+  void watch_copies(base::Instant now);
+  void admit_and_move(base::Instant now);
+
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const Health& health_;
+  WorkerQueries& queries_;
+  member::Membership* membership_ = nullptr;
+  ReplicaAdmission admission_;
+  SlotMover mover_;
+  SlotRequests slot_requests_{topology_, mover_};
+  CopyAlarms copy_alarms_;
+};
+
+}  // namespace quorate::control

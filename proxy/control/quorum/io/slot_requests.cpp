@@ -1,0 +1,57 @@
+#include "proxy/control/quorum/io/slot_requests.h"
+
+#include <chrono>
+
+namespace quorate::control {
+
+namespace {
+
+constexpr base::Duration kSlotRequestDelay = std::chrono::seconds(1);
+constexpr size_t kSlotRequestsPerTick = 16;
+
+}  // namespace
+
+void SlotRequests::add(const std::vector<relay::PoolSlotRequest>& slot_requests,
+                       base::Instant now) {
+  using Kind = quorum::Output::SlotRequest::Kind;
+  for (const relay::PoolSlotRequest& one : slot_requests) {
+    if (one.slot_request.kind == Kind::kEndMove) {
+      mover_.end_move(one.pool, one.slot_request.slot, one.slot_request.configuration);
+    } else {
+      const auto [known, is_new] =
+          waiting_.try_emplace({one.pool, one.slot_request.slot}, Waiting{one.slot_request, now});
+      // A later wish replaces the waiting wish, except that a new configuration goes first. The
+      // coordinator repeats the dropped wish afterwards.
+      if (!is_new && known->second.slot_request.kind != Kind::kRaiseConfiguration) {
+        known->second.slot_request = one.slot_request;
+      }
+    }
+  }
+}
+
+void SlotRequests::propose_due(member::Membership& membership, base::Instant now) {
+  using Kind = quorum::Output::SlotRequest::Kind;
+  size_t proposed = 0;
+  for (auto it = waiting_.begin(); it != waiting_.end() && proposed < kSlotRequestsPerTick;) {
+    const auto& [where, entry] = *it;
+    if (now - entry.since < kSlotRequestDelay) {
+      ++it;
+      continue;
+    }
+    const auto pool = topology_.map().pools.find(where.first);
+    const bool raise = entry.slot_request.kind == Kind::kRaiseConfiguration;
+    const bool is_obsolete =
+        pool == topology_.map().pools.end() || !pool->second.rules.is_quorum() ||
+        (!raise && cluster::run_of(pool->second, where.second).owner == entry.slot_request.owner);
+    if (!is_obsolete) {
+      cluster::Change change =
+          cluster::SetSlotOwner{where.first, where.second, 1, entry.slot_request.owner};
+      if (raise) change = cluster::RaiseSlotConfiguration{where.first, where.second, 1};
+      membership.request(std::move(change), [](const group::Outcome&) {});
+      ++proposed;
+    }
+    it = waiting_.erase(it);
+  }
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,131 @@
+#include "proxy/control/shards/io/cache_failover_driver.h"
+
+#include <chrono>
+#include <utility>
+
+#include "backends/memcached/handshake.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr base::Duration kCacheOrderTimeout = std::chrono::seconds(1);
+/// A connection without an command ends after this time.
+constexpr base::Duration kCacheLineIdle = std::chrono::seconds(5);
+
+}  // namespace
+
+void CacheFailoverDriver::step(member::Membership& membership) {
+  membership_ = &membership;
+  if (!membership.member_status().leads) {
+    failover_.reset();
+    for (const auto& [serial, line] : std::exchange(lines_, {})) async_client_.end(line.connection);
+    return;
+  }
+  if (!failover_) failover_.emplace();
+  const auto map = membership.map();
+  if (!map->cluster) return;  // the marks name the cluster
+  std::erase_if(lines_, [&](const auto& entry) {
+    return !map->backends.contains(entry.first) && !async_client_.is_open(entry.second.connection);
+  });
+  auto output = failover_->step(*map, common::monotonic_now());
+  for (const CacheCommand& command : output.commands) give(command);
+  // The map shows the outcome. A change that is lost is decided again.
+  for (cluster::SetShard& change : output.changes) {
+    membership.request(cluster::Change(std::move(change)), [](const group::Outcome&) {});
+  }
+}
+
+failover::ServerReport CacheFailoverDriver::report_of(cluster::BackendSerial server) const {
+  return failover_ ? failover_->report_of(server) : failover::ServerReport();
+}
+
+void CacheFailoverDriver::close() {
+  failover_.reset();
+  async_client_.close();
+}
+
+void CacheFailoverDriver::give(const CacheCommand& command) {
+  const auto id = topology_.backend_of(command.server);
+  if (!id) {
+    return failover_->on_result(command.server,
+                                {.failure = "is in a pool that the leader's file lacks"},
+                                common::monotonic_now());
+  }
+  Line& line = lines_[command.server];
+  const std::string& address = topology_.map().backends.at(command.server).rules.address;
+  if (line.address != address) async_client_.end(line.connection);
+  if (!async_client_.is_open(line.connection)) dial(*topology_.plan().backends[*id], line);
+  line.address = address;
+  line.has_order = true;
+  std::string requests;
+  const size_t count = append_data_question(requests, line.command_set);
+  async_client_.set_timeout(line.connection, kCacheOrderTimeout);
+  async_client_.ask(line.connection, requests, count,
+                    [this, command](const client::AsyncClient::Replies& replies) {
+                      send(command, read_data(replies));
+                    });
+}
+
+void CacheFailoverDriver::send(CacheCommand command, const CacheData& data) {
+  const Line& line = lines_[command.server];
+  const auto map = membership_->map();
+  const auto backend = map->backends.find(command.server);
+  if (backend == map->backends.end()) return fail(command.server, "it was removed");
+  if (is_foreign(*map, backend->second, data.mark.origin, data.items)) {
+    return end_order(command.server, {.failure = refusal_of_foreign(*map, backend->second,
+                                                                    data.mark, data.items, ""),
+                                      .foreign = data.mark});
+  }
+  const cluster::DataMark own{.origin = origin_of(*map, backend->second)};
+  if (command.flushes || data.mark != own) command.mark = to_text(own);
+  std::string requests;
+  const size_t count = append_command(requests, line.command_set, command);
+  async_client_.ask(line.connection, requests, count,
+                    [this, command](const client::AsyncClient::Replies& replies) {
+                      async_client_.set_timeout(lines_[command.server].connection, kCacheLineIdle);
+                      end_order(command.server, read_result(command, replies));
+                    });
+}
+
+void CacheFailoverDriver::dial(const relay::BackendPlan& server, Line& line) {
+  using memcached::CommandSet;
+  if (line.connection != client::ConnectionId{} && !line.is_greeted && !server.password.empty()) {
+    line.command_set =
+        line.command_set == CommandSet::kText ? CommandSet::kBinary : CommandSet::kText;
+  }
+  line.is_greeted = false;
+  const link::Flavor flavor = memcached::flavor_of(line.command_set);
+  const cluster::BackendSerial serial = server.serial;
+  line.connection =
+      async_client_.open(server, flavor, kCacheOrderTimeout,
+                         [this, serial](const std::string& why) { fail(serial, why); });
+  const link::Greeting greeting =
+      memcached::greeting(flavor, {.user = server.user, .password = server.password});
+  const auto on_replies = [this, serial, flavor](const client::AsyncClient::Replies& replies) {
+    for (const std::string& reply : replies) {
+      const std::string refusal = memcached::judge_greeting_reply(flavor, reply).refusal;
+      if (!refusal.empty()) return fail(serial, refusal);
+    }
+    lines_[serial].is_greeted = true;
+  };
+  async_client_.ask(line.connection, greeting.bytes, greeting.replies, on_replies);
+}
+
+void CacheFailoverDriver::fail(cluster::BackendSerial server, const std::string& why) {
+  const Line& line = lines_[server];
+  async_client_.end(line.connection);
+  if (line.has_order)
+    end_order(server, {.failure = "does not answer the cluster's leader: " + why});
+}
+
+void CacheFailoverDriver::end_order(cluster::BackendSerial server, const CacheResult& result) {
+  lines_[server].has_order = false;
+  if (!failover_) return;
+  failover_->on_result(server, result, common::monotonic_now());
+  // A step looks at every shard, so it comes early only if a shard waits for a primary.
+  if (failover_->has_vacancy()) step(*membership_);
+}
+
+}  // namespace quorate::control

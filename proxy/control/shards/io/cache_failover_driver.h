@@ -1,0 +1,56 @@
+// CacheFailoverDriver: carries out what CacheFailover decides, while this member leads the
+// group. Each server has one connection, which ends at its first failure. Before each command, the
+// same connection shows whose data the server has.
+//
+// Runs on the control loop. Process calls step() ten times a second.
+#pragma once
+
+#include <uv.h>
+
+#include <map>
+#include <optional>
+#include <string>
+
+#include "proxy/client/async_client.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/shards/cache_failover.h"
+#include "proxy/member/membership.h"
+
+namespace quorate::control {
+
+class CacheFailoverDriver {
+ public:
+  /// `topology` must outlive this object.
+  CacheFailoverDriver(uv_loop_t* loop, io::ReadBuffer& buffer, const Topology& topology)
+      : async_client_(loop, buffer), topology_(topology) {}
+
+  void step(member::Membership& membership);
+  /// Returns why the server cannot lead or follow. Only the group's leader knows that.
+  failover::ServerReport report_of(cluster::BackendSerial server) const;
+  void close();
+
+ private:
+  struct Line {
+    client::ConnectionId connection{};
+    /// A server with a password accepts the login in only one protocol.
+    memcached::CommandSet command_set = memcached::CommandSet::kText;
+    bool is_greeted = false;
+    bool has_order = false;
+    std::string address{};  ///< `pool adopt` may give the backend another one
+  };
+
+  void give(const CacheCommand& command);
+  /// Sends the command, unless `data` shows a foreign server.
+  void send(CacheCommand command, const CacheData& data);
+  void dial(const relay::BackendPlan& server, Line& line);
+  void fail(cluster::BackendSerial server, const std::string& why);
+  void end_order(cluster::BackendSerial server, const CacheResult& result);
+
+  client::AsyncClient async_client_;
+  const Topology& topology_;
+  member::Membership* membership_ = nullptr;
+  std::optional<CacheFailover> failover_;  ///< only while this member leads
+  std::map<cluster::BackendSerial, Line> lines_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,189 @@
+#include "proxy/control/shards/io/loss_tracker.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <vector>
+
+#include "consensus/base/text.h"
+#include "proxy/control/shards/io/lost_file.h"
+#include "proxy/control/shards/shard_report.h"
+#include "proxy/quorum/repair/copy_problems.h"
+
+namespace quorate::control {
+
+namespace {
+
+using cluster::LossStage;
+
+/// The size of a loss stays unknown if the new primary answers no look for this time.
+constexpr base::Duration kWaitForSuccessor = std::chrono::seconds(30);
+constexpr base::Duration kLossRetryPause = std::chrono::seconds(1);
+constexpr uint32_t kMaxInterruptions = 5;
+
+std::string lost_file_name(const cluster::Pool& pool, const cluster::Loss& loss) {
+  std::string name = pool.rules.name.substr(0, 64);
+  std::ranges::replace_if(
+      name, [](char c) { return !base::is_name_character(c); }, '_');
+  return fmt::format("{}-{}-{}{}", name, loss.number, loss.findings.unix_seconds, kLostFileSuffix);
+}
+
+cluster::LossFindings estimate_stands(cluster::LossFindings findings, std::string_view why) {
+  findings.stage = LossStage::kEstimated;
+  findings.remark = quorum::printable(why, why.size()).substr(0, cluster::kMaxNameBytes);
+  return findings;
+}
+
+}  // namespace
+
+void LossTracker::on_not_leading() {
+  measurements_.clear();
+  reader_.request_stop();
+}
+
+void LossTracker::on_tick(member::Membership& membership, base::Instant now,
+                          uint64_t unix_seconds) {
+  collect_reading(now);
+  std::map<Key, Measurement> earlier = std::exchange(measurements_, {});
+  std::vector<cluster::NoteLoss> proposals;
+  for (const auto& [serial, pool] : topology_.map().pools) {
+    for (const cluster::Loss& loss : pool.losses.records) {
+      const cluster::LossFindings& known = loss.findings;
+      if (known.is_final() && known.unix_seconds != 0) continue;
+      const Key key{serial, loss.number};
+      measurements_.insert(earlier.extract(key));
+      Measurement& measurement =
+          measurements_.try_emplace(key, Measurement{now, now}).first->second;
+      if (now < measurement.next_proposal) continue;
+      const bool is_dated = known.unix_seconds != 0;  // the name of a file needs the time
+      Findings findings =
+          known.stage == LossStage::kNew
+              ? estimate(loss, measurement, !membership.unreached_members().empty(), now)
+          : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, measurement)
+                                                          : known;
+      if (!findings) continue;
+      if (findings->unix_seconds == 0) findings->unix_seconds = unix_seconds;
+      if (!findings->file.empty()) findings->member = membership.member_status().member;
+      measurement.next_proposal = now + kLossRetryPause;
+      proposals.push_back({serial, loss.number, std::move(*findings)});
+    }
+  }
+  // An answer may come at once, with a new map.
+  for (cluster::NoteLoss& proposal : proposals) {
+    const Key key{proposal.pool, proposal.number};
+    membership.request(
+        cluster::Change(std::move(proposal)), [this, key](const group::Outcome& outcome) {
+          const auto measurement = measurements_.find(key);
+          if (measurement != measurements_.end() && std::holds_alternative<group::Done>(outcome)) {
+            measurement->second.next_proposal = {};
+          }
+        });
+  }
+}
+
+std::vector<std::string> LossTracker::lost_keys(cluster::PoolSerial pool, uint64_t number) const {
+  const auto found = measurements_.find({pool, number});
+  if (found == measurements_.end()) return {};
+  const std::optional<ReadBack>& result = found->second.result;
+  return result ? result->keys : std::vector<std::string>();
+}
+
+void LossTracker::collect_reading(base::Instant now) {
+  if (!reading_.valid() || reading_.wait_for(base::Duration::zero()) != std::future_status::ready) {
+    return;
+  }
+  ReadBack result = reading_.get();
+  const auto found = measurements_.find(being_read_);
+  if (found == measurements_.end()) return;
+  Measurement& measurement = found->second;
+  if (result.end == ReadBack::End::kInterrupted &&
+      ++measurement.interruptions < kMaxInterruptions) {
+    measurement.next_reading = now + kLossRetryPause;
+  } else {
+    measurement.result = std::move(result);
+  }
+}
+
+/// Returns nullopt while the new primary has not said how much it has.
+LossTracker::Findings LossTracker::estimate(const cluster::Loss& loss,
+                                            const Measurement& measurement, bool is_proxy_away,
+                                            base::Instant now) const {
+  const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
+  if (successor == nullptr || !successor->is_primary || successor->is_loading) {
+    if (now - measurement.began < kWaitForSuccessor) return std::nullopt;
+    return estimate_stands({}, "the new primary did not tell what it has");
+  }
+  cluster::LossFindings findings{.stage = LossStage::kUnread,
+                                 .stream = successor->former_stream,
+                                 .offset = successor->former_end};
+  // A replica that counted has copied the former primary, also if this proxy has not seen that.
+  const bool has_copied = progress_.estimate_tail(loss.former, findings) ||
+                          (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
+  const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
+  const uint64_t keys = has_restarted ? successor->loaded_keys : successor->keys;
+  if (!has_copied) progress_.estimate_keys(loss.former, keys, findings);
+  // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
+  if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
+  if (has_restarted) {
+    return estimate_stands(findings, keys > 1
+                                         ? "the primary has restarted with the data of its disk"
+                                         : "the primary has restarted without its data");
+  }
+  if (!has_copied) return estimate_stands(findings, "the new primary had no copy of the former");
+  return findings;
+}
+
+/// Returns nullopt while the former primary is silent, or is being read.
+LossTracker::Findings LossTracker::count(const cluster::Pool& pool, const cluster::Loss& loss,
+                                         const Measurement& measurement) {
+  if (measurement.result) return conclude(pool, loss, *measurement.result);
+  const cluster::ClusterMap& map = topology_.map();
+  const auto backend = map.backends.find(loss.former.backend);
+  const cluster::Shard* shard =
+      backend != map.backends.end() ? shard_of(map, backend->second) : nullptr;
+  if (shard == nullptr) return estimate_stands(loss.findings, "the former primary was removed");
+  const redis::ServerProgress* seen =
+      progress_.seen_since(backend->first, measurement.next_reading);
+  if (seen != nullptr && seen->run_id != loss.former.run_id) {
+    return estimate_stands(loss.findings, "the former primary has restarted");
+  }
+  if (shard->primary.backend == backend->first) {
+    return estimate_stands(loss.findings, "the former primary leads again");
+  }
+  const auto id = topology_.backend_of(backend->first);
+  if (seen == nullptr || !id || reading_.valid()) return std::nullopt;
+  const auto file =
+      std::filesystem::path(settings_.cluster.data_dir) / kLostFolder / lost_file_name(pool, loss);
+  const auto own = std::ranges::find(settings_.pools, pool.rules.name, &config::PoolSettings::name);
+  redis::CommandNames names;
+  if (own != settings_.pools.end()) names.lines = own->rename_commands;
+  std::packaged_task<ReadBack(std::stop_token)> task(
+      [server = *topology_.find_backend(*id), names, loss, file](const std::stop_token& stop) {
+        return read_back(server, names, loss, file, stop);
+      });
+  being_read_ = {pool.serial, loss.number};
+  reading_ = task.get_future();
+  reader_ = std::jthread(std::move(task));
+  return std::nullopt;
+}
+
+cluster::LossFindings LossTracker::conclude(const cluster::Pool& pool, const cluster::Loss& loss,
+                                            const ReadBack& result) const {
+  cluster::LossFindings findings = estimate_stands(loss.findings, result.problem);
+  if (result.end != ReadBack::End::kRead) {
+    // The server has answered looks again, so they now show the end of its stream.
+    if (loss.cause != cluster::LossCause::kRejoin) {
+      progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
+    }
+    return findings;
+  }
+  findings.stage = LossStage::kCounted;
+  findings.has_size = true;
+  findings.writes = result.found.writes;
+  findings.bytes = result.found.bytes;
+  if (result.has_file) findings.file = lost_file_name(pool, loss);
+  return findings;
+}
+
+}  // namespace quorate::control

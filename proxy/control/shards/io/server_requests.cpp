@@ -1,0 +1,281 @@
+#include "proxy/control/shards/io/server_requests.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+#include <variant>
+
+#include "backends/io/dialer.h"
+#include "backends/redis/requirements.h"
+#include "backends/redis/shard_poll.h"
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/config/address.h"
+#include "proxy/control/plan/server_plan.h"
+
+namespace quorate::control {
+namespace {
+
+using failover::CommandEnd;
+
+constexpr base::Duration kTimeout = std::chrono::seconds(1);
+/// A connection without errands is closed after this time.
+constexpr base::Duration kLongestRest = std::chrono::minutes(1);
+constexpr base::Duration kBetweenTrials = std::chrono::seconds(1);
+/// Enough for the CLIENT LIST of 100,000 connections.
+constexpr size_t kMaxPollBytes = size_t{64} << 20;
+
+/// The meaning of each action, for the log.
+struct ActionText {
+  std::string operator()(const failover::WriteView& action) const {
+    return "write view " + std::to_string(action.mark.view);
+  }
+  std::string operator()(const failover::SetLimits& action) const {
+    return "set the limits of replication; min-replicas-to-write is " +
+           std::to_string(action.limits.min_replicas);
+  }
+  std::string operator()(const failover::SetReplicaPassword&) const {
+    return "accept a new replica password";
+  }
+  std::string operator()(const failover::ReplicaOf&) const { return "follow the primary"; }
+  std::string operator()(const failover::ForgetPassword&) const {
+    return "forget the replica password";
+  }
+  std::string operator()(const failover::Detach&) const { return "stop following"; }
+  std::string operator()(const failover::FailoverTo&) const { return "hand the lead over"; }
+  std::string operator()(const failover::FailoverAbort&) const { return "keep the lead"; }
+  std::string operator()(const failover::Release&) const { return "leave the shard"; }
+  std::string operator()(const failover::KillClients& action) const {
+    return "close " + std::to_string(action.ids.size()) + " connections of proxies with an old map";
+  }
+};
+
+redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
+                                              cluster::BackendSerial backend) {
+  const auto found = map.backends.find(backend);
+  if (found == map.backends.end()) return {};
+  const cluster::BackendRules& rules = found->second.rules;
+  const auto address =
+      config::parse_address(rules.replicate_from.empty() ? rules.address : rules.replicate_from);
+  if (!address.ok()) return {};
+  return {address.value().host, address.value().port};
+}
+
+/// Returns the host under which the server at `replica` knows a present or future primary. Redis
+/// resolves a name on its main thread whenever the link is down. Without DNS, it would hang just
+/// when it must take over.
+std::string host_to_follow(const cluster::Backend& primary,
+                           const redis::ReplicationAddress& address,
+                           const redis::ReplicationAddress& replica) {
+  const auto numeric = [](const redis::ReplicationAddress& one) {
+    return io::last_good_address({.host = one.host, .port = one.port});
+  };
+  const auto is_local = [](const std::string& ip) { return ip.starts_with("127.") || ip == "::1"; };
+  const std::string ip = numeric(address);
+  // Only the servers may know the meaning of replicate_from. A loopback address has a meaning
+  // only on this host, and a link-local address only with its interface.
+  const bool is_usable = !ip.empty() && primary.rules.replicate_from.empty() &&
+                         !ip.starts_with("fe80:") &&
+                         (!is_local(ip) || is_local(numeric(replica)) || is_local(replica.host));
+  return is_usable ? ip : address.host;
+}
+
+/// Returns true if the Dialer's words mean that nothing listens at the address.
+bool is_refusal(const std::string& why) {
+  return why.starts_with("cannot connect") &&
+         (why.ends_with(uv_strerror(UV_ECONNREFUSED)) || why.ends_with(uv_strerror(UV_ENOENT)));
+}
+
+}  // namespace
+
+ServerRequests::ServerRequests(uv_loop_t* loop, io::ReadBuffer& buffer,
+                               const config::Settings& settings,
+                               const std::unique_ptr<failover::Failover>& failover,
+                               std::function<void()> on_answer)
+    : settings_(settings),
+      failover_(failover),
+      on_answer_(std::move(on_answer)),
+      async_client_(loop, buffer) {}
+
+void ServerRequests::run(const failover::ServerRequest& request, const cluster::ClusterMap& map) {
+  Server& server = servers_[request.backend];
+  // An errand is still open only if its shard is gone. Its replies must not answer the new errand.
+  if (server.is_asked || server.address != request.address) async_client_.end(server.connection);
+  server.request = request;
+  server.is_asked = true;
+  if (const auto* given = std::get_if<failover::ServerCommand>(&request.what))
+    return command(server, *given, map);
+  server.is_postponed = !find_server(server, request, map);
+  if (server.is_postponed) return async_client_.end(server.connection);
+  if (!async_client_.is_open(server.connection)) {
+    server.connection = async_client_.open_redis(
+        server.plan, kTimeout, [this, &server](const auto& why) { on_failure(server, why); });
+    async_client_.set_max_bytes(server.connection, kMaxPollBytes);
+    server.next_trial = {};
+  }
+  const auto& asked = std::get<failover::Poll>(request.what);
+  common::monotonic_now() >= server.next_trial ? try_commands(server, asked) : poll(server, asked);
+}
+
+void ServerRequests::try_commands(Server& server, const failover::Poll& asked) {
+  const auto go_on = [this, &server, asked](failover::Capabilities found) {
+    const bool is_fine = found.refusal.empty() && found.warning.empty();
+    server.next_trial = is_fine ? base::kNever : common::monotonic_now() + kBetweenTrials;
+    server.capabilities = std::move(found);
+    poll(server, asked);
+  };
+  async_client_.set_timeout(server.connection, kTimeout);
+  async_client_.ask(
+      server.connection, redis::kBeginTrial, 1, [this, &server, go_on](const auto& begun) {
+        if (auto refusal = redis::refusal_of_trial(begun[0]); !refusal.empty())
+          return go_on({refusal});
+        // `async` and `all` need the same, because one command turns one into the other.
+        constexpr auto kMode = cluster::Consistency::kAll;
+        const redis::Pipeline commands = redis::trial_commands(kMode, server.names);
+        async_client_.ask(
+            server.connection, commands.bytes, commands.count(),
+            [go_on](const auto& replies) { go_on(redis::read_trial(kMode, replies)); });
+      });
+}
+
+void ServerRequests::retry_postponed(const cluster::ClusterMap& map) {
+  for (auto& [serial, server] : servers_) {
+    if (server.is_postponed) run(failover::ServerRequest(server.request), map);
+  }
+}
+
+void ServerRequests::forget(cluster::BackendSerial backend) {
+  const auto found = servers_.find(backend);
+  if (found == servers_.end()) return;
+  async_client_.end(found->second.connection);
+  servers_.erase(found);
+}
+
+void ServerRequests::forget_all() {
+  while (!servers_.empty()) forget(servers_.begin()->first);
+}
+
+void ServerRequests::close() {
+  async_client_.close();
+  servers_.clear();
+}
+
+/// The serving plan is of no use here: it lacks the servers that have left the map, and the pools
+/// that this proxy does not serve.
+bool ServerRequests::find_server(Server& server, const failover::ServerRequest& request,
+                                 const cluster::ClusterMap& map) {
+  const auto pool = map.pools.find(request.pool);
+  if (pool != map.pools.end()) server.pool = pool->second.rules.name;
+  server.address = request.address;
+  const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
+  relay::BackendPlan plan =
+      server_plan(own != settings_.pools.end() ? &*own : nullptr, request.address);
+  if (plan.tls != server.plan.tls) async_client_.end(server.connection);
+  server.plan = std::move(plan);
+  if (own != settings_.pools.end()) server.names.lines = own->rename_commands;
+  return own != settings_.pools.end() || (pool != map.pools.end() && pool->second.is_plain_text);
+}
+
+void ServerRequests::poll(Server& server, const failover::Poll& poll) {
+  if (poll.prompts) prompt(server);
+  server.is_watched = false;
+  const redis::Pipeline commands = redis::commands_of(poll, server.names);
+  async_client_.set_timeout(server.connection, kTimeout);
+  async_client_.ask(server.connection, commands.bytes, commands.count(),
+                    [this, &server, poll](const client::AsyncClient::Replies& replies) {
+                      auto seen = redis::read_poll(poll, replies);
+                      if (!seen.ok()) return on_failure(server, seen.error());
+                      server.is_watched = seen.value().is_watched;
+                      failover::ServerState server_state = std::move(seen).value().server_state;
+                      server_state.capabilities = server.capabilities;
+                      server.announced_host = server_state.settings.announced_host;
+                      failover_->on_poll_reply(end_request(server), std::move(server_state),
+                                               common::monotonic_now());
+                      on_answer_();
+                    });
+}
+
+void ServerRequests::prompt(const Server& server) {
+  const client::ConnectionId connection =
+      async_client_.open_redis(server.plan, kTimeout, [](const std::string&) {});
+  async_client_.ask(
+      connection, redis::prompt_commands().bytes, 1,
+      [this, connection](const client::AsyncClient::Replies&) { async_client_.end(connection); });
+}
+
+void ServerRequests::command(Server& server, const failover::ServerCommand& command,
+                             const cluster::ClusterMap& map) {
+  const bool is_conditional = failover::is_conditional(command.action);
+  if (!async_client_.is_open(server.connection) || (is_conditional && !server.is_watched)) {
+    return end_command(server, {CommandEnd::kOvertaken});
+  }
+  const cluster::BackendSerial named = redis::other_server_of(command);
+  redis::ReplicationAddress own = replication_address(map, server.request.backend);
+  redis::ReplicationAddress other = replication_address(map, named);
+  if (named != cluster::BackendSerial{} && other.port == 0) {
+    return end_command(server, {CommandEnd::kRefused,
+                                "the other server has no host and port: set its replicate_from"});
+  }
+  if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
+  if (other.port != 0) {
+    const std::string host = host_to_follow(map.backends.at(named), other, own);
+    if (own.port != 0)
+      own.host = host_to_follow(map.backends.at(server.request.backend), own, other);
+    // FAILOVER TO needs the host that the other server has announced, and then follows that host.
+    const auto failover_target = servers_.find(named);
+    const bool hands_over = std::holds_alternative<failover::FailoverTo>(command.action) &&
+                            failover_target != servers_.end() &&
+                            !failover_target->second.announced_host.empty();
+    other.host = hands_over ? failover_target->second.announced_host : host;
+  }
+  const redis::Pipeline commands = redis::commands_of(command, own, other, server.names);
+  async_client_.set_timeout(server.connection, kTimeout);
+  async_client_.ask(
+      server.connection, commands.bytes, commands.count(),
+      [this, &server, command, commands](const client::AsyncClient::Replies& replies) {
+        end_command(server, redis::read_command_result(command, commands, replies));
+      });
+}
+
+void ServerRequests::on_failure(Server& server, const std::string& why) {
+  async_client_.end(server.connection);
+  if (!server.is_asked) return;
+  if (std::holds_alternative<failover::ServerCommand>(server.request.what)) {
+    return end_command(server, {CommandEnd::kUnknown, redis::sanitized(why)});
+  }
+  const failover::Miss miss = is_refusal(why) ? failover::Miss::kRefused : failover::Miss::kSilent;
+  failover_->on_poll_failed(end_request(server), miss, redis::sanitized(why),
+                            common::monotonic_now());
+  on_answer_();
+}
+
+void ServerRequests::end_command(Server& server, const redis::CommandResult& result) {
+  const failover::ServerAction& action =
+      std::get<failover::ServerCommand>(server.request.what).action;
+  const std::string text = std::visit(ActionText(), action);
+  if (result.end == CommandEnd::kDone) {
+    server.last_failure.clear();
+    const bool fences = std::holds_alternative<failover::KillClients>(action);
+    (fences ? common::log_warn : common::log_debug)(
+        fences ? "proxies fenced" : "server obeyed",
+        {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
+  } else if (result.end != CommandEnd::kOvertaken &&
+             std::exchange(server.last_failure, result.error) != result.error) {
+    common::log_warn(result.end == CommandEnd::kRefused ? "server refused an order"
+                                                        : "server did not answer an order",
+                     {{"pool", server.pool},
+                      {"backend", server.address},
+                      {"order", text},
+                      {"why", result.error}});
+  }
+  failover_->on_command_end(end_request(server), result.end, result.error, common::monotonic_now());
+  on_answer_();
+}
+
+failover::Ticket ServerRequests::end_request(Server& server) {
+  async_client_.set_timeout(server.connection, kLongestRest);
+  server.is_asked = false;
+  return server.request.ticket;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,81 @@
+// ServerRequests: takes the looks and orders of Failover to Redis servers, and logs the orders.
+//
+// Each server has one connection. Only a look opens it. An order is sent on the connection of the
+// last look, under the WATCH of that look, or not at all. So an order reaches only the process that
+// was seen, and only while the view is the one that was seen.
+//
+// The first look on a connection also tries the commands that a shard needs (requirements.h), and
+// so do later ones while the server refuses any.
+//
+// Each errand is answered once, within kTimeout, unless its server is forgotten first. Runs on the
+// control loop. Called by FailoverDriver.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "backends/redis/shard_command.h"
+#include "consensus/failover/failover.h"
+#include "proxy/client/async_client.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::control {
+
+class ServerRequests {
+ public:
+  /// `on_answer` is called after `failover` has got an answer, possibly within run(). `settings`
+  /// and `failover` must outlive this object.
+  ServerRequests(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+                 const std::unique_ptr<failover::Failover>& failover,
+                 std::function<void()> on_answer);
+
+  /// REQUIRES: `failover` stays the same until the answer, or until forget_all().
+  void run(const failover::ServerRequest& request, const cluster::ClusterMap& map);
+  void retry_postponed(const cluster::ClusterMap& map);
+  /// Closes the connection to the server.
+  void forget(cluster::BackendSerial backend);
+  void forget_all();
+  void close();
+
+ private:
+  struct Server {
+    std::string pool;
+    std::string address;
+    relay::BackendPlan plan;
+    redis::CommandNames names;
+    client::ConnectionId connection{};
+    failover::Capabilities capabilities;
+    std::string announced_host;  ///< at the last look
+    base::Instant next_trial{};
+    bool is_watched = false;    ///< the WATCH of the last look still stands
+    bool is_asked = false;      ///< `errand` has no answer yet
+    bool is_postponed = false;  ///< `errand` waits until this proxy may connect
+    failover::ServerRequest request;
+    std::string last_failure;  ///< of an order; a repetition is not logged
+  };
+
+  /// Returns false if this proxy may not connect to the server (cluster/pool_access.h).
+  bool find_server(Server& server, const failover::ServerRequest& request,
+                   const cluster::ClusterMap& map);
+  void try_commands(Server& server, const failover::Poll& poll);
+  void poll(Server& server, const failover::Poll& poll);
+  void prompt(const Server& server);
+  void command(Server& server, const failover::ServerCommand& command,
+               const cluster::ClusterMap& map);
+  void on_failure(Server& server, const std::string& why);
+  void end_command(Server& server, const redis::CommandResult& result);
+  /// Returns the ticket of the server's errand, which is over.
+  failover::Ticket end_request(Server& server);
+
+  const config::Settings& settings_;
+  const std::unique_ptr<failover::Failover>& failover_;
+  std::function<void()> on_answer_;
+  client::AsyncClient async_client_;
+  std::map<cluster::BackendSerial, Server> servers_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,156 @@
+#include "proxy/drill/api/drill_request.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+#include <vector>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/common/untrusted_json.h"
+#include "proxy/control/faults/active_faults.h"
+#include "proxy/control/faults/share_refusal.h"
+
+namespace quorate::drill {
+
+namespace {
+
+constexpr std::string_view kRequestNames[] = {"begin", "fault", "lift", "alive", "end", "stop"};
+constexpr size_t kLongestTitle = 512;
+constexpr size_t kLongestSender = 200;
+constexpr size_t kLongestRequestId = 64;
+constexpr uint64_t kLongestDrillMs = uint64_t{24} * 3600 * 1000;
+
+/// Returns true if a terminal only prints the UTF-8 text. U+0080 to U+009F are controls, too.
+bool is_plain(std::string_view text) {
+  unsigned char before = 0;
+  for (const char one : text) {
+    const auto byte = static_cast<unsigned char>(one);
+    if (byte < 0x20 || byte == 0x7f || (before == 0xc2 && byte < 0xa0)) return false;
+    before = byte;
+  }
+  return true;
+}
+
+/// Reads the fields of an order, and keeps the first problem.
+class RequestFields {
+ public:
+  explicit RequestFields(const nlohmann::ordered_json& json) : json_(json) {}
+
+  bool has(const char* key) const { return json_.contains(key); }
+
+  std::string text(const char* key, size_t longest) {
+    const bool is_text = has(key) && json_.at(key).is_string();
+    std::string value = is_text ? json_.at(key).get<std::string>() : "";
+    if (value.empty() || value.size() > longest || !is_plain(value)) {
+      note(fmt::format("\"{}\" must be a text of 1 to {} bytes without control characters", key,
+                       longest));
+    }
+    return value;
+  }
+
+  uint64_t count(const char* key, uint64_t max) {
+    const bool is_count = has(key) && json_.at(key).is_number_unsigned();
+    const uint64_t value = is_count ? json_.at(key).get<uint64_t>() : 0;
+    if (value == 0 || value > max) {
+      note(fmt::format("\"{}\" must be a whole number from 1 to {}", key, max));
+    }
+    return value;
+  }
+
+  control::Fault fault() {
+    auto fault = has("fault") ? control::decode_fault(json_.at("fault").dump()) : std::nullopt;
+    if (fault) return std::move(*fault);
+    note(
+        "\"fault\" needs a kind (dead, frozen, slow, flaky), a length_ms of at most 24 h, shares "
+        "from 0 to 1, and one target: backends, zone, proxies, or side_a with side_b");
+    return {};
+  }
+
+  const std::string& problem() const { return problem_; }
+
+ private:
+  void note(std::string problem) {
+    if (problem_.empty()) problem_ = std::move(problem);
+  }
+
+  const nlohmann::ordered_json& json_;
+  std::string problem_;
+};
+
+std::optional<std::string> first_unknown(const char* what, const std::vector<std::string>& names,
+                                         const std::set<std::string>& known) {
+  for (const std::string& name : names) {
+    if (name.size() > kLongestTitle || !is_plain(name)) return fmt::format("invalid {}", what);
+    if (!known.contains(name)) return fmt::format("there is no {} \"{}\"", what, name);
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+base::Result<DrillRequest, std::string> parse_request(std::string_view body) {
+  const auto json = common::parse_untrusted_json<nlohmann::ordered_json>(body);
+  if (!json.is_object()) return base::Failure{std::string("the body must be a JSON object")};
+  RequestFields fields(json);
+  const auto* name = std::ranges::find(kRequestNames, fields.text("do", kLongestRequestId));
+  if (name == std::end(kRequestNames)) {
+    return base::Failure{fmt::format("\"do\" must be one of {}", fmt::join(kRequestNames, ", "))};
+  }
+  DrillRequest request{.kind = static_cast<DrillRequest::Kind>(name - kRequestNames)};
+  if (request.kind == DrillRequest::Kind::kBegin) {
+    request.title = fields.text("title", kLongestTitle);
+    request.by = fields.text("by", kLongestSender);
+    request.length_ms = static_cast<uint32_t>(fields.count("length_ms", kLongestDrillMs));
+    if (fields.has("id")) request.request_id = fields.text("id", kLongestRequestId);
+  } else if (request.kind == DrillRequest::Kind::kStop) {
+    // A stop must not fail for lack of a name.
+    request.by = fields.has("by") ? fields.text("by", kLongestSender) : "an operator";
+  } else {
+    request.number = fields.count("number", INT64_MAX);
+  }
+  if (request.kind == DrillRequest::Kind::kFault) {
+    request.fault = fields.fault();
+    request.fault.drill = request.number;
+    request.fault.ends_ms = 0;
+  }
+  if (!fields.problem().empty()) return base::Failure{fields.problem()};
+  return request;
+}
+
+std::optional<std::string> refusal_for(const control::Fault& fault, const Targets& targets) {
+  if (auto why = first_unknown("backend", fault.backends, targets.backends)) return why;
+  if (!fault.zone.empty()) {
+    if (auto why = first_unknown("zone", {fault.zone}, targets.zones)) return why;
+  }
+  for (const auto* names : {&fault.proxies, &fault.side_a, &fault.side_b}) {
+    if (auto why = first_unknown("proxy", *names, targets.proxies)) return why;
+  }
+  const auto both = std::ranges::find_first_of(fault.side_a, fault.side_b);
+  if (both != fault.side_a.end()) return "proxy " + *both + " is on both sides of the cut";
+  const bool is_total =
+      fault.kind == control::FaultKind::kDead || fault.kind == control::FaultKind::kFrozen;
+  if (!is_total && !(fault.proxies.empty() && fault.side_a.empty())) {
+    return "only backends can be slow or flaky; a proxy is dead, frozen or cut off";
+  }
+  if (!fault.side_a.empty() && fault.clients < 1) {
+    return "--clients has no meaning for a cut: the proxies fail only for each other";
+  }
+  for (const Targets::Replica& replica : targets.replicas) {
+    if (!control::hits_backend(fault, replica.address, replica.zone)) continue;
+    std::string why =
+        control::refusal_for_share(fault, replica.pool, cluster::Consistency::kQuorum);
+    if (!why.empty()) return why;
+  }
+  if (fault.kind == control::FaultKind::kSlow && fault.delay == base::Duration{}) {
+    return "a slow fault needs a delay of at least 1 ms";
+  }
+  if (fault.clients == 0 || (fault.kind == control::FaultKind::kFlaky && fault.failing == 0)) {
+    return "a share of 0 % would change nothing";
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::drill

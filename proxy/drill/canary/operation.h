@@ -1,0 +1,60 @@
+// The words that the canaries' pure part and their connections share: an order goes out, and a
+// reply comes back.
+//
+// A key gets at most kWritesPerKey writes, and each of them leaves a trace of its own: a register's
+// value, a set's member, or one base-4 digit of a counter. So a value tells exactly which writes
+// it holds, also beside writes with an unknown outcome.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "proxy/drill/canary/history.h"
+
+namespace quorate::canary {
+
+/// A counter stays below 2^53, which every server and script can hold exactly.
+inline constexpr uint32_t kWritesPerKey = 24;
+
+/// Bit i stands for write i of a key.
+using Writes = uint32_t;
+
+/// memcached has no sets: there a set is a string, and a write appends to it.
+enum class KeyType : uint8_t { kRegister, kCounter, kSet };
+enum class Action : uint8_t { kWrite, kRead, kDelete };
+
+struct Key {
+  uint64_t number = 0;  ///< unique in one run
+  std::string name;
+  KeyType shape{};
+};
+
+struct Operation {
+  Key key;
+  Action action{};
+  uint32_t write = 0;  ///< only for kWrite: the write's number within its key
+  uint32_t client = 0;
+  base::Instant began{};
+  bool is_check = false;  ///< the key takes no more writes
+  bool is_retry = false;  ///< an extra command after a failure, which finds the end of a pause
+};
+
+/// The content of a key, as one reply shows it.
+struct ObservedValue {
+  Writes once = 0;          ///< the writes that have taken effect
+  Writes twice = 0;         ///< those of them that have taken effect again
+  bool is_foreign = false;  ///< the value has a part that no write of this key has made
+
+  bool operator==(const ObservedValue&) const = default;
+};
+
+struct Reply {
+  EventOutcome known = EventOutcome::kFailed;  ///< never kOpen; only a write ends as kUnknown
+  /// After a read or an increment: the key's content. After another write: `twice` at most.
+  ObservedValue observed;
+  std::string error;  ///< unless it succeeded: a code such as "READONLY", or "timeout"
+};
+
+constexpr int64_t amount_of(uint32_t write) { return int64_t{1} << (2 * write); }
+
+}  // namespace quorate::canary

@@ -1,0 +1,286 @@
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string_view>
+#include <utility>
+
+#include "proxy/drill/report/report_lines.h"
+#include "proxy/drill/report/wording.h"
+
+namespace quorate::drill {
+
+namespace {
+
+/// An event may seem this much older than its cause, because it has another proxy's time.
+constexpr int64_t kClockErrorMs = 20;
+constexpr size_t kMaxFaultsTold = 20;
+constexpr size_t kMaxRowsOfALabel = 4;
+
+/// The story of one fault.
+class FaultLines {
+ public:
+  FaultLines(const DrillRecord& record, const FaultWindow& window, const Observations& observations)
+      : window_(window), observations_(observations) {
+    for (const FaultWindow& other : record.windows) {
+      if (other.began_ms >= window.ended_ms && &other != &window) {
+        next_fault_ms_ = std::min(next_fault_ms_, other.began_ms - kClockErrorMs);
+      }
+    }
+  }
+
+  void tell(std::vector<ReportLine>& lines) const {
+    add_rows(lines, "noticed", noticed());
+    add_rows(lines, "ejected", ejected());
+    add_rows(lines, "failover", failovers());
+    add_rows(lines, "ring", rings());
+    add_rows(lines, "leader", leaders());
+    add_rows(lines, "back", returns());
+  }
+
+ private:
+  using Rows = std::vector<std::string>;
+  using Events = std::vector<const ObservedEvent*>;
+
+  static void add_rows(std::vector<ReportLine>& lines, const char* label, const Rows& rows) {
+    for (size_t i = 0; i < rows.size() && i < kMaxRowsOfALabel; ++i) {
+      lines.push_back({label, rows[i]});
+    }
+    if (rows.size() <= kMaxRowsOfALabel) return;
+    lines.push_back({label, "and " + wording::number(rows.size() - kMaxRowsOfALabel) + " more"});
+  }
+
+  /// Returns true if the fault may have caused the event. An operator's command names no targets.
+  bool concerns(const ObservedEvent& event) const {
+    if (window_.backends.empty() && window_.proxies.empty()) return true;
+    const auto is_among = [](const std::string& name, const Rows& targets) {
+      return name.empty() || std::ranges::find(targets, name) != targets.end();
+    };
+    return is_among(event.backend, window_.backends) && is_among(event.member, window_.proxies);
+  }
+
+  /// Returns the events of a kind from `from_ms` until the next fault.
+  Events find(std::string_view kind, int64_t from_ms) const {
+    Events found;
+    for (const ObservedEvent& event : observations_.events) {
+      if (event.kind == kind && event.first_ms() >= from_ms - kClockErrorMs &&
+          event.first_ms() < next_fault_ms_) {
+        found.push_back(&event);
+      }
+    }
+    return found;
+  }
+
+  /// Returns the first event of a kind for each pool and target of the fault.
+  Events firsts(std::string_view kind, int64_t from_ms) const {
+    Events found;
+    std::set<std::pair<std::string, std::string>> told;
+    for (const ObservedEvent* event : find(kind, from_ms)) {
+      if (concerns(*event) && told.emplace(event->pool, event->backend + event->member).second) {
+        found.push_back(event);
+      }
+    }
+    return found;
+  }
+
+  std::string after_begin(int64_t time_ms) const {
+    return wording::time_ms(time_ms - window_.began_ms);
+  }
+
+  /// Returns "after 48 ms by b, 52 ms by a and c".
+  std::string occurrences(const ObservedEvent& event) const {
+    std::vector<std::pair<std::string, Rows>> times;
+    for (const Occurrence& one : event.seen) {
+      std::string after = after_begin(one.time_ms);
+      if (times.empty() || times.back().first != after)
+        times.emplace_back(std::move(after), Rows{});
+      times.back().second.push_back(one.proxy);
+    }
+    Rows parts;
+    for (const auto& [after, proxies] : times) {
+      const bool is_alone = proxies == Rows{"-"};
+      parts.push_back(is_alone ? after : after + " by " + wording::listed(proxies));
+    }
+    if (event.proxies > event.seen.size()) {
+      parts.push_back(fmt::format("{} by the last of {} proxies", after_begin(event.last_ms),
+                                  wording::number(event.proxies)));
+    }
+    return fmt::format("after {}", fmt::join(parts, ", "));
+  }
+
+  Rows noticed() const {
+    Rows rows;
+    std::set<std::string> told;
+    for (const ObservedEvent* event : firsts("noticed", window_.began_ms)) {
+      if (!told.insert(event->backend).second) continue;
+      rows.push_back(event->backend + ": " + occurrences(*event));
+    }
+    for (const ObservedEvent* event : firsts("member_down", window_.began_ms)) {
+      rows.push_back("proxy " + event->member + ": " + occurrences(*event));
+    }
+    if (rows.empty() && !observations_.lacks_events && leaders().empty() && ejected().empty()) {
+      rows.emplace_back("no proxy reported a failure");
+    }
+    return rows;
+  }
+
+  Rows ejected() const {
+    Rows rows;
+    for (const ObservedEvent* event : firsts("ejected", window_.began_ms)) {
+      rows.push_back(fmt::format("{}: {} was out after {}", event->pool, event->backend,
+                                 after_begin(event->first_ms())));
+    }
+    return rows;
+  }
+
+  Rows failovers() const {
+    Rows rows;
+    for (const ObservedEvent* event : find("primary_changed", window_.began_ms)) {
+      rows.push_back(fmt::format("{}: {} was the primary after {}", event->pool, event->backend,
+                                 after_begin(event->first_ms())));
+    }
+    return rows;
+  }
+
+  /// The times come from several clocks, so a small difference says only "at about the same time".
+  static std::string spread(const ObservedEvent& event) {
+    if (event.proxies < 2) return "";
+    return fmt::format("; {} proxies had it within {} by their own clocks",
+                       wording::number(event.proxies),
+                       wording::time_ms(event.last_ms - event.first_ms() + 1));
+  }
+
+  Rows rings() const {
+    Rows rows;
+    std::set<std::string> told;
+    for (const ObservedEvent* event : find("ring_changed", window_.began_ms)) {
+      if (event->first_ms() > window_.ended_ms || !told.insert(event->pool).second) continue;
+      rows.push_back(fmt::format("{}: epoch {} after {}{}", event->pool, event->epoch,
+                                 after_begin(event->first_ms()), spread(*event)));
+    }
+    return rows;
+  }
+
+  Rows leaders() const {
+    Rows rows;
+    for (const ObservedEvent* event : find("leader", window_.began_ms)) {
+      rows.push_back(event->member + " led the cluster after " + after_begin(event->first_ms()));
+    }
+    return rows;
+  }
+
+  /// Returns when the fault last took away the backend of `event`, or else the fault's end. A
+  /// backend may be back before that end: `undo` still runs, or the command has not yet heard of a
+  /// stop.
+  int64_t gone_ms(const ObservedEvent& event) const {
+    int64_t time_ms = window_.ended_ms - kClockErrorMs;
+    for (const ObservedEvent& other : observations_.events) {
+      if (other.first_ms() > window_.ended_ms) break;
+      if ((other.kind == "noticed" || other.kind == "ejected") && other.pool == event.pool &&
+          other.backend == event.backend && other.first_ms() >= window_.began_ms - kClockErrorMs) {
+        time_ms = other.first_ms();
+      }
+    }
+    return time_ms;
+  }
+
+  Rows returns() const {
+    struct Return {
+      const ObservedEvent* connected = nullptr;
+      const ObservedEvent* filling = nullptr;
+      const ObservedEvent* in_use = nullptr;
+    };
+    std::map<std::pair<std::string, std::string>, Return> backends;
+    const auto collect = [&](std::string_view kind, const ObservedEvent* Return::*field) {
+      for (const ObservedEvent* event : find(kind, window_.began_ms)) {
+        if (!concerns(*event) || event->first_ms() < gone_ms(*event)) continue;
+        const ObservedEvent*& first = backends[{event->pool, event->backend}].*field;
+        if (first == nullptr) first = event;
+      }
+    };
+    collect("connected", &Return::connected);
+    collect("filling", &Return::filling);
+    collect("in_use", &Return::in_use);
+    const auto after_end = [&](const ObservedEvent* event) {
+      return wording::time_ms(event->first_ms() - window_.ended_ms);
+    };
+    Rows rows;
+    for (const auto& [name, back] : backends) {
+      Rows parts;
+      if (back.connected != nullptr) parts.push_back("answered after " + after_end(back.connected));
+      if (back.filling != nullptr && back.in_use != nullptr) {
+        parts.push_back("was filled in " +
+                        wording::time_ms(back.in_use->first_ms() - back.filling->first_ms()));
+      } else if (back.filling != nullptr) {
+        parts.emplace_back("was still being filled");
+      }
+      if (back.in_use != nullptr) {
+        parts.push_back("was in use after " + after_end(back.in_use));
+        if (back.in_use->epoch != 0) parts.back() += fmt::format(" (epoch {})", back.in_use->epoch);
+      }
+      rows.push_back(fmt::format("{}: {} {}", name.first, name.second, wording::listed(parts)));
+    }
+    for (const ObservedEvent* event : firsts("member_up", window_.ended_ms)) {
+      rows.push_back("proxy " + event->member + " was in touch after " + after_end(event));
+    }
+    return rows;
+  }
+
+  const FaultWindow& window_;
+  const Observations& observations_;
+  int64_t next_fault_ms_ = INT64_MAX;
+};
+
+}  // namespace
+
+std::vector<ReportLine> describe_faults(const DrillRecord& record,
+                                        const Observations& observations) {
+  std::vector<ReportLine> lines;
+  for (size_t i = 0; i < record.windows.size() && i < kMaxFaultsTold; ++i) {
+    const FaultWindow& window = record.windows[i];
+    lines.push_back({"fault", fmt::format("{}: began after {}, lasted {}", window.what,
+                                          wording::time_ms(window.began_ms - record.began_ms),
+                                          wording::time_ms(window.ended_ms - window.began_ms))});
+    if (!observations.reporters.empty()) FaultLines(record, window, observations).tell(lines);
+  }
+  if (record.windows.size() > kMaxFaultsTold) {
+    lines.push_back(
+        {"fault", "and " + wording::number(record.windows.size() - kMaxFaultsTold) + " more"});
+  }
+  if (record.windows.empty()) return lines;
+  const auto after_ms = healthy_after_ms(record);
+  lines.push_back({"whole", after_ms ? wording::time_ms(*after_ms) + " after the last fault ended"
+                                     : "not yet when the drill ended"});
+  return lines;
+}
+
+ReportLine describe_reporters(const DrillRecord& record, const Observations& observations) {
+  if (observations.reporters.empty()) {
+    return {"data from", "no proxy sent its observations, so nothing is known about real clients"};
+  }
+  constexpr int64_t kLateMs = 1000;
+  std::vector<std::string> names;
+  std::vector<std::string> late;
+  for (const auto& [name, since_ms] : observations.reporters) {
+    names.push_back(name == "-" ? "the one proxy" : name);
+    if (since_ms - record.began_ms <= kLateMs) continue;
+    late.push_back(
+        fmt::format("{} missed the first {}", name, wording::time_ms(since_ms - record.began_ms)));
+  }
+  std::string text = wording::listed(names, 8);
+  if (!late.empty()) text += "; " + wording::listed(late);
+  if (!observations.silent.empty()) {
+    text +=
+        fmt::format("; {} sent no observations, and the clients there are not counted",
+                    wording::listed({observations.silent.begin(), observations.silent.end()}, 8));
+  }
+  if (!std::ranges::all_of(record.windows,
+                           [](const FaultWindow& one) { return one.proxies.empty(); })) {
+    text += "; real clients are not counted while they cannot reach a proxy";
+  }
+  if (observations.lacks_events) text += "; there were too many events, and some are left out";
+  return {"data from", text};
+}
+
+}  // namespace quorate::drill

@@ -1,0 +1,71 @@
+// ReportSync: the kept reports of this proxy. They are also on the disk if there is a data_dir.
+//
+// A drill's command sends its report to one proxy. Around each drill, that proxy and the members
+// offer their reports, and every proxy fetches what it lacks:
+//
+//   "reports" the numbers ──►      ◄── "fetch" one number      "report" the JSON ──►
+//
+// A drill that ends without a report is kept as abandoned, until its report comes. A proxy with
+// only observer_secret neither gives nor gets reports. Runs on the control loop.
+#pragma once
+
+#include <uv.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/config/settings.h"
+#include "proxy/control/faults/running_drill.h"
+#include "proxy/drill/report/io/report_files.h"
+#include "proxy/drill/report/report_store.h"
+#include "proxy/member/membership.h"
+
+namespace quorate::drill {
+
+class ReportSync {
+ public:
+  /// Reads the reports of data_dir. The loop and the membership must outlive this object.
+  ReportSync(uv_loop_t* loop, const config::ClusterSettings& settings,
+             member::Membership& membership);
+
+  /// Called when a drill begins or ends, and ten times a second.
+  void update(const std::optional<control::RunningDrill>& running, base::Instant now);
+  void on_message(const member::DrillMessage& message, base::Instant now);
+  /// Returns why the report is refused, or an empty string. Offers the report to all proxies.
+  std::string publish(std::string report, base::Instant now);
+
+  const ReportStore& store() const { return store_; }
+  /// Returns the highest number of a drill that this proxy has kept or seen, or 0.
+  uint64_t highest_number() const;
+
+ private:
+  struct Awaited {
+    ReportSummary heading;
+    base::Instant until{};
+  };
+
+  std::string keep(std::string report);
+  void offer(base::Instant now);
+  void fetch_next(base::Instant now);
+  void hand_out(const member::DrillMessage& message);
+
+  member::Membership& membership_;
+  const bool is_member_;
+  ReportStore store_;
+  std::optional<ReportFiles> files_;
+  std::map<uint64_t, Awaited> awaited_;  ///< drills that run or have just ended, by number
+
+  base::Instant offer_until_{};
+  base::Instant next_offer_{};
+  size_t bytes_to_observers_ = 0;  ///< since the last offer
+
+  std::string source_;            ///< the proxy from which reports are being fetched
+  std::vector<uint64_t> wanted_;  ///< ascending
+  base::Instant source_until_{};  ///< another proxy's offer counts after this time
+};
+
+}  // namespace quorate::drill

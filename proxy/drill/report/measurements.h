@@ -1,0 +1,51 @@
+// The evidence of a drill, sorted by pool and by time. The verdict and the story are made from it.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/drill/record/observations.h"
+#include "proxy/drill/report/drill_record.h"
+
+namespace quorate::drill {
+
+/// A row of the report, such as "noticed" and its sentence.
+struct ReportLine {
+  std::string label;
+  std::string text;
+};
+
+struct PoolMeasurements {
+  const PoolRecord& pool;
+  const Traffic* traffic = nullptr;  ///< nullptr if no real client was seen
+  CommandCounts clients{};
+  /// A sample that touches the time from the first fault's begin to the last one's end is "during".
+  CommandCounts before{};
+  CommandCounts during{};
+  CommandCounts after{};
+  std::vector<const ObservedEvent*> losses{};  ///< the pool's "writes_lost" events
+  bool lacks_events = false;                   ///< `losses` may be incomplete
+
+  /// Returns the longest pause of real clients and canaries, or nullopt if neither sent a command.
+  std::optional<uint64_t> longest_pause_us() const;
+  /// Returns the acknowledged writes that are known to be lost. The proxies count those of an async
+  /// pool, the canaries' writes included.
+  uint64_t lost_writes() const;
+  /// Returns true if a failover may have lost acknowledged writes that lost_writes() lacks.
+  bool has_uncounted_loss() const;
+};
+
+/// The arguments must outlive the result.
+PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& pool,
+                                 const Observations& observations);
+
+/// Returns the begin of the first fault, or INT64_MAX if there was no fault.
+int64_t faults_began_ms(const DrillRecord& record);
+/// Returns the end of the last fault, or of the drill if there was no fault.
+int64_t faults_ended_ms(const DrillRecord& record);
+/// Returns the time from faults_ended_ms() until all was whole, or nullopt if that was not seen.
+std::optional<int64_t> healthy_after_ms(const DrillRecord& record);
+
+}  // namespace quorate::drill

@@ -1,0 +1,118 @@
+#include "proxy/process/status/incident_pages.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "proxy/control/incidents/phrases.h"
+
+namespace quorate::process {
+
+namespace {
+
+nlohmann::ordered_json incident_json(const control::Incident& incident) {
+  nlohmann::ordered_json json = {{"id", incident.id()},
+                                 {"kind", names_of(incident.kind).name},
+                                 {"severity", to_string(incident.severity)},
+                                 {"subject", incident.subject()},
+                                 {"pool", incident.pool},
+                                 {"backend", incident.backend},
+                                 {"member", incident.member},
+                                 {"what", incident.what},
+                                 {"why", incident.why},
+                                 {"since_ms", incident.since_ms},
+                                 {"next", incident.next()},
+                                 {"command", incident.command},
+                                 {"details", incident.details}};
+  if (incident.drill != 0) json["drill"] = incident.drill;
+  return json;
+}
+
+nlohmann::ordered_json timeline_event_json(const control::TimelineEvent& event) {
+  nlohmann::ordered_json json = {{"time_ms", event.time_ms},
+                                 {"kind", to_string(event.kind)},
+                                 {"level", to_string(event.level)},
+                                 {"pool", event.pool},
+                                 {"backend", event.backend},
+                                 {"member", event.member},
+                                 {"seen_by", event.seen_by},
+                                 {"epoch", event.epoch},
+                                 {"text", event.text}};
+  if (event.kind != control::EventKind::kWritesLost) return json;
+  json["number"] = event.number;
+  json["count"] = event.count;
+  json["exact"] = event.is_exact;
+  json["keys"] = event.keys;
+  json["file"] = event.file;
+  return json;
+}
+
+}  // namespace
+
+nlohmann::ordered_json IncidentPages::json() const {
+  auto active = nlohmann::ordered_json::array();
+  for (const control::Incident& one : incidents.active) active.push_back(incident_json(one));
+  return {{"state", incidents.state()},
+          {"headline", incidents.headline(now_ms)},
+          {"now_ms", now_ms},
+          {"active", std::move(active)}};
+}
+
+bool IncidentPages::is_healthy(const relay::PoolPlan& pool) const {
+  // A shard that has only one server is whole with it. Failed commands say nothing about copies.
+  return backends.is_healthy(pool.id) &&
+         std::ranges::all_of(incidents.active, [&pool](const control::Incident& one) {
+           return one.pool != pool.name || one.kind == control::IncidentKind::kOneCopy ||
+                  one.kind == control::IncidentKind::kCommandsFail ||
+                  one.kind == control::IncidentKind::kServerSetup;
+         });
+}
+
+void IncidentPages::describe(cluster::BackendId backend, nlohmann::ordered_json& json) const {
+  const control::BackendCondition* condition = backends.find(backend);
+  if (condition == nullptr) return;
+  std::string reason = condition->reason();
+  uint64_t since_ms = condition->problem_since_ms();
+  if (reason.empty()) reason = workers.connection_problem(backend);
+  if (reason.empty()) reason = workers.damage_at(condition->serial);
+  if (const std::string_view code = workers.write_error(backend); reason.empty() && !code.empty()) {
+    reason = "answers writes with " + std::string(code);
+    since_ms = workers.write_error_since_ms(backend);
+  }
+  const auto* streak = failures.streak_of(condition->pool_id);
+  if (reason.empty() && streak != nullptr && streak->backends.contains(backend)) {
+    reason = streak->backends.at(backend);
+    since_ms = streak->since_ms;
+  }
+  json["in_use"] = condition->in_use;
+  json["connected"] = condition->reach == control::Reachability::kAnswers;
+  json["reason"] = std::move(reason);
+  json["since_ms"] = since_ms;
+}
+
+void mark_members_down(const control::IncidentList& incidents, uint64_t now_ms,
+                       member::MemberTable& table) {
+  for (member::MemberRow& row : table.rows) {
+    const auto down = std::ranges::find_if(incidents.active, [&row](const control::Incident& one) {
+      return one.kind == control::IncidentKind::kMemberDown && row.id != 0 &&
+             (one.member == row.name || one.member == row.address) && !one.member.empty();
+    });
+    if (down == incidents.active.end()) continue;
+    // A new leader does not know when its predecessor has last heard the member.
+    row.down_seconds =
+        std::max(static_cast<double>(control::elapsed_ms(down->since_ms, now_ms)) / 1000,
+                 row.last_contact_seconds.value_or(0));
+  }
+}
+
+std::string timeline_json(const control::Timeline& timeline, uint64_t since_ms, uint64_t now_ms) {
+  auto events = nlohmann::ordered_json::array();
+  for (const auto& event : timeline.since(since_ms)) events.push_back(timeline_event_json(event));
+  const nlohmann::ordered_json page = {{"now_ms", now_ms},
+                                       {"forgotten_until_ms", timeline.forgotten_until_ms()},
+                                       {"events", std::move(events)}};
+  return page.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
+}  // namespace quorate::process

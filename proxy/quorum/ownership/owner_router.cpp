@@ -1,0 +1,251 @@
+#include "proxy/quorum/ownership/owner_router.h"
+
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/mutation.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/ownership/peers.h"
+#include "proxy/quorum/ownership/slot_handover.h"
+#include "proxy/quorum/ownership/slot_ownership.h"
+#include "proxy/quorum/timers.h"
+
+namespace quorate::quorum {
+
+namespace {
+
+bool is_bound_to_term(const Operation& operation) {
+  return operation.command.step().is_bound_to_term();
+}
+
+}  // namespace
+
+OwnerRouter::OwnerRouter(const Context& context, Output& output, Counters& counters,
+                         Operations& operations, Timers& timers, Peers& peers, SlotOwnership& slots,
+                         SlotHandover& handover, Listener& listener)
+    : context_(context),
+      output_(output),
+      counters_(counters),
+      operations_(operations),
+      timers_(timers),
+      peers_(peers),
+      slots_(slots),
+      handover_(handover),
+      listener_(listener),
+      waiting_(cluster::kSlots) {}
+
+void OwnerRouter::route(Operation& operation) {
+  operation.enter<Routing>();
+  if (is_bound_to_term(operation)) [[unlikely]]
+    return run_under_term(operation);
+  const uint16_t slot = operation.key->slot;
+  const Slot& state = slots_[slot];
+  cluster::SessionId to = slots_.owner_of(slot);
+  if (to == cluster::SessionId{} || !peers_.is_reachable(to)) {
+    const cluster::SessionId candidate = peers_.candidate_of(slot, to);
+    if (candidate == context_.self() && context_.has_session() &&
+        context_.is_for_this_worker(slot) && !context_.is_leaving() &&
+        state.stage == Slot::Stage::kNotOurs && slots_.begin_install(slot)) {
+      ++counters_.emergencies;
+      to = context_.self();
+      slots_.presume_owner(slot, to);
+    } else if (candidate != cluster::SessionId{} &&
+               (candidate != context_.self() || !context_.is_for_this_worker(slot))) {
+      to = candidate;  // this may be another worker of this process
+    }
+  }
+  if (to == context_.self() && to != cluster::SessionId{} && context_.is_for_this_worker(slot)) {
+    return run_here(operation);
+  }
+  if (to == cluster::SessionId{}) return timers_.retry_later(operation);
+  if (operation.caller.origin == Origin::kForwarded && !mutated(Mutation::kHopTwice)) {
+    return end_as_not_owner(operation);
+  }
+  forward(operation, to);
+}
+
+void OwnerRouter::route_later(Operation& operation) {
+  operation.enter<Routing>();
+  timers_.retry_later(operation);
+}
+
+void OwnerRouter::run_here(Operation& operation) {
+  if (is_bound_to_term(operation)) [[unlikely]]
+    return run_under_term(operation);
+  const uint16_t slot = operation.key->slot;
+  const Slot& state = slots_[slot];
+  if (state.stage == Slot::Stage::kOwned) {
+    if (context_.is_leaving()) {  // the slot's next owner executes the command
+      operations_.set_executing(operation, false);
+      const bool is_forwarded = operation.caller.origin == Origin::kForwarded;
+      return is_forwarded ? end_as_not_owner(operation) : route_later(operation);
+    }
+    operations_.set_executing(operation, true);
+    return listener_.execute(operation);
+  }
+  operations_.set_executing(operation, false);
+  if (state.stage == Slot::Stage::kNotOurs &&
+      (context_.is_leaving() || !slots_.begin_install(slot))) {
+    return route_later(operation);
+  }
+  operation.enter<WaitingForSlot>();
+  waiting_[slot].push_back(operation.ref());
+}
+
+void OwnerRouter::run_under_term(Operation& step) {
+  const Slot& state = slots_[step.key->slot];
+  const bool is_its_term =
+      state.term == step.command.step().transaction.term || mutated(Mutation::kCommitUnderAnyTerm);
+  if (state.stage != Slot::Stage::kOwned || !is_its_term) {
+    return operations_.end_with(step, End::kFailed, "-TRYAGAIN the term of the home has ended\r\n");
+  }
+  operations_.set_executing(step, true);
+  listener_.execute(step);
+}
+
+void OwnerRouter::release_waiting(uint16_t slot) {
+  const Slot& state = slots_[slot];
+  for (size_t i = 0; i < waiting_[slot].size(); ++i) {
+    Operation* operation = operations_.find(waiting_[slot][i]);
+    if (operation == nullptr || !operation->is<WaitingForSlot>()) continue;
+    operation->enter<Routing>();
+    if (state.stage == Slot::Stage::kOwned) {
+      run_here(*operation);
+    } else {
+      timers_.retry_later(*operation);
+    }
+  }
+  if (state.stage != Slot::Stage::kInstalling) waiting_[slot].clear();
+}
+
+void OwnerRouter::fail_without_quorum(Operation& operation) {
+  operations_.fail(operation,
+                   "CLUSTERDOWN no quorum for slot " + std::to_string(operation.key->slot));
+  handover_.offer_if_stuck(operation.key->slot);
+}
+
+void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& command,
+                             base::Term seen) {
+  const std::string_view refused = "-TRYAGAIN the owner of the slot has too much to do\r\n";
+  const uint16_t slot =
+      context_.has_table() ? context_.table().slot_of(command.key()) : uint16_t{0};
+  if (!context_.has_table() || !context_.is_for_this_worker(slot) || !context_.has_session()) {
+    output_.forwarded_commands_ended.push_back({id, End::kNotOwner, "0:0"});
+    return;
+  }
+  const uint32_t reserve = command.step().frees_keys() ? limits::kForwardedLockSteps : 0;
+  if (operations_.count(Origin::kForwarded) >= limits::kOperations + reserve) {
+    output_.forwarded_commands_ended.push_back({id, End::kFailed, refused});
+    return;
+  }
+  slots_.note_seen_by_peer(slot, seen);
+  // The sender knows the same fence and still chose this proxy, which the group has recorded. So
+  // the proxy that set the fence no longer has the slot.
+  if (context_.table().slot(slot).owner == context_.self() && seen == slots_[slot].seen &&
+      !context_.is_leaving()) {
+    slots_.presume_owner(slot, context_.self());
+  }
+  Operation& operation = operations_.add(Origin::kForwarded, static_cast<uint64_t>(id), command);
+  timers_.arm(Timer::kForwardedDeadline, operation, context_.forwarded_timeout());
+  const cluster::SessionId owner = slots_.owner_of(slot);
+  const bool to_another =
+      owner != context_.self() && owner != cluster::SessionId{} && peers_.is_reachable(owner);
+  if (!to_another || mutated(Mutation::kHopTwice)) return;
+  // Reply at once, so that the guest does not queue behind this proxy's own forwards.
+  end_as_not_owner(operation);
+}
+
+void OwnerRouter::on_forward_reply(ForwardId id, End end, std::string_view reply) {
+  const auto number = static_cast<uint64_t>(id);
+  Operation* found = operations_.at(static_cast<uint32_t>(number));
+  if (found == nullptr || !found->is<Forwarded>()) return;
+  Operation& operation = *found;
+  const auto [to, stamp] = operation.as<Forwarded>();
+  if (stamp != number >> 32) return;
+  const uint16_t slot = operation.key->slot;
+  const bool is_congested = end == End::kNotDelivered && !reply.empty();
+  if (is_congested || operation.command.size() > limits::kWarmBytes) peers_.clear_congested(to);
+  switch (end) {
+    case End::kNotOwner:
+      if (const auto seen = base::parse_term(reply)) slots_.note_seen_by_peer(slot, *seen);
+      if (slots_[slot].owner == to) slots_.presume_owner(slot, {});
+      // Each proxy takes the other for the owner, because the group's record and a fence crossed.
+      // With a group, the recorded owner ends that. It may be just about to take the slot.
+      if (cluster::SessionId{slots_[slot].seen.session} == context_.self() &&
+          !context_.has_leader() && context_.is_for_this_worker(slot) && !context_.is_leaving()) {
+        slots_.presume_owner(slot, context_.self());
+      }
+      return route_later(operation);
+    case End::kNotDelivered:
+      operation.enter<Routing>();
+      if (is_congested) {
+        peers_.mark_congested(to);
+        return timers_.arm(Timer::kNoRoom, operation, limits::kNoRoomDelay);
+      }
+      peers_.mark_unreachable(to);
+      return timers_.retry_later(operation);
+    case End::kUnknown:
+      if (mutated(Mutation::kForwardAgain)) return route(operation);
+      if (operation.command.is_read()) {  // a read applies nothing
+        operations_.fail(operation, "TRYAGAIN there was no room for the reply of the slot's owner");
+        return operations_.finish(operation);
+      }
+      [[fallthrough]];
+    case End::kSucceeded:
+    case End::kFailed:
+      if (reply.empty()) {  // the peer is faulty
+        operations_.answer_unknown(operation);
+        return operations_.finish(operation);
+      }
+      operation.reply.assign(reply);
+      operations_.answer(operation, end);
+      return operations_.finish(operation);
+  }
+}
+
+void OwnerRouter::on_forward_timeout(Operation& operation) {
+  if (!operation.command.is_read()) return end_lost_write(operation);
+  operations_.fail(operation, "TRYAGAIN the owner of the slot did not answer");
+  operations_.finish(operation);
+}
+
+void OwnerRouter::on_peer_lost(cluster::SessionId session) {
+  peers_.mark_unreachable(session);
+  for (const auto& operation : operations_.all()) {
+    if (!operation->is<Forwarded>() || operation->as<Forwarded>().to != session) continue;
+    if (operation->command.is_read() || mutated(Mutation::kForwardAgain)) {
+      route(*operation);
+    } else {
+      end_lost_write(*operation);
+    }
+  }
+}
+
+void OwnerRouter::forward(Operation& operation, cluster::SessionId to) {
+  if (operation.command.size() > limits::kWarmBytes && peers_.waits_for_room(to)) {
+    return timers_.arm(Timer::kNoRoom, operation, limits::kNoRoomDelay);
+  }
+  if (++forward_stamp_ == 0) forward_stamp_ = 1;
+  operation.enter<Forwarded>() = {to, forward_stamp_};
+  ++counters_.forwards;
+  output_.forwarded.push_back({ForwardId{uint64_t{forward_stamp_} << 32 | operation.index}, to,
+                               operation.key->slot, slots_[operation.key->slot].seen,
+                               &operation.command});
+  if (operation.key->may_have_steps) operations_.wake(*operation.key);
+}
+
+void OwnerRouter::end_as_not_owner(Operation& operation) {
+  operation.reply = base::to_string(slots_[operation.key->slot].seen);
+  operations_.answer(operation, End::kNotOwner);
+  operations_.finish(operation);
+}
+
+void OwnerRouter::end_lost_write(Operation& operation) {
+  if (mutated(Mutation::kLostForwardIsFailed)) {
+    operations_.fail(operation, "TRYAGAIN");
+  } else {
+    operations_.answer_unknown(operation);
+  }
+  operations_.finish(operation);
+}
+
+}  // namespace quorate::quorum

@@ -1,0 +1,78 @@
+// OwnerRouter: brings an operation to the owner of its slot. The owner is either this worker, which
+// may have to take the slot first, or another worker or proxy, which receives a forward. The router
+// does not know how an owner executes commands.
+//
+// A forward hops once: the receiver executes it or replies "not the owner", which means certainly
+// not applied. A forwarded write whose reply is lost ends as unknown and is never sent again. A
+// read may be sent again. A step on a transaction's record is never forwarded.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "consensus/base/version.h"
+#include "consensus/cluster/replica_table.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/output.h"
+
+namespace quorate::quorum {
+
+class SlotHandover;
+class Operations;
+class Peers;
+class SlotOwnership;
+class Timers;
+
+class OwnerRouter {
+ public:
+  class Listener {
+   public:
+    /// The operation is first in its key's queue, and this worker owns the slot.
+    virtual void execute(Operation& operation) = 0;
+
+   protected:
+    ~Listener() = default;
+  };
+
+  OwnerRouter(const Context& context, Output& output, Counters& counters, Operations& operations,
+              Timers& timers, Peers& peers, SlotOwnership& slots, SlotHandover& handover,
+              Listener& listener);
+
+  void route(Operation& operation);
+  void route_later(Operation& operation);
+  /// Executes the operation on this worker, after taking the slot if necessary.
+  void run_here(Operation& operation);
+  /// Resumes the operations that waited for the slot, which is now owned or lost.
+  void release_waiting(uint16_t slot);
+  /// Replies CLUSTERDOWN, and offers the slot to a proxy that may reach its servers.
+  void fail_without_quorum(Operation& operation);
+
+  void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen);
+  void on_forward_reply(ForwardId id, End end, std::string_view reply);
+  void on_forward_timeout(Operation& operation);
+  void on_peer_lost(cluster::SessionId session);
+
+ private:
+  void run_under_term(Operation& step);
+  void forward(Operation& operation, cluster::SessionId to);
+  void end_as_not_owner(Operation& operation);
+  void end_lost_write(Operation& operation);
+
+  const Context& context_;
+  Output& output_;
+  Counters& counters_;
+  Operations& operations_;
+  Timers& timers_;
+  Peers& peers_;
+  SlotOwnership& slots_;
+  SlotHandover& handover_;
+  Listener& listener_;
+
+  std::vector<std::vector<OperationRef>> waiting_;  // by slot
+  uint32_t forward_stamp_ = 0;
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,64 @@
+// SuspectServers: one worker's evidence of damaged servers in a pool. Pure.
+//
+//   a rumour   is a term that would stop this proxy from owning a slot. It is true if this proxy's
+//              table is old, and false if the server is damaged; a second server decides that.
+//   damage     is an answer that no correct server can give. It is kept for the operator.
+//
+// The class holds at most one rumour per slot and one damage per server. See reply_validator.h.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "consensus/base/time.h"
+#include "proxy/quorum/output.h"
+
+namespace quorate::quorum {
+
+class SuspectServers {
+ public:
+  /// A second server confirms a rumour within this time, or the rumour is suspect.
+  static constexpr base::Duration kConfirmation = std::chrono::milliseconds(1500);
+  /// Damage that does not recur is forgotten after this time, which exceeds the pause between
+  /// sweeps.
+  static constexpr base::Duration kMemory = std::chrono::minutes(10);
+
+  struct Verdict {
+    std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have reported
+    bool is_new = false;                  ///< the slot had no rumour before
+    /// only this server has reported the term for kConfirmation
+    bool is_suspect = false;
+  };
+  Verdict note_unconfirmed(uint16_t slot, cluster::BackendSerial backend, base::Term term,
+                           base::Instant now);
+  /// Records that a server has shown the expected fence, which contradicts a rumour.
+  void note_denial(uint16_t slot, cluster::BackendSerial backend);
+
+  void report_damage(const ServerDamage& damage, base::Instant now);
+  /// Returns the last damage of each server, ascending by server.
+  std::vector<ServerDamage> damage(base::Instant now) const;
+
+  /// Forgets servers that were emptied or removed, and rumours of slots with a new configuration.
+  void adopt(const cluster::ReplicaTable& before, const cluster::ReplicaTable& after);
+
+ private:
+  struct UnconfirmedTerm {
+    cluster::BackendSerial backend{};
+    base::Term term;
+    base::Instant first_seen{};
+    base::Instant last_seen{};
+    bool is_denied = false;  // another server has contradicted the rumour since first_seen
+  };
+  struct DamageEntry {
+    ServerDamage damage;
+    base::Instant at{};
+  };
+
+  std::map<uint16_t, UnconfirmedTerm> unconfirmed_terms_;
+  std::map<cluster::BackendSerial, DamageEntry> damage_entries_;
+};
+
+}  // namespace quorate::quorum

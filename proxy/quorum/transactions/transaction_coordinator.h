@@ -1,0 +1,98 @@
+// TransactionCoordinator: decides when the attempts of a command of several keys begin, until one
+// is committed.
+//
+//   in its lines ─► waits for a lane ─► attempt ─► committed, or ended
+//        ▲                                 │
+//        └──────────── pauses ◄────────────┘ given up
+//
+// A command that only reads first makes one attempt at its client's proxy, without locks, lines or
+// a lane. That snapshot needs no home, but fails if a key changes meanwhile.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/quorum/transaction_plan.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+#include "proxy/quorum/output.h"
+#include "proxy/quorum/transactions/attempt_listener.h"
+#include "proxy/quorum/transactions/key_queues.h"
+
+namespace quorate::quorum {
+
+class RecordKeyTable;
+class Operations;
+class Preparer;
+class OwnerRouter;
+class SlotOwnership;
+
+class TransactionCoordinator final : public AttemptListener {
+ public:
+  TransactionCoordinator(const Context& context, Counters& counters, Operations& operations,
+                         const SlotOwnership& slots, OwnerRouter& router,
+                         RecordKeyTable& record_keys, Preparer& preparer)
+      : context_(context),
+        counters_(counters),
+        operations_(operations),
+        slots_(slots),
+        router_(router),
+        record_keys_(record_keys),
+        preparer_(preparer) {}
+
+  /// Starts the command at the proxy that has received it: as a snapshot, or by routing it.
+  void start(Operation& command);
+  /// Takes the command. REQUIRES: this worker is the home.
+  void admit(Operation& command);
+  void on_deadline(Operation& command);
+  /// Begins the attempts that may begin.
+  void begin_attempts();
+  /// Ends the pauses.
+  void on_tick();
+  bool is_idle() const { return commands_.empty(); }
+
+  void on_given_up(OperationRef ref) override;
+  void on_ended(OperationRef ref, End end, std::string_view reply) override;
+  void on_committed(OperationRef ref) override;
+
+ private:
+  struct Command {
+    enum class Stage : uint8_t { kSnapshot, kWaiting, kAttempting, kPausing };
+    OperationRef ref;
+    std::shared_ptr<const redis::TransactionPlan> plan;
+    Stage stage = Stage::kPausing;
+    std::vector<uint64_t> hashes{};  ///< of its keys, for KeyQueues
+    uint64_t attempt = 0;            ///< Preparer's number of the last attempt
+    uint32_t failures = 0;
+  };
+
+  Command& add(Operation& command);
+  /// Returns nullptr if the command has ended or is committed.
+  Command* find(OperationRef ref);
+  void resume(Command& command);
+  void join_queues(Command& command);
+  void leave_queues(Command& command);
+  /// Returns the command's operation.
+  Operation& remove(Command& command);
+
+  const Context& context_;
+  Counters& counters_;
+  Operations& operations_;
+  const SlotOwnership& slots_;
+  OwnerRouter& router_;
+  RecordKeyTable& record_keys_;
+  Preparer& preparer_;
+
+  std::map<uint32_t, Command> commands_;  // by the index of the operation
+  KeyQueues queues_;
+  std::deque<OperationRef> first_in_queues_;
+  std::vector<OperationRef> pausing_;
+  size_t snapshot_weight_ = 0;
+};
+
+}  // namespace quorate::quorum

@@ -1,0 +1,41 @@
+#include "proxy/redis/prefixes/target_pools.h"
+
+#include <algorithm>
+
+#include "proxy/redis/common/errors.h"
+
+namespace quorate::redis {
+
+TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key) {
+  const relay::PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
+  if (rule == nullptr) return {.pool = listener_pool.id};
+  return {.pool = rule->holder, .unserved = rule->refuser ? rule : nullptr};
+}
+
+std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,
+                                              std::string_view start) {
+  std::vector<TargetPool> holders = {target_pool_of(listener_pool, start)};
+  for (const relay::PrefixPlan& rule : listener_pool.prefixes) {
+    if (!rule.prefix.starts_with(start)) continue;
+    const TargetPool holder = target_pool_of(listener_pool, rule.prefix);
+    if (std::ranges::find(holders, holder) == holders.end()) holders.push_back(holder);
+  }
+  return holders;
+}
+
+bool has_database(const Core& relay, const Session& session, cluster::PoolId pool) {
+  if (link::database_of(session.database) == 0) return true;
+  const PoolPlan& plan = *relay.pools[pool].plan;
+  return !plan.is_quorum() && !plan.by_slot &&
+         relay.backends.plan_of(plan.nodes.front()).database == 0;
+}
+
+std::optional<std::string> refusal_for(const Core& relay, const Session& session,
+                                       TargetPool holder) {
+  if (holder.unserved != nullptr) return unserved_error(*holder.unserved);
+  if (has_database(relay, session, holder.pool)) return std::nullopt;
+  return "ERR a rule puts the key in pool '" + relay.pools[holder.pool].plan->name +
+         "', which has only database 0";
+}
+
+}  // namespace quorate::redis

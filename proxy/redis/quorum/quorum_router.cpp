@@ -1,0 +1,45 @@
+#include "proxy/redis/quorum/quorum_router.h"
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/waiting_command.h"
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+using wire::CommandSpec;
+using wire::RedisCommand;
+
+DispatchResult QuorumRouter::route(const Command& command) {
+  const CommandSpec& spec = command.spec;
+  PoolRuntime& pool = relay_.pools[command.session.pool];
+  if (const Stop stop = quorum_transactions_.intercept(command)) return *stop;
+  if (const Stop stop = quorum_scripts_.intercept(command)) return *stop;
+  if (kills_script(spec.id)) return router_.route(command);
+  if (waits(spec.id, command.arguments)) return quorum_blocking_.block(command);
+  const QuorumClass quorum_class = class_of(spec);
+  switch (quorum_class) {
+    case QuorumClass::kLocal: return route_local(command);
+    case QuorumClass::kSplit: return quorum_commands_.split(command);
+    case QuorumClass::kRead:
+    case QuorumClass::kBlind:
+    case QuorumClass::kDelta:
+    case QuorumClass::kRewrite:
+    case QuorumClass::kTransaction:
+    case QuorumClass::kState: return quorum_commands_.submit(command);
+    case QuorumClass::kKeyspace: return quorum_commands_.list(command);
+    case QuorumClass::kUnsupported: break;
+  }
+  return replies_.refuse(command.session, refusal_text(spec, quorum_class, pool.plan->name));
+}
+
+DispatchResult QuorumRouter::route_local(const Command& command) {
+  if (command.spec.id == RedisCommand::kSelect) {
+    const auto index = base::parse_integer<int32_t>(command.arguments[1]);
+    if (index && *index != 0) {
+      return replies_.refuse(command.session, "ERR DB index is out of range");
+    }
+  }
+  return router_.route(command);
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,45 @@
+// QuorumRouter: passes a command of a quorum pool to its family. An unsupported command is
+// refused before anything is sent, with an error that names the consistency mode.
+#pragma once
+
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/quorum/quorum_blocking.h"
+#include "proxy/redis/quorum/quorum_data_commands.h"
+#include "proxy/redis/quorum/quorum_scripts.h"
+#include "proxy/redis/quorum/quorum_transactions.h"
+#include "proxy/redis/router.h"
+
+namespace quorate::redis {
+
+class QuorumRouter {
+ public:
+  QuorumRouter(Core& relay, OwnReplies& replies, QuorumDataCommands& quorum_commands,
+               QuorumTransactions& quorum_transactions, QuorumScripts& quorum_scripts,
+               QuorumBlocking& quorum_blocking, Router& router)
+      : relay_(relay),
+        replies_(replies),
+        quorum_commands_(quorum_commands),
+        quorum_transactions_(quorum_transactions),
+        quorum_scripts_(quorum_scripts),
+        quorum_blocking_(quorum_blocking),
+        router_(router) {}
+
+  DispatchResult route(const Command& command);
+
+ private:
+  /// Routes a command about the connection or a channel as in any other pool. No replica stores
+  /// such state.
+  DispatchResult route_local(const Command& command);
+
+  Core& relay_;
+  OwnReplies& replies_;
+  QuorumDataCommands& quorum_commands_;
+  QuorumTransactions& quorum_transactions_;
+  QuorumScripts& quorum_scripts_;
+  QuorumBlocking& quorum_blocking_;
+  Router& router_;
+};
+
+}  // namespace quorate::redis

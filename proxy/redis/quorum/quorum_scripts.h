@@ -1,0 +1,47 @@
+// QuorumScripts: EVAL, EVALSHA and SCRIPT in a quorum pool. A script makes one new version of
+// its key. Scripts are kept on the process's shelf, so EVALSHA needs no backend that has the
+// script.
+#pragma once
+
+#include <string>
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "proxy/redis/busy/script_gate.h"
+#include "proxy/redis/common/command.h"
+#include "proxy/redis/common/own_replies.h"
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/redis/data/scripts.h"
+#include "proxy/redis/quorum/quorum_data_commands.h"
+#include "proxy/redis/quorum/quorum_driver.h"
+
+namespace quorate::redis {
+
+class QuorumScripts {
+ public:
+  QuorumScripts(Core& relay, QuorumDriver& quorum_driver, OwnReplies& replies, Scripts& scripts,
+                QuorumDataCommands& quorum_commands, ScriptGate& gate)
+      : relay_(relay),
+        quorum_driver_(quorum_driver),
+        replies_(replies),
+        scripts_(scripts),
+        quorum_commands_(quorum_commands),
+        gate_(gate) {}
+
+  /// Returns nothing if the command is not a script command of this class. Otherwise runs the
+  /// command.
+  Stop intercept(const Command& command);
+
+ private:
+  DispatchResult eval(const Command& command);
+
+  Core& relay_;
+  QuorumDriver& quorum_driver_;
+  OwnReplies& replies_;
+  Scripts& scripts_;
+  QuorumDataCommands& quorum_commands_;
+  ScriptGate& gate_;
+  QuorumCommand quorum_command_;  // reused for each command
+  std::string text_;              // scratch buffer
+};
+
+}  // namespace quorate::redis

@@ -1,0 +1,112 @@
+// Primaries: which server leads each Redis shard, and whether commands wait for the next one.
+//
+// A command waits (Wait::kPrimary) while its primary hands over the lead, and while its primary
+// cannot be reached and has a successor. The command is not consumed, so a waiting client holds no
+// more memory than a client that waits for a slow server, and its commands keep their order.
+//
+// The deadline belongs to the shard, not to a command: after the pool's wait limit all commands go
+// on, to the primary or to their error. HeldRequests keeps the requests that had left already, and
+// LinkRecovery closes the links of a former primary.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "proxy/relay/backends/backends.h"
+#include "proxy/relay/clients/clients.h"
+#include "proxy/relay/shared/serving_plan.h"
+#include "proxy/relay/turn.h"
+
+namespace quorate::relay {
+
+class Primaries {
+ public:
+  Primaries(Turn& turn, Backends& backends, Clients& clients)
+      : turn_(turn), backends_(backends), clients_(clients) {}
+
+  /// The differences between two plans that concern open links.
+  struct Changes {
+    struct Move {
+      cluster::BackendId former;
+      bool is_planned;  ///< this worker has seen the hand-over, and the former primary is alive
+    };
+    std::vector<Move> moves;
+    std::vector<cluster::BackendId> dropped;  ///< replicas that may no longer serve reads
+  };
+  /// Adds to `changes`. `before` is nullptr for a new pool.
+  void adopt(const PoolPlan* before, const PoolPlan& plan, Changes& changes);
+  /// Forgets the shard of a backend whose pool is gone.
+  void forget(const link::Backend& backend) {
+    if (backend.number() < servers_.size()) servers_[backend.number()] = {};
+  }
+
+  /// Returns true if the backend is or was a server of a Redis shard.
+  bool is_in_shard(const link::Backend& backend) const {
+    return backend.number() < servers_.size() && servers_[backend.number()].primary.has_value();
+  }
+  /// Returns the primary of the backend's shard, or the backend itself if it has no shard.
+  link::Backend& primary_of(const link::Backend& backend) const {
+    return backends_[is_in_shard(backend) ? *servers_[backend.number()].primary : backend.number()];
+  }
+  /// Returns true if another server leads the backend's shard.
+  bool has_other_primary(const link::Backend& backend) const {
+    return &primary_of(backend) != &backend;
+  }
+  /// Returns true if another server leads the backend's shard, or would lead after a failure.
+  bool has_failover_target(const link::Backend& backend) const {
+    return is_in_shard(backend) &&
+           (has_other_primary(backend) || servers_[backend.number()].has_failover_target);
+  }
+
+  /// Returns true if a new command for the backend must return Wait::kPrimary.
+  bool holds_commands(const link::Backend& backend) {
+    if (backend.is_switching_over()) return wait(backend);
+    if (backend.available()) return false;
+    const bool is_cache_with_replica =
+        backend.number() < servers_.size() && servers_[backend.number()].is_cache_with_replica;
+    return is_cache_with_replica ? wait(backend) : waits_after_failure(backend);
+  }
+  /// Returns true if a command that cannot reach the backend must return Wait::kPrimary, not an
+  /// error.
+  bool waits_after_failure(const link::Backend& backend);
+  /// Resumes the sessions with Wait::kPrimary soon, and not after `latest`.
+  void resume_soon(base::Instant latest = base::kNever);
+  /// Like resume_soon(), for a session whose command has several steps.
+  void schedule_soon(const Session& session);
+
+  /// The backend has refused this worker, but may accept it after the next plan. Its commands wait.
+  void expect_plan(const link::Backend& backend) {
+    if (!is_in_shard(backend)) return;
+    servers_[backend.number()].new_until = turn_.now() + backend.limits().wait_limit();
+  }
+  /// A link to the backend has finished its handshake.
+  void on_ready(const link::Backend& backend);
+  void on_time();
+  /// Dispatches all waiting commands again.
+  void resume_all();
+
+ private:
+  struct Server {
+    std::optional<cluster::BackendId> primary;
+    bool has_failover_target = false;
+    /// A memcached primary with a successor. New commands wait for it, but no request moves.
+    bool is_cache_with_replica = false;
+    base::Instant new_until{};  ///< this worker may still have to connect to a new primary
+    base::Instant deadline{};   ///< the end of the current wait
+    base::Instant last_asked{};
+  };
+
+  void adopt_cache(const PoolPlan* before, const PoolPlan& plan);
+  void move(const ShardPlan& before, cluster::BackendId new_primary, Changes& changes);
+  /// Returns false if the shard's deadline has passed.
+  bool wait(const link::Backend& backend);
+
+  Turn& turn_;
+  Backends& backends_;
+  Clients& clients_;
+  std::vector<Server> servers_;  // by BackendId
+  std::vector<base::SlabId> stepping_;
+  base::Instant resume_at_ = base::kNever;
+};
+
+}  // namespace quorate::relay

@@ -1,0 +1,278 @@
+#include "proxy/relay/shards/shard_acks.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <chrono>
+#include <utility>
+
+#include "backends/wire/known_forms.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/limits.h"
+#include "consensus/base/text.h"
+#include "consensus/cluster/shard.h"
+
+namespace quorate::relay {
+
+using link::Link;
+using link::LinkState;
+using link::Pending;
+
+namespace {
+
+/// The values of Pending::opcode in a round.
+constexpr uint16_t kRoundPublish = 0;
+constexpr uint16_t kRoundView = 1;
+
+/// A feed that brings nothing for this long, although rounds are repeated, is opened again.
+constexpr base::Duration kLongestFeedSilence = std::chrono::seconds(1);
+
+/// The cluster drops a replica that lags by 500 ms, so a longer wait does not end by itself.
+constexpr base::Duration kLongestAckWait = std::chrono::milliseconds(700);
+constexpr base::Duration kIdleRoundInterval = std::chrono::milliseconds(500);
+
+/// Above so many bytes of waiting replies, a round must not stand behind more replies.
+constexpr size_t kBytesForBypass = 512 * limits::kKiB;
+
+std::optional<uint32_t> view_in_reply(std::string_view reply) {
+  wire::RespElement value;
+  if (!wire::RespCursor(reply).read(value) || !value.is_bulk()) return std::nullopt;
+  return base::parse_integer<uint32_t>(base::cut_at(value.text, ' '));
+}
+
+}  // namespace
+
+ShardAcks::ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std::string channel)
+    : core_(core),
+      receiver_(receiver),
+      serial_(serial),
+      channel_(std::move(channel)),
+      waiting_(core) {}
+
+// --- the plan ---
+
+bool ShardAcks::adopt(const ShardPlan& plan, size_t max_bytes) {
+  release();
+  const bool is_new_primary_term = tracker_.adopt(
+      {.primary = plan.primary, .view = plan.view, .since = plan.since, .awaited = plan.awaited});
+  if (is_new_primary_term || awaited_ != plan.awaited) set_unacked(false);
+  if (is_new_primary_term) {
+    lose();
+    core_.losses.give_up(bypass());  // a former primary needs this link as its feed
+  }
+  primary_ = &core_.backends[plan.primary];
+  waiting_.set_primary(*primary_, max_bytes);
+  for (const cluster::BackendId replica : std::exchange(awaited_, plan.awaited)) {
+    if (std::ranges::count(awaited_, replica) == 0) {
+      core_.losses.give_up(core_.backends[replica].ack_feed());
+    }
+  }
+  return is_new_primary_term;
+}
+
+void ShardAcks::close() {
+  waiting_.release(tracker_.next());
+  core_.losses.give_up(bypass());
+  for (const cluster::BackendId replica : std::exchange(awaited_, {})) {
+    core_.losses.give_up(core_.backends[replica].ack_feed());
+  }
+}
+
+void ShardAcks::lose() {
+  tracker_.give_up();
+  ack_link_ = other_with_commands_ = nullptr;
+  ack_link_has_commands_ = false;
+  waiting_.lose();
+}
+
+void ShardAcks::set_unacked(bool is_unacked) {
+  if (unacked_ != nullptr) --*std::exchange(unacked_, nullptr);
+  if (!is_unacked) return;
+  unacked_ = &core_.facts.pool_unacked[primary_->pool()];
+  ++*unacked_;
+  released_before_ = tracker_.released();
+}
+
+// --- feeds ---
+
+void ShardAcks::open_feeds() {
+  for (const cluster::BackendId replica : awaited_) {
+    Link& feed = core_.backends[replica].ack_feed();
+    if (feed.state() != LinkState::kClosed || !core_.backends.ensure_open(feed)) continue;
+    scratch_.clear();
+    wire::append_command(scratch_, {"SUBSCRIBE", channel_});
+    core_.requests.append(feed, scratch_);
+  }
+}
+
+void ShardAcks::on_feed_reply(Link& feed, std::string_view reply) {
+  wire::RespCursor cursor(reply);
+  wire::RespElement header;
+  std::array<wire::RespElement, 3> words;  // what it is, the channel, and the round or a count
+  const bool is_read = cursor.read(header) && header.is_array() &&
+                       std::ranges::all_of(words, [&](auto& word) { return cursor.read(word); });
+  if (is_read && words[0].text == "message") {
+    const auto round = base::parse_integer<Round>(words[2].text);
+    if (round) tracker_.on_ack(feed.backend(), *round);
+  } else if (is_read && words[0].text == "subscribe") {
+    tracker_.on_feed_ready();
+  } else if (header.is_error()) {
+    core_.backends.of(feed).last_refusal = header.text;
+    core_.losses.drop(feed, LinkLoss::kGreeting);
+  } else {
+    core_.losses.drop(feed, LinkLoss::kProtocol);
+  }
+}
+
+void ShardAcks::close_silent_feeds() {
+  const base::Instant since = waiting_.empty() ? base::Instant{} : waiting_.since();
+  for (const cluster::BackendId replica : awaited_) {
+    Link& feed = core_.backends[replica].ack_feed();
+    const base::Instant heard = std::max(feed.times.last_received, since);
+    if (feed.state() == LinkState::kReady && core_.turn.now() - heard >= kLongestFeedSilence) {
+      core_.losses.give_up(feed);
+    }
+  }
+}
+
+// --- replies ---
+
+void ShardAcks::hold(Link& link, Session& session, const link::ReplyPiece& piece) {
+  const Round round = &link == ack_link_ ? ack_link_round_ : tracker_.next();
+  tracker_.await(round);
+  waiting_.hold(link, session, piece, round);
+}
+
+void ShardAcks::on_answer(const Link* link, const Pending& pending, std::string_view reply) {
+  if (pending.opcode != kRoundView) return;
+  // The request has only the lower half of the round's number.
+  const Round round = tracker_.next() - (static_cast<uint32_t>(tracker_.next()) - pending.slot);
+  if (link != nullptr && link == ack_link_) ack_link_round_ = std::max(ack_link_round_, round + 1);
+  // The answer will be dropped unseen, so the ack link's later replies cannot be assigned.
+  if (link == nullptr && round >= ack_link_round_) ack_link_ = nullptr;
+  tracker_.on_view(round, view_in_reply(reply));
+}
+
+void ShardAcks::on_link_closing(const Link& link, LinkLoss loss) {
+  if (link.kind() == link::LinkKind::kAcks) {
+    if (&link == ack_link_) ack_link_ = nullptr;  // the next round goes on a main link
+    return tracker_.on_feed_lost(link.backend());
+  }
+  if (&link == other_with_commands_) other_with_commands_ = nullptr;
+  if (&link != ack_link_) return;
+  if (loss == LinkLoss::kUnwanted && !tracker_.is_unanswered()) {
+    ack_link_ = nullptr;
+    return;
+  }
+  release();
+  lose();
+}
+
+bool ShardAcks::on_time() {
+  release();
+  waiting_.expire();
+  return !waiting_.empty() || unacked_ != nullptr;
+}
+
+// --- rounds ---
+
+void ShardAcks::on_commands(Link& link) {
+  if (&link == ack_link_) {
+    ack_link_has_commands_ = true;
+  } else {
+    other_with_commands_ = &link;
+  }
+}
+
+void ShardAcks::move_ack_link(Link& link) {
+  ack_link_ = &link;
+  ack_link_round_ = tracker_.next();
+}
+
+bool ShardAcks::find_ack_link() {
+  if (ack_link_ != nullptr && ack_link_->takes_requests()) return true;
+  if (primary_->down()) return false;
+  Link& link = primary_->main_link(link::Flavor::kResp2, 0);
+  if (!core_.backends.ensure_open(link)) return false;
+  move_ack_link(link);
+  return true;
+}
+
+bool ShardAcks::takes_bypass() {
+  if (waiting_.cost() <= kBytesForBypass) return false;
+  if (ack_link_ == &bypass()) return true;
+  if (!tracker_.is_unanswered() || !primary_->available()) return false;
+  if (!core_.backends.ensure_open(bypass()) || bypass().state() != LinkState::kReady) return false;
+  move_ack_link(bypass());
+  tracker_.await(tracker_.next());
+  return true;
+}
+
+bool ShardAcks::needs_idle_round() {
+  if (!waiting_.empty()) return false;
+  const bool is_due = core_.turn.now() >= next_idle_round_;
+  if (is_due) next_idle_round_ = core_.turn.now() + kIdleRoundInterval;
+  core_.turn.wake_at(next_idle_round_);
+  return is_due && !tracker_.is_unanswered();
+}
+
+void ShardAcks::end_turn() {
+  Link* other = std::exchange(other_with_commands_, nullptr);
+  bool has_commands = std::exchange(ack_link_has_commands_, false);
+  if (takes_bypass()) {
+    has_commands = false;
+  } else if (!has_commands && other != nullptr &&
+             (ack_link_ == nullptr || !tracker_.is_unanswered())) {
+    move_ack_link(*other);
+    has_commands = true;
+  }
+  const bool needs_round = (unacked_ != nullptr && needs_idle_round()) || has_commands;
+  if (needs_round) tracker_.await(tracker_.next());
+  if ((needs_round || !waiting_.empty()) && tracker_.due_at() <= core_.turn.now()) {
+    if (!find_ack_link()) return lose();
+    if (tracker_.would_repeat() || unacked_ != nullptr) close_silent_feeds();
+    if (tracker_.would_repeat()) {
+      ++primary_->counters.repeated_rounds;
+      if (unacked_ == nullptr && !waiting_.empty() &&
+          core_.turn.now() - waiting_.since() >= kLongestAckWait)
+        set_unacked(true);
+    }
+    send_round();
+    open_feeds();
+  }
+  if (!waiting_.empty()) core_.turn.wake_at(std::min(tracker_.due_at(), waiting_.deadline()));
+}
+
+void ShardAcks::send_round() {
+  Link& link = *ack_link_;
+  const Round round = tracker_.begin_round(core_.turn.now());
+  ++primary_->counters.rounds;
+  const auto send = [&](std::initializer_list<std::string_view> words, uint16_t opcode,
+                        wire::ReplyTypes type) {
+    scratch_.clear();
+    wire::append_command(scratch_, words);
+    core_.requests.send(link, scratch_, receiver_,
+                        {.slot = static_cast<uint32_t>(round),
+                         .detail = serial_,
+                         .arrival = core_.turn.now(),
+                         .opcode = opcode,
+                         .wrong_types = static_cast<wire::ReplyTypes>(~type)});
+  };
+  if (!awaited_.empty()) {
+    std::array<char, 20> digits{};
+    const char* end = std::to_chars(digits.data(), digits.data() + digits.size(), round).ptr;
+    send({"PUBLISH", channel_, {digits.data(), end}}, kRoundPublish, wire::kIntegerReply);
+  }
+  // The view is in the server's database 0. A client cannot leave a pool's own database.
+  const uint16_t of_pool = core_.backends.plan_of(link.backend()).database;
+  if (of_pool != 0) {
+    core_.requests.send_select(link, 0);
+  } else {
+    core_.requests.select_database(link, link::with_database(link.redis.database, 0));
+  }
+  send({"GET", cluster::kViewKey}, kRoundView, wire::kStringReply);
+  if (of_pool != 0) core_.requests.send_select(link, of_pool);
+}
+
+}  // namespace quorate::relay

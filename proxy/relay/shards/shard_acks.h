@@ -1,0 +1,116 @@
+// ShardAcks: carries out the decisions of one shard's AckTracker. It sends the rounds to the
+// primary, keeps a feed subscribed at each awaited replica, and releases the waiting replies.
+//
+// All rounds go on one main link, the *ack link*, behind the turn's commands. A reply on the ack
+// link belongs to the first round behind it. A reply on any other link belongs to the next round
+// that is sent. The ack link moves to the link that has commands as soon as its last round is
+// answered.
+//
+// A round on a main link is answered behind all replies of its turn, and these may be gigabytes. So
+// while many bytes wait, the ack link is the *bypass*: a link to the primary that has only rounds.
+//
+// Invariant: a round covers every reply of the earlier rounds. Replies that arrive on a former ack
+// link are treated as those of any other link.
+#pragma once
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/relay/core.h"
+#include "proxy/relay/shards/ack_tracker.h"
+#include "proxy/relay/shards/waiting_replies.h"
+#include "proxy/relay/shared/serving_plan.h"
+
+namespace quorate::relay {
+
+class ShardAcks {
+ public:
+  /// The answers to rounds go to `receiver`, with `serial` as their Pending::detail. No other
+  /// ShardAcks of any process may use `channel`.
+  ShardAcks(Core& core, const Receiver& receiver, uint32_t serial, std::string channel);
+
+  ~ShardAcks() { set_unacked(false); }
+  ShardAcks(const ShardAcks&) = delete;
+  ShardAcks& operator=(const ShardAcks&) = delete;
+
+  uint32_t serial() const { return serial_; }
+  /// REQUIRES: adopt() was called.
+  link::Backend& primary() const { return *primary_; }
+
+  /// Returns true if a new primary term has begun; the waiting replies are then lost. Closes the
+  /// feeds that `plan` does not need. `most_bytes` bounds the waiting replies.
+  bool adopt(const ShardPlan& plan, size_t max_bytes);
+  /// Opens the feeds that are closed.
+  void open_feeds();
+  /// Lets all replies leave and closes the feeds, because the replies need not wait any more.
+  void close();
+
+  /// A main link to the primary has got commands whose replies will wait.
+  void on_commands(link::Link& link);
+  /// Takes the last piece of the reply to the link's oldest request.
+  void hold(link::Link& link, Session& session, const link::ReplyPiece& piece);
+  /// Takes the answer to a request of a round. `reply` is empty if there is no usable answer.
+  void on_answer(const link::Link* link, const link::Pending& pending, std::string_view reply);
+  /// Takes a reply or a message from a replica's feed.
+  void on_feed_reply(link::Link& feed, std::string_view reply);
+  void on_link_closing(const link::Link& link, LinkLoss loss);
+
+  /// Delivers the replies that may leave.
+  void release() {
+    if (unacked_ != nullptr && tracker_.released() > released_before_) [[unlikely]]
+      set_unacked(false);
+    waiting_.release(tracker_.released());
+  }
+  /// Sends a round if one is needed, and requests the next timer event.
+  void end_turn();
+  /// Returns true if end_turn() has work. Ends the replies that have waited too long.
+  bool on_time();
+
+  bool listed = false;  ///< on the list of shards that ReplicaAcks visits at the end of the turn
+
+ private:
+  using Round = AckTracker::Round;
+
+  void lose();
+  /// Counts this shard in ProcessFacts::pool_unacked, or no longer.
+  void set_unacked(bool is_unacked);
+  /// A load balancer sends no commands to a proxy that lacks acks, so rounds must go on without
+  /// them.
+  bool needs_idle_round();
+  void move_ack_link(link::Link& link);
+  /// A primary has no feed, so its link for acks is free.
+  link::Link& bypass() const { return primary_->ack_feed(); }
+  /// Returns true if the rounds must use the bypass, which is then the ack link.
+  bool takes_bypass();
+  /// Returns false if no link to the primary can be opened.
+  bool find_ack_link();
+  void send_round();
+  /// Closes the feeds that have missed many rounds: their connection may be dead.
+  void close_silent_feeds();
+
+  Core& core_;
+  const Receiver& receiver_;
+  const uint32_t serial_;
+  const std::string channel_;
+  AckTracker tracker_;
+  WaitingReplies waiting_;
+  link::Backend* primary_ = nullptr;
+  std::vector<cluster::BackendId> awaited_;
+
+  std::atomic<uint32_t>* unacked_ = nullptr;  // the counter, while it counts this shard
+  Round released_before_ = 0;                 // the last released round when the count began
+  base::Instant next_idle_round_{};
+
+  link::Link* ack_link_ = nullptr;
+  Round ack_link_round_ = 0;  // the round that the next reply on the ack link belongs to
+  bool ack_link_has_commands_ = false;
+  link::Link* other_with_commands_ = nullptr;
+  std::string scratch_;
+};
+
+}  // namespace quorate::relay

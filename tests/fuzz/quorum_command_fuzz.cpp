@@ -1,0 +1,98 @@
+// Fuzzes commands of quorum pools: a client's arguments, a peer's forwarded bytes and a
+// replica's reply. The code must not throw, overflow or fail an assertion.
+//
+// An input is a command (as a peer forwards it, or inline; further commands join it in a
+// transaction), then "`", then a replica's answer.
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "backends/redis/quorum/transaction_plan.h"
+#include "backends/wire/resp_request.h"
+#include "consensus/base/assert.h"
+
+using namespace quorate;
+namespace acceptor = redis::acceptor;
+
+namespace {
+
+void forward_and_run(const redis::QuorumCommand& command, std::string_view said);
+
+/// Plays the home. Every key has the type that `said` begins with; the rest is every step's reply.
+void coordinate(const redis::QuorumCommand& command, std::string_view said) {
+  const auto plan = redis::TransactionPlan::of(command);
+  ASSERT(!plan->keys().empty());
+  const std::string reply(said.substr(said.empty() ? 0 : 1));
+  redis::TransactionPlan::Findings findings{.oldest_release = 700};
+  findings.states.resize(plan->keys().size(),
+                         {.type = acceptor::Type{said.empty() ? '-' : said[0]}});
+  redis::TransactionPlan::Decision decision;
+  do {
+    decision = plan->decide(findings);
+    findings.replies.resize(findings.replies.size() + decision.reads.size(), reply);
+    for (auto& task : decision.reads.empty() ? decision.changes : decision.reads) {
+      ASSERT(task.step.key() == plan->keys()[task.key].name);
+      task.step.set_transaction({{1, 1}, 1});
+      forward_and_run(task.step, reply);
+    }
+  } while (!decision.reads.empty());
+  if (decision.reply.empty()) plan->reply_to(findings, std::vector(decision.changes.size(), reply));
+}
+
+void run(const redis::QuorumCommand& command, std::string_view said) {
+  if (command.has_several_keys()) return coordinate(command, said);
+  constexpr int64_t kNowMs = 1'700'000'000'000;
+  acceptor::Expected expected;
+  expected.question = acceptor::Expected::Question::kDelta;
+  const acceptor::Answer answer = acceptor::decode(expected, said);
+  std::string reply;
+  if (command.is_read()) {
+    command.finish_read(answer.meta, answer.reply, kNowMs, reply);
+  } else {
+    redis::Plan plan;
+    command.plan({answer.meta.version, answer.meta.type, answer.meta.expires_at_ms}, answer.reply,
+                 kNowMs, plan);
+    if (answer.kind == acceptor::AnswerKind::kOk) command.finish_write(plan, answer, reply);
+  }
+  std::string resp2;
+  wire::append_as_resp2(reply, command.reply_shape(), command.queued_shapes(), resp2);
+}
+
+void forward_and_run(const redis::QuorumCommand& command, std::string_view said) {
+  std::string bytes;
+  command.encode(bytes);
+  redis::QuorumCommand forwarded;
+  ASSERT(forwarded.decode(bytes) && forwarded.key() == command.key());
+  run(forwarded, said);
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  const std::string_view asked = input.substr(0, input.find('`'));
+  const std::string_view said = input.substr(std::min(size, asked.size() + 1));
+  if (asked.empty()) return 0;
+  redis::QuorumCommand command;
+  if (command.decode(asked)) run(command, said);
+
+  redis::QuorumCommand transaction;
+  transaction.begin_transaction();
+  for (std::string_view rest = asked; !rest.empty();) {
+    wire::Request request;
+    const auto status = wire::frame_request(rest.data(), rest.data() + rest.size(), {}, request);
+    if (status != wire::RequestStatus::kComplete || request.arguments.empty()) break;
+    rest.remove_prefix(request.size);
+    const auto lookup = wire::look_up_command(request.arguments);
+    if (lookup.error != wire::CommandError::kNone) break;
+    if (std::ranges::any_of(request.arguments, [](auto word) { return word.starts_with("~q:"); }))
+      break;
+    if (!command.assign(*lookup.spec, request.arguments, "p")) forward_and_run(command, said);
+    transaction.add_to_transaction(*lookup.spec, request.arguments, "p");
+  }
+  if (!transaction.empty() && !transaction.end_transaction({}, "p"))
+    forward_and_run(transaction, said);
+  return 0;
+}

@@ -1,0 +1,71 @@
+// The program `quorum_simulation` simulates quorum pools, one world per seed. See
+// tests/simulation/seeds.h for the common options.
+//
+//   [--mix NAME]   worlds of one family (profile.h)
+//   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
+#include <array>
+#include <cstdio>
+#include <span>
+
+#include "tests/simulation/quorum/world.h"
+#include "tests/simulation/seeds.h"
+
+namespace quorate::quorum_simulation {
+namespace {
+
+/// Returns the entries, of counts or of their names, that the worlds of this mix report.
+template <class Entry, size_t kSize>
+std::span<const Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
+  return has_transactions(mix) ? std::span(all).subspan(static_cast<size_t>(Count::kCuts))
+                               : std::span(all).first(static_cast<size_t>(Count::kStrikes));
+}
+
+std::span<const std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
+
+seeds::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
+  World world(seed, mix, verbose, runs_scripts);
+  seeds::Outcome outcome{.setting = describe(world.profile())};
+  try {
+    world.run();
+  } catch (const Violation& violation) {
+    outcome.violation = violation.what;
+  }
+  if (world.is_undecided()) ++undecided;
+  const auto counts = reported(world.counts().of, mix);
+  outcome.counts.assign(counts.begin(), counts.end());
+  outcome.trace = world.trace();
+  return outcome;
+}
+
+}  // namespace
+}  // namespace quorate::quorum_simulation
+
+int main(int argc, char** argv) {
+  using namespace quorate;  // NOLINT
+  using quorum_simulation::Mix;
+  Mix mix = Mix::kAny;
+  bool runs_scripts = false;
+  uint64_t undecided = 0;
+  seeds::Simulation simulation{.run =
+                                   [&](uint64_t seed, bool verbose) {
+                                     return quorum_simulation::run(seed, mix, verbose, runs_scripts,
+                                                                   undecided);
+                                   },
+                               .names = quorum_simulation::names_of_counts(mix),
+                               .repeat = "make quorum-sim",
+                               .options = " [--mix NAME] [--scripts]"};
+  simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
+    if (option == "--scripts") return runs_scripts = true;
+    const auto named = value != nullptr ? quorum_simulation::mix_named(value) : std::nullopt;
+    if (option != "--mix" || !named) return false;
+    mix = *named;
+    simulation.names = quorum_simulation::names_of_counts(mix);
+    simulation.repeat = "make quorum-sim MIX=" + std::string(value);
+    return took_value = true;
+  };
+  simulation.report = [&] {
+    if (undecided == 0) return;
+    std::printf("the checker gave up on %s histories\n", std::to_string(undecided).c_str());
+  };
+  return seeds::Program(simulation).run(argc, argv);
+}

@@ -1,0 +1,272 @@
+// The simulated network carries the coordinators' output. Each connection keeps its order, but may
+// delay or lose messages.
+#include <algorithm>
+#include <array>
+#include <variant>
+
+#include "consensus/base/assert.h"
+#include "tests/simulation/quorum/world.h"
+
+namespace quorate::quorum_simulation {
+
+using namespace std::chrono_literals;
+using test::OwnedAnswer;
+using test::OwnedRequest;
+
+namespace {
+
+/// The names of the requests, in the order of acceptor::Request's variant.
+constexpr auto kRequestNames =
+    std::to_array<const char*>({"admit", "install", "full", "delta", "read", "adopt", "dump",
+                                "part", "stage", "floor", "forget", "purge", "scan", "piece"});
+static_assert(kRequestNames.size() ==
+              std::variant_size_v<decltype(redis::acceptor::Request::what)>);
+
+}  // namespace
+
+quorum::Now World::now_of(const Proxy& proxy) const {
+  const auto since_start = std::chrono::duration_cast<base::WallTime>(now_.time_since_epoch());
+  return {now_, since_start + kWallEpoch + base::WallTime(proxy.skew_us)};
+}
+
+void World::on_proxy(uint32_t proxy, std::function<void(Proxy&)> what) {
+  on_proxy_later(proxy, proxies_[proxy].life, now_, std::move(what));
+}
+
+void World::on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
+                           std::function<void(Proxy&)> what) {
+  at(when, [this, proxy, life, what = std::move(what)] {
+    Proxy& it = proxies_[proxy];
+    if (it.life != life || it.coordinator == nullptr) return;
+    if (it.paused_until > now_ || !it.deferred.empty()) {
+      if (it.deferred.empty()) {
+        at(it.paused_until, [this, proxy, life] { run_deferred(proxy, life); });
+      }
+      it.deferred.push_back(what);
+      return;
+    }
+    what(it);
+    carry_out(proxy);
+  });
+}
+
+void World::run_deferred(uint32_t proxy, uint64_t life) {
+  Proxy& it = proxies_[proxy];
+  if (it.life != life || it.coordinator == nullptr) return;
+  if (it.paused_until > now_) {
+    return at(it.paused_until, [this, proxy, life] { run_deferred(proxy, life); });
+  }
+  const auto deferred = std::exchange(it.deferred, {});
+  for (const auto& what : deferred) {
+    what(it);
+    carry_out(proxy);
+  }
+}
+
+void World::carry_out(uint32_t index) {
+  Proxy& proxy = proxies_[index];
+  const quorum::Output& output = proxy.coordinator->output();
+  for (const auto& asked : output.asked) send(index, asked.id, asked.backend, asked.request);
+  for (const auto& ended : output.ended) {
+    end_of(proxy, static_cast<uint64_t>(ended.id), ended.end, ended.reply);
+  }
+  for (const auto& forwarded : output.forwarded) forward(index, forwarded);
+  for (const auto& ended : output.forwarded_commands_ended) {
+    forwarded_command_ended(index, ended.id, ended.end, std::string(ended.reply));
+  }
+  for (const std::string& messages : output.published) note_published(messages);
+  for (const auto& one : output.slot_requests) slot_request(index, one);
+  proxy.coordinator->carried_out();
+  const Instant wake = proxy.coordinator->next_deadline();
+  if (wake == base::kNever || (proxy.wakes_at > now_ && proxy.wakes_at <= wake)) return;
+  proxy.wakes_at = std::max(wake, now_ + 1us);
+  on_proxy_later(index, proxy.life, proxy.wakes_at, [this](Proxy& it) {
+    it.coordinator->note_has_leader(!group_down_);
+    it.coordinator->on_time(now_of(it));
+  });
+}
+
+void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial serial,
+                 const acceptor::Request& request) {
+  Proxy& from = proxies_[proxy];
+  const uint32_t backend = cluster::number(serial) - 1;
+  Connection& connection = from.connections[backend];
+  if (!connection.up || !is_expected_process(from, backend)) {
+    on_proxy_later(proxy, from.life, now_, [this, id](Proxy& it) {
+      it.coordinator->on_request_lost(id, true, now_of(it));
+    });
+    return;
+  }
+  connection.unanswered.push_back(id);
+  // Requests stay in order, but reads may overtake the writes that the real proxy batches.
+  Instant arrives = std::max(connection.last_there, now_ + delay());
+  if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_batched_there);
+  (acceptor::Writes::takes(request) ? connection.last_batched_there : connection.last_there) =
+      arrives;
+  const Journey journey{proxy,
+                        from.life,
+                        backend,
+                        backends_[backend].process,
+                        connection.epoch,
+                        id,
+                        std::make_shared<OwnedRequest>(request)};
+  at(arrives, [this, journey] { arrive(journey, false); });
+}
+
+void World::arrive(const Journey& journey, bool is_late) {
+  const auto& [proxy, life, backend, process, epoch, id, request] = journey;
+  Backend& to = backends_[backend];
+  if (to.process != process) return;  // the connection ended with the old process
+  const auto again = [this, journey](Instant when, bool late) {
+    at(when, [this, journey, late] { arrive(journey, late); });
+  };
+  if (to.paused_until > now_) return again(to.paused_until, is_late);
+  Proxy& from = proxies_[proxy];
+  const bool is_connected =
+      from.life == life && from.connections[backend].up && from.connections[backend].epoch == epoch;
+  if (!is_connected && !is_late) {
+    // The request has left its proxy, so it arrives at any later time or never.
+    if (random_.below(2) == 0) return;
+    const int64_t late_us = random_.between(0, is_calm_ ? 1000 : 400'000);
+    return again(now_ + std::chrono::microseconds(late_us), true);
+  }
+  if (is_late) ++counts_[Count::kLateExecutions];
+  const std::string key(request->request.target.key);
+  const base::Version before = version_at(backend, key);
+  const auto answer = std::make_shared<OwnedAnswer>(to.server.handle(request->request));
+  if (version_at(backend, key) != before && (is_late || !is_member(backend, key))) {
+    late_writes_[{backend, key}] = version_at(backend, key);
+  }
+  if (verbose_) {
+    const auto* install = std::get_if<redis::acceptor::Install>(&request->request.what);
+    note("    proxy " + std::to_string(proxy) + " -> backend " + std::to_string(backend) + ": " +
+         kRequestNames[request->request.what.index()] +
+         (install != nullptr ? " " + base::to_string(install->term) : "") + " slot " +
+         std::to_string(request->request.target.slot) + " " + key + (is_late ? " (late)" : "") +
+         " -> " + std::to_string(static_cast<int>(answer->answer.kind)) + " meta " +
+         base::to_string(answer->answer.meta.version) + " floor " +
+         base::to_string(answer->answer.fence_term) + " has " +
+         base::to_string(version_at(backend, key)));
+  }
+  check_version(backend, key);
+  if (workload_ && version_at(backend, key) != before) on_written(proxy, backend, key);
+  if (!is_connected) return;
+  Connection& connection = from.connections[backend];
+  connection.last_back = std::max(connection.last_back, now_ + delay());
+  on_proxy_later(proxy, life, connection.last_back, [this, journey, answer](Proxy& it) {
+    Connection& back = it.connections[journey.backend];
+    if (!back.up || back.epoch != journey.epoch) return;
+    std::erase(back.unanswered, journey.id);
+    it.coordinator->on_answer(journey.id, answer->answer, now_of(it));
+  });
+}
+
+void World::check_version(uint32_t backend, std::string_view key) {
+  const test::AcceptorModel& model = backends_[backend].server.model();
+  const auto found = model.metas().find(std::string(key));
+  if (found == model.metas().end()) return;
+  const acceptor::Meta& meta = found->second.meta;
+  const bool is_dropped = profile_.breaks_effects && meta.present() && model.value_of(key).empty();
+  if (is_dropped) return;
+  const std::string name = std::string(key) + " " + base::to_string(meta.version);
+  const std::string state = model.value_of(key) + std::to_string(meta.expires_at_ms);
+  const auto [known, is_new] = states_.emplace(name, state);
+  if (!is_new && known->second != state) throw Violation{name + " stands for two states"};
+}
+
+void World::cut(uint32_t index, uint32_t backend) {
+  Proxy& proxy = proxies_[index];
+  if (proxy.coordinator == nullptr || !proxy.connections[backend].up) return;
+  ++counts_[Count::kCuts];
+  note("the connection of proxy " + std::to_string(index) + " to backend " +
+       std::to_string(backend) + " is cut");
+  Connection& connection = proxy.connections[backend];
+  connection.up = false;
+  ++connection.epoch;
+  const std::deque<quorum::RequestId> lost = std::exchange(connection.unanswered, {});
+  on_proxy(index, [this, index, lost](Proxy& it) {
+    for (const quorum::RequestId id : lost) {
+      it.coordinator->on_request_lost(id, false, now_of(it));
+      carry_out(index);
+    }
+  });
+  const int64_t for_us = random_.between(1000, profile_.fault_us);
+  at(now_ + std::chrono::microseconds(is_calm_ ? 0 : for_us),
+     [this, index, backend, life = proxy.life] {
+       if (proxies_[index].life == life) proxies_[index].connections[backend].up = true;
+     });
+}
+
+// ---- Between proxies.
+
+void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) {
+  Proxy& from = proxies_[index];
+  const quorum::ForwardId id = forwarded.id;
+  uint32_t to = 0;
+  while (to < proxies_.size() &&
+         (proxies_[to].coordinator == nullptr || proxies_[to].session != forwarded.to)) {
+    ++to;
+  }
+  if (to == proxies_.size() || to == index || !link(index, to).up) {
+    on_proxy_later(index, from.life, now_, [this, id](Proxy& it) {
+      it.coordinator->on_forward_reply(id, quorum::End::kNotDelivered, {}, now_of(it));
+    });
+    return;
+  }
+  PeerLink& between = link(index, to);
+  Instant& last = between.last[index < to ? 0 : 1];
+  const bool is_slow = forwarded.command->step().kind == redis::Step::Kind::kLock && !is_calm_ &&
+                       random_.below(100) < profile_.slow_locks;
+  last = std::max(last, now_ + delay() * (is_slow ? 100 : 1));
+  const uint64_t forwarded_command = next_forwarded_++;
+  forwarded_commands_[forwarded_command] = {index, from.life, between.epoch, id};
+  at(last, [this, index, to, forwarded_command, epoch = between.epoch, to_life = proxies_[to].life,
+            seen = forwarded.seen, command = *forwarded.command] {
+    PeerLink& now_between = link(index, to);
+    const bool is_late = !now_between.up || now_between.epoch != epoch;
+    if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
+    if (is_late) ++counts_[Count::kLateForwards];
+    on_proxy_later(to, to_life, now_, [this, forwarded_command, seen, command](Proxy& it) {
+      it.coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command}, command, seen,
+                                 now_of(it));
+    });
+  });
+}
+
+void World::forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId id, quorum::End end,
+                                    std::string reply) {
+  const auto found = forwarded_commands_.find(static_cast<uint64_t>(id));
+  if (found == forwarded_commands_.end()) throw Violation{"a guest ended twice"};
+  const ForwardedCommand forwarded_command = found->second;
+  forwarded_commands_.erase(found);
+  PeerLink& between = link(proxy, forwarded_command.from);
+  if (!between.up || between.epoch != forwarded_command.link_epoch) return;
+  Instant& last = between.last[proxy < forwarded_command.from ? 0 : 1];
+  last = std::max(last, now_ + delay());
+  at(last, [this, proxy, forwarded_command, end, reply] {
+    PeerLink& now_between = link(proxy, forwarded_command.from);
+    if (!now_between.up || now_between.epoch != forwarded_command.link_epoch) return;
+    on_proxy_later(forwarded_command.from, forwarded_command.from_life, now_,
+                   [this, forwarded_command, end, reply](Proxy& it) {
+                     it.coordinator->on_forward_reply(forwarded_command.id, end, reply, now_of(it));
+                   });
+  });
+}
+
+void World::cut_peers(uint32_t a, uint32_t b) {
+  PeerLink& between = link(a, b);
+  if (a == b || !between.up) return;
+  between.up = false;
+  ++between.epoch;
+  note("proxies " + std::to_string(a) + " and " + std::to_string(b) + " lose each other");
+  for (const auto& [one, other] : {std::pair{a, b}, std::pair{b, a}}) {
+    if (proxies_[one].coordinator == nullptr) continue;
+    const cluster::SessionId session = proxies_[other].session;
+    on_proxy(one,
+             [this, session](Proxy& it) { it.coordinator->on_peer_lost(session, now_of(it)); });
+  }
+  const int64_t for_us = random_.between(1000, profile_.fault_us);
+  after(std::chrono::microseconds(is_calm_ ? 0 : for_us), [this, a, b] { link(a, b).up = true; });
+}
+
+}  // namespace quorate::quorum_simulation

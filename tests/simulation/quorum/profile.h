@@ -1,0 +1,109 @@
+// Profile: the sizes, speeds and fault rates of a world. The profile is drawn first from the seed.
+//
+// A mix is a family of worlds. kAny draws another mix for each seed, so every run covers the rare
+// cases. Each planted fault is tested in the mix that reveals it soonest.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "consensus/base/random.h"
+
+namespace quorate::quorum_simulation {
+
+enum class Mix : uint8_t {
+  kAny,
+  kSwarm,       ///< every parameter is drawn independently
+  kForgetting,  ///< one hot key is deleted again and again, and sweeps hardly rest
+  kMoves,       ///< replicas come and go, with and without their data
+  kDuels,       ///< slots change owners all the time, and old owners learn of it late
+  kExpiry,      ///< keys expire soon, and clocks differ
+  kStranded,    ///< connections are lost while lists are being transferred
+  kRestarts,    ///< servers restart with old data while other servers lag, or swap addresses
+  kExclusions,  ///< as kDuels, and the group takes all slots from living proxies
+  // Worlds with transactions on several keys.
+  kTransactions,  ///< one of the following for each seed
+  kTurmoil,       ///< the faults of one of the mixes above
+  kFlawless,      ///< no fault, so every call must succeed
+  kCommits,       ///< faults strike just when a record is written
+  kLocks,         ///< faults strike just when a key is locked, among blind SETs
+  kSnapshots,     ///< reads and WATCH race with writes on a slow network
+  kWatches,       ///< watched keys change while the locks of their transaction are on their way
+  kAbsences,      ///< locked keys are absent or expire, and sweeps hardly rest
+  kEnd,
+};
+inline constexpr std::array<std::string_view, static_cast<size_t>(Mix::kEnd)> kMixNames = {
+    "any",      "swarm",    "forgetting", "moves",        "duels",   "expiry",
+    "stranded", "restarts", "exclusions", "transactions", "turmoil", "flawless",
+    "commits",  "locks",    "snapshots",  "watches",      "absences"};
+std::optional<Mix> mix_named(std::string_view name);
+
+inline bool has_transactions(Mix mix) { return mix >= Mix::kTransactions; }
+
+/// The weights of the kinds of calls in a world with transactions.
+struct Shares {
+  uint32_t alone = 0;  ///< commands on one key
+  uint32_t msets = 0;
+  uint32_t moves = 0;      ///< RENAME, COPY, LMOVE and their like
+  uint32_t snapshots = 0;  ///< MULTI that only reads
+  uint32_t mixed = 0;      ///< MULTI that writes
+  uint32_t watching = 0;
+};
+
+struct Profile {
+  Mix mix = Mix::kSwarm;  ///< never kAny or kTransactions
+  uint32_t backends = 3;
+  uint32_t spares = 0;  ///< extra backends to which slots can move
+  uint32_t proxies = 2;
+  uint32_t clients = 3;
+  uint32_t keys = 1;
+  uint32_t operations = 12;  ///< for each key; with transactions, for all keys together
+  uint32_t depth = 1;        ///< commands in flight per client
+  int64_t delay_us = 500;    ///< the longest normal network delay
+  int64_t think_us = 5000;   ///< the longest pause between two commands
+  uint32_t faults = 4;
+  uint32_t cuts = 0;        ///< extra percent of faults that cut connections to backends
+  uint32_t moves = 0;       ///< extra percent of faults that move slots or lose data
+  uint32_t duels = 0;       ///< extra percent of faults that change the owners of slots
+  uint32_t restarts = 0;    ///< extra percent of faults that lose a server's data
+  uint32_t late_news = 12;  ///< percent of new tables that reach a proxy late
+  uint32_t slow_ppm = 0;    ///< slow messages per million
+  bool group_may_fail = false;
+  bool loses_memory = false;
+  bool same_slot = false;  ///< all keys are in one slot
+  uint32_t strings = 100;  ///< percent of keys; the other keys are lists
+  uint32_t reads = 40;     ///< percent of commands
+  uint32_t deletes = 10;
+  uint32_t wrong_types = 2;  ///< percent of commands that do not fit the key's type
+  uint32_t expiring = 10;
+  int64_t fault_us = 300'000;        ///< the longest duration of a fault
+  int64_t sweep_pause_us = 300'000;  ///< between two passes
+  uint64_t part_size = 0;            ///< the size of a part of a large state; 0 sends states whole
+  bool ends_deleted = false;         ///< the last command on each key deletes it
+  uint32_t transactions = 0;         ///< percent of pushes and pops in MULTI
+  bool breaks_effects = false;       ///< backend 1 meets an error in the middle of effects
+  bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
+  bool has_slow_slot_requests =
+      false;                   ///< a wish for an owner waits for a second, as in the program
+  bool damages_fence = false;  ///< backend 0 gets a fence with a nonexistent configuration
+
+  // Only for worlds with transactions.
+  Shares shares;
+  uint32_t record_keys = 0;  ///< the number of keys for records
+  uint32_t blind = 50;       ///< percent of the writes of strings
+  uint32_t strikes = 0;      ///< the most faults that come just when a lock or a record is written
+  uint32_t strikes_at_locks = 0;    ///< percent of such writes that bring a fault
+  uint32_t strikes_at_records = 0;  ///< likewise
+  uint32_t slow_locks = 0;          ///< percent of forwarded locks that take long
+  bool forgets_idle_keys = false;   ///< owners have no room for the states of idle keys
+  bool is_flawless = false;
+};
+
+/// `mix` may be kAny.
+Profile draw_profile(base::Random& random, Mix mix);
+std::string describe(const Profile& profile);
+
+}  // namespace quorate::quorum_simulation

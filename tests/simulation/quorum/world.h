@@ -1,0 +1,276 @@
+// World: proxies with the production coordinator, model backends, clients and a network, all in
+// virtual time. One seed determines everything.
+//
+//   clients ─ proxies ═══ backends     connections keep their order and may be cut;
+//                ║                     requests on a cut connection may still run late
+//                ╚═══ other proxies    forwards behave in the same way
+//   the group                          has one map, which proxies receive late
+//
+// A world checks that each key's history is linearizable, that each version has one state, and that
+// service resumes after the faults. Commands repair much by themselves, so half of the worlds first
+// pause their clients: the group's record, the fences and the replicas must then agree.
+//
+// In a world with transactions, the calls on all keys must be strictly serializable
+// (serial_history.h), locks and records must follow their rules (lock_audit.h), and none may be
+// left at the end. The slot of the records suffers the same faults as the other slots.
+//
+// Not simulated: several workers in a proxy, slots without keys, the group's own choice of owners,
+// a live proxy whose session ends, `pool recover`, and the relay between clients and coordinator.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <queue>
+#include <string>
+#include <vector>
+
+#include "consensus/base/random.h"
+#include "proxy/drill/canary/history.h"
+#include "proxy/quorum/coordinator.h"
+#include "tests/simulation/quorum/counts.h"
+#include "tests/simulation/quorum/lock_audit.h"
+#include "tests/simulation/quorum/owned.h"
+#include "tests/simulation/quorum/profile.h"
+#include "tests/simulation/quorum/serial_history.h"
+#include "tests/simulation/quorum/simulated_server.h"
+#include "tests/simulation/quorum/workload.h"
+
+namespace quorate::quorum_simulation {
+
+namespace acceptor = redis::acceptor;
+using base::Duration;
+using base::Instant;
+using canary::Event;
+using canary::EventOutcome;
+using canary::History;
+using canary::Verb;
+
+/// The wall time at which a world begins. A proxy's clock differs by at most the skew.
+inline constexpr std::chrono::microseconds kWallEpoch{1'000'000'000};
+inline constexpr std::chrono::microseconds kLargestSkew{20'000};
+
+/// Returns the run_id that a server process reports.
+std::string run_id_of(uint32_t backend, uint64_t process);
+
+class World {
+ public:
+  /// With `runs_scripts`, backends also run the real scripts. The world is otherwise the same.
+  World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts);
+  /// Throws a Violation if a check fails.
+  void run();
+
+  const Profile& profile() const { return profile_; }
+  const Counts& counts() const { return counts_; }
+  uint64_t trace() const { return trace_; }
+  /// Returns true if the search for a serial order has reached its bound.
+  bool is_undecided() const { return is_undecided_; }
+
+ private:
+  struct Task {
+    Instant at;
+    uint64_t order;
+    std::function<void()> what;
+  };
+  struct Later {
+    bool operator()(const Task& a, const Task& b) const {
+      return a.at != b.at ? a.at > b.at : a.order > b.order;
+    }
+  };
+  struct Backend {
+    SimulatedServer server;
+    cluster::Nonce incarnation{};
+    Instant paused_until{};
+    uint64_t process = 0;                  // incremented at each start
+    std::optional<SimulatedServer> saved;  // an old snapshot for a restart
+  };
+  struct Connection {
+    bool up = true;
+    uint64_t epoch = 1;
+    Instant last_there{};
+    Instant last_batched_there{};
+    Instant last_back{};
+    std::deque<quorum::RequestId> unanswered;
+  };
+  struct Pending {
+    uint32_t key = 0;
+    size_t event = 0;
+    uint32_t client = 0;
+    bool is_transaction = false;
+  };
+  struct Proxy {
+    std::unique_ptr<quorum::Coordinator> coordinator;
+    uint64_t life = 0;  // incremented at each start
+    cluster::SessionId session{};
+    Instant paused_until{};
+    int64_t skew_us = 0;
+    Instant wakes_at{};
+    bool is_leaving = false;
+    std::shared_ptr<const cluster::ReplicaTable> told;
+    std::map<uint64_t, Pending> pending;
+    std::vector<Connection> connections;
+    std::deque<std::function<void(Proxy&)>> deferred;  ///< events queued during a pause
+  };
+  struct ForwardedCommand {
+    uint32_t from = 0;
+    uint64_t from_life = 0;
+    uint64_t link_epoch = 0;
+    quorum::ForwardId id{};
+  };
+  struct PeerLink {
+    bool up = true;
+    uint64_t epoch = 1;
+    Instant last[2]{};
+  };
+  struct Client {
+    uint32_t proxy = 0;
+    uint32_t under_way = 0;
+    uint32_t connection = 0;
+    std::vector<test::Call> plan;  ///< the next calls, in a world with transactions
+    std::vector<size_t> watches;   ///< the WATCH calls for the last call of `plan`
+  };
+  struct Key {
+    std::string name;
+    bool is_list = false;
+    uint32_t sent = 0;
+    History history;
+  };
+
+  // world.cpp: time, clients, final checks
+  void at(Instant when, std::function<void()> what);
+  void after(Duration delay, std::function<void()> what) { at(now_ + delay, std::move(what)); }
+  Duration delay();
+  void note(const std::string& line);
+  void client_turn(uint32_t client);
+  void submit(uint32_t client, uint32_t key, Verb verb);
+  void end_of(Proxy& proxy, uint64_t id, quorum::End end, std::string_view reply);
+  void check_owners() const;
+  void check_damage_reports() const;
+  void wake_owners();
+  void final_reads();
+  void check();
+  void check_histories() const;
+  void add_counters();
+  bool all_ended() const;
+
+  // calls.cpp: the clients of a world with transactions
+  void call_turn(uint32_t client);
+  void submit_call(uint32_t client, test::Call call);
+  void end_call(size_t place, EventOutcome known, std::string_view reply);
+  void note_published(std::string_view messages);
+  void final_calls();
+  void check_messages();
+  void check_calls();
+
+  // locks.cpp: locks and records on the backends
+  void add_transactions();
+  void on_written(uint32_t proxy, uint32_t backend, const std::string& key);
+  void strike(uint32_t proxy, uint16_t slot);
+  void check_nothing_left() const;
+
+  // network.cpp: carrying out the coordinators' output
+  void on_proxy(uint32_t proxy, std::function<void(Proxy&)> what);
+  void on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
+                      std::function<void(Proxy&)> what);
+  void run_deferred(uint32_t proxy, uint64_t life);
+  void carry_out(uint32_t proxy);
+  void send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial backend,
+            const acceptor::Request& request);
+  struct Journey {
+    uint32_t proxy = 0;
+    uint64_t life = 0;
+    uint32_t backend = 0;
+    uint64_t process = 0;
+    uint64_t epoch = 0;
+    quorum::RequestId id{};
+    std::shared_ptr<test::OwnedRequest> request;
+  };
+  void arrive(const Journey& journey, bool is_late);
+  void cut(uint32_t proxy, uint32_t backend);
+  PeerLink& link(uint32_t a, uint32_t b) { return links_[{std::min(a, b), std::max(a, b)}]; }
+  void forward(uint32_t proxy, const quorum::Output::Forwarded& forwarded);
+  void forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId id, quorum::End end,
+                               std::string reply);
+  void cut_peers(uint32_t a, uint32_t b);
+  void check_version(uint32_t backend, std::string_view key);
+  quorum::Now now_of(const Proxy& proxy) const;
+
+  // nemesis.cpp: faults, and the group
+  void start_proxy(uint32_t proxy);
+  void kill_proxy(uint32_t proxy);
+  void publish();
+  void tell(uint32_t proxy);
+  void slot_request(uint32_t proxy, const quorum::Output::SlotRequest& slot_request);
+  void end_session(cluster::SessionId session);
+  cluster::SessionId any_session();
+  bool may_own(cluster::SessionId session);
+  void fault();
+  Instant for_some_time();
+  void pause(uint32_t proxy);
+  void hand_over(uint32_t proxy);
+  // The steps of a hand-over: the home, the slots, and then the end of the session.
+  void give_up(uint32_t proxy, quorum::OwnerWork work);
+  void wait_for_rest(uint32_t proxy, quorum::OwnerWork work);
+  void change_slot(cluster::SlotRun& run);
+  void change_slots();
+  void damage_fence();
+  bool is_damaged(uint32_t backend) const { return profile_.damages_fence && backend == 0; }
+  void heal();
+
+  // moves.cpp: moving slots, backends that lose their data
+  cluster::Pool& pool() { return map_.pools.at(cluster::PoolSerial{1}); }
+  uint16_t members_of(const cluster::SlotMembers& members);
+  void begin_move();
+  void begin_move(cluster::SlotRun& run, const cluster::SlotMembers& to);
+  void end_move(uint16_t slot, uint32_t configuration);
+  bool all_places_filled();
+  void lose_what_another_lacks(uint32_t index);
+  void lose_memory(uint32_t backend);
+  void restart(uint32_t backend, bool with_old_memory);
+  bool is_expected_process(const Proxy& proxy, uint32_t backend) const;
+  void swap_addresses(uint32_t backend);
+  void readmit(uint32_t backend);
+  void evict(uint32_t backend);
+  void fill_places();
+  base::Version version_at(uint32_t backend, const std::string& key) const;
+  bool is_member(uint32_t backend, const std::string& key) const;
+  std::string state_at(uint32_t backend, const std::string& key) const;
+  bool is_forgotten_elsewhere(uint32_t backend, const std::string& key) const;
+  void check_members(bool are_forgotten);
+
+  base::Random random_;
+  Profile profile_;
+  bool verbose_;
+  bool is_calm_ = false;
+  uint64_t trace_ = 14695981039346656037u;
+  Instant now_{};
+  uint64_t order_ = 0;
+  std::priority_queue<Task, std::vector<Task>, Later> tasks_;
+  Counts counts_;
+  std::vector<Backend> backends_;
+  std::vector<Proxy> proxies_;
+  std::map<std::pair<uint32_t, uint32_t>, PeerLink> links_;
+  std::vector<Client> clients_;
+  std::vector<Key> keys_;             // with transactions, the keys of the records come last
+  std::optional<Workload> workload_;  // only with transactions, like the next five
+  test::SerialHistory calls_;
+  size_t first_final_call_ = 0;
+  std::map<std::string, Instant> published_;
+  LockAudit audit_{counts_};
+  bool is_undecided_ = false;
+  uint64_t next_operation_ = 1;
+  uint64_t next_forwarded_ = 1;
+  uint64_t next_value_ = 1;
+  std::map<uint64_t, ForwardedCommand> forwarded_commands_;
+  cluster::ClusterMap map_;
+  std::shared_ptr<const cluster::ReplicaTable> table_;
+  bool group_down_ = false;
+  bool are_swapped_ = false;                   // two servers have each other's address
+  std::map<std::string, std::string> states_;  // by key and version
+  // Writes that no pass can wait for: on former replicas, or from connections that were cut.
+  std::map<std::pair<uint32_t, std::string>, base::Version> late_writes_;
+};
+
+}  // namespace quorate::quorum_simulation
