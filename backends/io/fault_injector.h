@@ -1,5 +1,5 @@
 // FaultInjector: knows the open connections to backends of one loop, and gives each the fault that
-// a drill injects at its server.
+// a drill injects for its server.
 //
 // Dialer::dial_backend() finds the FaultInjector through the loop. So no user of a connection has
 // to know about drills, and none can forget them.

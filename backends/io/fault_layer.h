@@ -11,8 +11,8 @@
 // thaw at one instant: a late request could overtake the new requests of another proxy.
 //
 // Invariants: no byte is reordered; the held bytes have a bound for each connection and for each
-// thread; the user is called only from a libuv callback. After the fault the injection hands over
-// all held bytes, leaves the stream, and frees itself.
+// thread; the user is called only from a libuv callback. After the fault the layer delivers all
+// held bytes, leaves the stream, and frees itself.
 #pragma once
 
 #include <uv.h>
@@ -38,7 +38,7 @@ class FaultLayer {
   void on_reading_changed() { adjust(); }
   /// Replaces Stream::try_write().
   ssize_t try_write(const uv_buf_t* buffers, unsigned count);
-  /// Returns true if the stream's write must wait. The injection then starts the write later.
+  /// Returns true if the stream's write must wait. The layer then starts the write later.
   bool postpones_write(const uv_buf_t* buffers, unsigned count);
   /// Leaves the stream, and drops the held bytes.
   void leave();

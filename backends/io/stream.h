@@ -171,7 +171,7 @@ class Stream {
   std::unique_ptr<TlsLayer> tls_;
   Write* write_ = nullptr;
   FaultLayer* fault_layer_ = nullptr;  // frees itself
-  int descriptor_ = -1;                // cached by try_write(), but not with TLS or an injection
+  int descriptor_ = -1;                // cached by try_write(), but not with TLS or a FaultLayer
   bool is_watched_ = false;            // by the loop's FaultInjector
   bool reading_ = false;
   bool reads_in_bulk_ = false;

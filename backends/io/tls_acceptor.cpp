@@ -21,7 +21,7 @@ constexpr size_t kStateBytes = 48 * limits::kKiB;
 /// An honest client seldom holds more input.
 constexpr size_t kUsualInput = 8 * limits::kKiB;
 /// If no more handshakes may begin, one that has lasted this long gives its place to a newcomer.
-/// Few places must change hands faster, or a trickle of strangers would keep them all.
+/// With few places, the wait must be shorter, or a trickle of connections would keep them all.
 constexpr base::Duration grace_with(size_t places) {
   return std::clamp<base::Duration>(static_cast<int64_t>(places) * 500us, 250ms, 1s);
 }

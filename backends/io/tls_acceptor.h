@@ -1,5 +1,5 @@
-// TlsAcceptor: the accepted connections of one loop that have not finished their TLS handshake.
-// Their senders are strangers, so they get little:
+// TlsAcceptor: runs the TLS handshakes of the connections that one loop has accepted. These peers
+// are not authenticated yet, so their resources are limited:
 //
 // - Time: each has a deadline.
 // - Number: above the limit, or if descriptors are scarce, the oldest connection is closed. So
@@ -8,7 +8,7 @@
 // - CPU: a step of a handshake costs as much as many requests. A turn of the loop makes one step,
 //   and more steps only for as long as the rest of the turn took.
 //
-// TlsAcceptor that have begun go first. Then the newest goes first: its client is still waiting.
+// Handshakes that have begun go first. Then the newest goes first: its client is still waiting.
 #pragma once
 
 #include <uv.h>

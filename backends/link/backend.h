@@ -100,7 +100,7 @@ class Backend {
     backoff_ = limits_.reconnect_backoff;
   }
 
-  /// Returns true while the backend, a shard's primary, hands the lead to a replica.
+  /// Returns true during a switchover from this backend, a shard's primary, to a replica.
   bool is_switching_over() const { return (flags_ & kSwitchingOver) != 0; }
   void set_switching_over(bool is_moving) { set(kSwitchingOver, is_moving); }
 

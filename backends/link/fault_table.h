@@ -1,10 +1,9 @@
 // FaultTable: all faults that one proxy injects now, and the place where each is injected.
 //
 //   a server's fault for all clients      in every connection to the server (io::FaultInjector)
-//   ... but if it is flaky                a worker fails single requests
-//   (relay/backends/request_faults.h) a server's fault for some clients     only in their requests
-//   (relay/backends/request_faults.h) the proxy's own fault                 in its client
-//   connections; dead and frozen also silence
+//   ... but if it is flaky                a worker fails single requests (request_faults.h)
+//   a server's fault for some clients     only in their requests (request_faults.h)
+//   the proxy's own fault                 in its client connections; dead and frozen also silence
 //                                         all its connections to servers
 //
 // The control thread builds a table and never edits it. All threads read it.

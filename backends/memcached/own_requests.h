@@ -24,7 +24,7 @@ constexpr link::Flavor flavor_of(CommandSet command_set) {
   return command_set == CommandSet::kBinary ? link::Flavor::kMemcachedBinary
                                             : link::Flavor::kMemcachedText;
 }
-/// Returns the speech of a server that answers in text. `version` is its reply to "version".
+/// Returns the command set of a server that answers in text. `version` is its reply to "version".
 CommandSet command_set_of(std::string_view version);
 
 /// The item with the server's cluster::DataMark.
@@ -35,9 +35,9 @@ bool is_plain_key(std::string_view key);
 /// Returns false for a key of the binary protocol that is too long in base64.
 bool has_meta_form(std::string_view key);
 
-// --- in every speech ---
+// --- in every command set ---
 
-/// REQUIRES: the speech can name the key.
+/// REQUIRES: the command set can name the key.
 void append_delete(std::string& out, CommandSet command_set, std::string_view key);
 void append_flush(std::string& out, CommandSet command_set, int64_t delay);
 /// REQUIRES: `key` is printable and has no blank. The same holds for append_get().

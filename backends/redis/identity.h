@@ -1,9 +1,9 @@
 // Identifies the process of a Redis server, and checks that the server may hold replicas. The only
 // source is INFO, with the field names of Redis 7.0, because CONFIG may be forbidden.
 //
-// A replica's promises hold for one process only. A restarted server may have old data and a valid
-// fence, and only its run_id shows the restart. So every connection checks the identity before it
-// carries an acceptor request.
+// A replica's data can be trusted for one process only. A restarted server may have old data and a
+// valid fence, and only its run_id shows the restart. So every connection checks the identity
+// before it carries an acceptor request.
 //
 // The code does no I/O. The callers are the handshake of such connections, admission, and health
 // checks.

@@ -96,10 +96,10 @@ CommandResult refusal_of(const failover::ServerCommand& command, std::string_vie
 }  // namespace
 
 cluster::BackendSerial other_server_of(const failover::ServerCommand& command) {
-  if (const auto* follow = std::get_if<failover::ReplicaOf>(&command.action))
-    return follow->primary;
-  if (const auto* hand_over = std::get_if<failover::FailoverTo>(&command.action))
-    return hand_over->failover_target;
+  if (const auto* replica_of = std::get_if<failover::ReplicaOf>(&command.action))
+    return replica_of->primary;
+  if (const auto* failover_to = std::get_if<failover::FailoverTo>(&command.action))
+    return failover_to->failover_target;
   return {};
 }
 

@@ -1,5 +1,5 @@
-// An order to a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
-// consensus/failover/server_command.h. The replies may be hostile. The code does no I/O.
+// A ServerCommand in RESP2: the Redis commands that it consists of, and what their replies mean.
+// See consensus/failover/server_command.h. The replies may be hostile. The code does no I/O.
 #pragma once
 
 #include <cstdint>
@@ -19,13 +19,13 @@ struct ReplicationAddress {
 
 struct CommandResult {
   failover::CommandEnd end = failover::CommandEnd::kUnknown;
-  std::string error{};  ///< for kRefused; never has the order's password
+  std::string error{};  ///< for kRefused; never has the command's password
 };
 
-/// Returns the other server that the order names, or 0.
+/// Returns the other server that the command names, or 0.
 cluster::BackendSerial other_server_of(const failover::ServerCommand& command);
 
-/// `own` is the address of the receiver, and `other` that of other_server_of(order).
+/// `own` is the address of the receiver, and `other` that of other_server_of(command).
 Pipeline commands_of(const failover::ServerCommand& command, const ReplicationAddress& own,
                      const ReplicationAddress& other, const CommandNames& names = {});
 CommandResult read_command_result(const failover::ServerCommand& command, const Pipeline& commands,

@@ -148,7 +148,7 @@ std::vector<std::string_view> mark_question() {
   return {"gETRANGE", cluster::kViewKey, "0", "511"};
 }
 
-/// Reads the replies of a look in their order, and keeps the first complaint.
+/// Reads the replies of a poll in their order, and keeps the first error.
 class PollReader {
  public:
   PollReader(const Pipeline& commands, std::span<const std::string> replies)
@@ -204,7 +204,7 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply) {
 Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
   // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
-  // the server would execute the commands of an order without their condition.
+  // the server would execute a ServerCommand without its condition.
   commands.add({"mULTI"});
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});

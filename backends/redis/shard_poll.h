@@ -1,4 +1,4 @@
-// A look at a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
+// A poll of a Redis server of a shard, in RESP2: the commands, and what their replies mean. See
 // consensus/failover/server_state.h. The replies may be hostile. The code does no I/O.
 //
 // Commands that MONITOR would show have an unusual spelling ("iNFO"), by which the relay hides
@@ -18,14 +18,14 @@ namespace quorate::redis {
 
 struct Seen {
   failover::ServerState server_state;
-  /// True if the server has accepted MULTI, EXEC and WATCH, so that an order is conditional.
+  /// True if the server has accepted MULTI, EXEC and WATCH, so that a ServerCommand is conditional.
   bool is_watched = false;
 };
 
-/// Returns the commands of a look, without the prompt.
+/// Returns the commands of a poll, without the prompt.
 Pipeline commands_of(const failover::Poll& poll, const CommandNames& names = {});
-/// Returns what the replies to commands_of(look) show, or why they show nothing. The sighting has
-/// no capabilities.
+/// Returns what the replies to commands_of(poll) show, or why they show nothing. The state has no
+/// capabilities.
 base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
                                           std::span<const std::string> replies);
 

@@ -27,7 +27,7 @@ class StreamTail {
     bool operator==(const Count&) const = default;
   };
 
-  /// `database` applies if the lead-in names none. The output has at most `most_output` bytes.
+  /// `database` applies if the lead-in names none. The output has at most `max_output` bytes.
   StreamTail(uint64_t lead_in_bytes, uint32_t database, uint64_t max_output)
       : lead_in_(lead_in_bytes), database_(database), max_output_(max_output) {}
 

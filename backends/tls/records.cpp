@@ -53,7 +53,7 @@ class Records::Source {
  public:
   Source(const iovec* pieces, size_t skip) : piece_(pieces), used_(skip) {}
 
-  /// Returns 1 to `most` bytes. REQUIRES: some are left.
+  /// Returns 1 to `max` bytes. REQUIRES: some are left.
   std::span<const uint8_t> take(size_t max) {
     for (; used_ >= piece_->iov_len; ++piece_) used_ -= piece_->iov_len;
     const std::span taken(static_cast<const uint8_t*>(piece_->iov_base) + used_,

@@ -63,11 +63,11 @@ class Records {
   size_t seal_close_notify(char* out);
 
   /// Opens all whole records, keeps the rest, and returns the number of plain bytes. `out` has room
-  /// for `input` and kMostRecordBytes, and does not overlap `input`.
+  /// for `input` and kMaxRecordBytes, and does not overlap `input`.
   size_t open(std::string_view input, char* out);
   /// Returns true after the other end's close_notify, and after a failure.
   bool has_ended() const { return progress_.has_ended; }
-  /// Returns true while the beginning of a record is kept: up to kMostRecordBytes.
+  /// Returns true while the beginning of a record is kept: up to kMaxRecordBytes.
   bool has_partial() const { return !partial_.empty(); }
   /// Frees that beginning, and so fails.
   void drop_partial();

@@ -1,11 +1,11 @@
-// Compiles the sheet (command_traits.inc) into kCommandTraits, and checks every line.
+// Compiles command_traits.inc into kCommandTraits, and checks every line.
 #include "backends/wire/command_traits.h"
 
 namespace quorate::wire {
 namespace {
-namespace sheet {
+namespace columns {
 
-// ---- The words of the sheet.
+// ---- The values of the columns.
 
 using enum CommandEffect;
 using enum CommandTrait;
@@ -67,7 +67,7 @@ constexpr Facts kFacts[] = {
 
 // ---- The checks.
 
-/// Is not constexpr, so a call stops the build. The compiler shows the call and the sheet's line.
+/// Is not constexpr, so a call stops the build. The compiler shows the call and the wrong line.
 void wrong_line(const char* /*reason*/) {}
 
 constexpr ReplyTypes types_joined_by(ReplyJoin join) {
@@ -113,8 +113,8 @@ constexpr void check_quorum_class(RedisCommand id, const CommandTraits& entry, c
   const QuorumClass as = entry.quorum_class;
   const bool runs_as_ro = id == RedisCommand::kGeoradius || id == RedisCommand::kGeoradiusbymember;
   if (facts.is_write && (as == kRead || as == kLocal || as == kKeyspace) && !runs_as_ro)
-    wrong_line("a write must be replicated or refused");
-  if (as <= kState && !facts.has_keys) wrong_line("only a command with a key can be replicated");
+    wrong_line("a write needs a writing QuorumClass, or kUnsupported");
+  if (as <= kState && !facts.has_keys) wrong_line("this QuorumClass needs a command with a key");
   if (as == kSplit && entry.route != split(entry.route.join))
     wrong_line("kSplit needs the route split()");
   if (entry.route == kToProxy && as != kLocal) wrong_line("kToProxy needs kLocal");
@@ -182,11 +182,11 @@ constexpr CommandTraits kLineOf = missing_line<Command>();
 #include "backends/wire/command_traits.inc"
 #undef TRAITS
 
-}  // namespace sheet
+}  // namespace columns
 }  // namespace
 
 constexpr std::array<CommandTraits, kRedisCommandCount + 1> kCommandTraits = {
-#define COMMAND(id, ...) sheet::kLineOf<RedisCommand::id>,
+#define COMMAND(id, ...) columns::kLineOf<RedisCommand::id>,
 #include "backends/wire/redis_command_table.inc"
     CommandTraits{},  // kUnknown
 };

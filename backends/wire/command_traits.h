@@ -1,8 +1,8 @@
-// CommandTraits: the proxy's policy for one Redis command. The rules stand in command_traits.inc,
-// one line per command. This file defines the values of the columns.
+// CommandTraits: the proxy's policy for one Redis command. The traits are listed in
+// command_traits.inc, one line per command. This file defines the values of the columns.
 //
-// A rule does not depend on the arguments of a call. route_of(), form_of(), reply_shape_of() and
-// QuorumCommand combine a rule with the arguments.
+// The traits do not depend on the arguments of a call. route_of(), form_of(), reply_shape_of() and
+// QuorumCommand combine them with the arguments.
 #pragma once
 
 #include <array>
@@ -84,11 +84,11 @@ enum class QuorumClass : uint8_t {
   kDelta,        ///< is deterministic, so every replica runs it on the same base state
   kRewrite,      ///< is first made deterministic from the base state; no command needs this
   kState,        ///< depends on time, chance or rounding: one replica runs it, the others copy
-  kTransaction,  ///< needs several keys at once: the home coordinates it, or it gets CROSSSLOT
+  kTransaction,  ///< needs several keys at once: a two-phase commit, or else CROSSSLOT
   kUnsupported,  ///< is refused with an error that names the pool's consistency
   kSplit,        ///< is split into independent commands of one key each
   kKeyspace,     ///< lists or counts the keys of all backends, without the reserved keys
-  kLocal,        ///< concerns the connection, the proxy or a channel, and is not replicated
+  kLocal,        ///< concerns the connection, the proxy or a channel, and stores nothing
 };
 
 /// The calls of a command that are known to get exactly one reply.
@@ -121,13 +121,13 @@ enum class CommandTrait : uint8_t {
   kAddsKey,      ///< replies with the key first, unlike its non-blocking form
   kScansKey,     ///< iterates over one key with a cursor
 
-  // Replicated pools: the source of the reply. Writes and transactions run inside Lua.
+  // Quorum pools: the source of the reply. Writes and transactions run inside Lua.
   kMetaOnly,      ///< needs only the key's meta; QuorumCommand::finish_read() makes the reply
   kReplyIsValue,  ///< replies with the key's new value, a 64-bit integer that Lua would round
   kReplyIsField,  ///< replies with a hash field's new value, which Lua would round too
   kNilInArray,    ///< may reply with a nil inside an array, which Lua would drop in RESP3
 
-  // Replicated pools: the reply in RESP2, where it does not follow from the RESP3 bytes.
+  // Quorum pools: the reply in RESP2, where it does not follow from the RESP3 bytes.
   kNilArray,         ///< a nil reply is "*-1"
   kNilArrayIfCount,  ///< a nil reply is "*-1" if a count follows the key
   kNilArrayIfScore,  ///< a nil reply is "*-1" if WITHSCORE follows the member
@@ -139,7 +139,7 @@ enum class CommandTrait : uint8_t {
   kFlatIfValues,     ///< kFlatPairs with the option WITHVALUES
 };
 
-/// One line of the sheet. The defaults are the rule of RedisCommand::kUnknown.
+/// One line of the table. The defaults are the traits of RedisCommand::kUnknown.
 struct CommandTraits {
   Route route;
   CommandEffect effect = CommandEffect::kMayWrite;
@@ -149,7 +149,7 @@ struct CommandTraits {
   FormTraits forms;
 };
 
-/// The rules, indexed by RedisCommand, kUnknown included. They are ready before any code runs.
+/// The traits, indexed by RedisCommand, kUnknown included. They are ready before any code runs.
 extern const std::array<CommandTraits, kRedisCommandCount + 1> kCommandTraits;
 
 inline const CommandTraits& traits_of(RedisCommand command) {

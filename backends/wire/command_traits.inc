@@ -1,7 +1,7 @@
-// The sheet of command rules: one line for each Redis command and subcommand. It holds the proxy's
-// policy and is written by hand. The generated redis_command_table.inc holds the server's facts
-// (arity, flags, key positions). The line of a container, such as kCommand, applies only to a call
-// without a subcommand. Most containers refuse such a call by their arity.
+// The command traits: one line for each Redis command and subcommand. It holds the proxy's policy
+// and is written by hand. The generated redis_command_table.inc holds the server's facts (arity,
+// flags, key positions). The line of a container, such as kCommand, applies only to a call without
+// a subcommand. Most containers refuse such a call by their arity.
 //
 // Columns (command_traits.h explains the values in detail):
 //
@@ -45,7 +45,7 @@
 // clang-format off
 
 // Strings and bitmaps. MSETNX is not split, because it must set all keys or none.
-//   command       route               effect     reply     quorum        forms, traits
+//     command       route               effect     reply     quorum        forms, traits
 TRAITS(kAppend,      kToKey,             kMayWrite, kInteger, kDelta,       kNoOptions)
 TRAITS(kBitcount,    kToKey,             kNoWrite,  kInteger, kRead,        options(2, "# BYTE BIT"))
 TRAITS(kBitfield,    kToKey,             kMayWrite, kArray,   kDelta,       options(2, "GET:2 SET:3 INCRBY:3 OVERFLOW WRAP SAT FAIL"), kNilInArray)
@@ -78,7 +78,7 @@ TRAITS(kSubstr,      kToKey,             kNoWrite,  kString,  kRead,        kNoO
 
 // Keys of any type. With several backends, the patterns of SORT need the key's hash tag.
 // MIGRATE is denied, because it takes a key away from the backend that the ring names.
-//   command          route        effect     reply     quorum        forms, traits
+//     command          route        effect     reply     quorum        forms, traits
 TRAITS(kCopy,           kToKey,      kMayWrite, kInteger, kTransaction, options(3, "DB:1 REPLACE"))
 TRAITS(kDel,            split(kSum), kMayWrite, kInteger, kSplit,       kOnlyData)
 TRAITS(kDump,           kToKey,      kNoWrite,  kString,  kUnsupported, kNoOptions)
@@ -111,7 +111,7 @@ TRAITS(kType,           kToKey,      kNoWrite,  kStatus,  kRead,        kNoOptio
 TRAITS(kUnlink,         split(kSum), kMayWrite, kInteger, kSplit,       kOnlyData)
 
 // The whole keyspace.
-//   command     route                 effect     reply     quorum        forms, traits
+//     command     route                 effect     reply     quorum        forms, traits
 TRAITS(kDbsize,    to_all(kSum),         kNoWrite,  kInteger, kKeyspace,    kNoOptions)
 TRAITS(kFlushall,  to_all(kAllOk),       kMayWrite, kStatus,  kUnsupported, options(1, "ASYNC SYNC"))
 TRAITS(kFlushdb,   to_all(kAllOk),       kMayWrite, kStatus,  kUnsupported, options(1, "ASYNC SYNC"))
@@ -121,7 +121,7 @@ TRAITS(kScan,      kByCursor,            kNoWrite,  kArray,   kKeyspace,    opti
 TRAITS(kSwapdb,    to_all(kAllOk),       kMayWrite, kStatus,  kUnsupported, kNoOptions, kNamesDatabase)
 
 // Hashes.
-//   command        route   effect     reply       quorum     forms, traits
+//     command        route   effect     reply       quorum     forms, traits
 TRAITS(kHdel,         kToKey, kMayWrite, kInteger,   kDelta,    kOnlyData)
 TRAITS(kHexists,      kToKey, kNoWrite,  kInteger,   kRead,     kNoOptions)
 TRAITS(kHget,         kToKey, kNoWrite,  kString,    kRead,     kNoOptions)
@@ -140,7 +140,7 @@ TRAITS(kHstrlen,      kToKey, kNoWrite,  kInteger,   kRead,     kNoOptions)
 TRAITS(kHvals,        kToKey, kNoWrite,  kArray,     kRead,     kNoOptions)
 
 // Lists.
-//   command     route   effect     reply       quorum     forms, traits
+//     command     route   effect     reply       quorum     forms, traits
 TRAITS(kLindex,    kToKey, kNoWrite,  kString,    kRead,     kNoOptions)
 TRAITS(kLinsert,   kToKey, kMayWrite, kInteger,   kDelta,    kNoOptions)
 TRAITS(kLlen,      kToKey, kNoWrite,  kInteger,   kRead,     kNoOptions)
@@ -160,7 +160,7 @@ TRAITS(kRpush,     kToKey, kMayWrite, kInteger,   kDelta,    kOnlyData)
 TRAITS(kRpushx,    kToKey, kMayWrite, kInteger,   kDelta,    kOnlyData)
 
 // Sets.
-//   command       route   effect     reply       quorum        forms, traits
+//     command       route   effect     reply       quorum        forms, traits
 TRAITS(kSadd,        kToKey, kMayWrite, kInteger,   kDelta,       kOnlyData)
 TRAITS(kScard,       kToKey, kNoWrite,  kInteger,   kRead,        kNoOptions)
 TRAITS(kSdiff,       kToKey, kNoWrite,  kArray,     kTransaction, kOnlyData)
@@ -180,7 +180,7 @@ TRAITS(kSunion,      kToKey, kNoWrite,  kArray,     kTransaction, kOnlyData)
 TRAITS(kSunionstore, kToKey, kMayWrite, kInteger,   kTransaction, kOnlyData)
 
 // Sorted sets.
-//   command            route   effect     reply       quorum        forms, traits
+//     command            route   effect     reply       quorum        forms, traits
 TRAITS(kZadd,             kToKey, kMayWrite, kNumber,    kDelta,       options(2, "#:* NX XX GT LT CH INCR"))
 TRAITS(kZcard,            kToKey, kNoWrite,  kInteger,   kRead,        kNoOptions)
 TRAITS(kZcount,           kToKey, kNoWrite,  kInteger,   kRead,        kNoOptions)
@@ -215,7 +215,7 @@ TRAITS(kZunion,           kToKey, kNoWrite,  kArray,     kTransaction, numkeys(1
 TRAITS(kZunionstore,      kToKey, kMayWrite, kInteger,   kTransaction, numkeys(2, "WEIGHTS:k AGGREGATE SUM MIN MAX"))
 
 // Blocking pops. A quorum pool runs each attempt as a pop of one key.
-//   command      route   effect     reply     quorum      forms, traits
+//     command      route   effect     reply     quorum      forms, traits
 TRAITS(kBlmove,     kBound, kMayWrite, kAnyType, kDelta,     kNoOptions, kBlockingPop)
 TRAITS(kBlmpop,     kBound, kMayWrite, kAnyType, kDelta,     numkeys(2, "LEFT RIGHT COUNT:1"), kBlockingPop, kFromAnyKey)
 TRAITS(kBlpop,      kBound, kMayWrite, kAnyType, kDelta,     kOnlyData, kNilArray, kBlockingPop, kFromAnyKey, kAddsKey)
@@ -229,7 +229,7 @@ TRAITS(kBzpopmin,   kBound, kMayWrite, kAnyType, kDelta,     kOnlyData, kNilArra
 constexpr const char* kRadiusOptions = "WITHCOORD WITHDIST WITHHASH COUNT:1 ANY ASC DESC STORE:1 STOREDIST:1";
 constexpr const char* kSearchOptions = "FROMMEMBER:1 FROMLONLAT:2 BYRADIUS:2 BYBOX:3 ASC DESC COUNT:1 "
                                        "ANY WITHCOORD WITHDIST WITHHASH STOREDIST";
-//   command               route   effect     reply     quorum        forms, traits
+//     command               route   effect     reply     quorum        forms, traits
 TRAITS(kGeoadd,              kToKey, kMayWrite, kInteger, kDelta,       options(2, "#:* NX XX CH"))
 TRAITS(kGeodist,             kToKey, kNoWrite,  kString,  kRead,        options(4, "M KM FT MI"))
 TRAITS(kGeohash,             kToKey, kNoWrite,  kArray,   kRead,        kOnlyData, kNilInArray)
@@ -242,7 +242,7 @@ TRAITS(kGeosearch,           kToKey, kNoWrite,  kArray,   kRead,        options(
 TRAITS(kGeosearchstore,      kToKey, kMayWrite, kInteger, kTransaction, options(3, kSearchOptions))
 
 // HyperLogLog.
-//   command      route   effect     reply     quorum        forms, traits
+//     command      route   effect     reply     quorum        forms, traits
 TRAITS(kPfadd,      kToKey, kMayWrite, kInteger, kDelta,       kOnlyData)
 TRAITS(kPfcount,    kToKey, kNoWrite,  kInteger, kDelta,       kOnlyData, kPausedAsWrite)
 TRAITS(kPfdebug,    kToKey, kMayWrite, kAnyType, kUnsupported, kNeverKnown)
@@ -250,7 +250,7 @@ TRAITS(kPfmerge,    kToKey, kMayWrite, kStatus,  kTransaction, kOnlyData)
 TRAITS(kPfselftest, kToAny, kMayWrite, kAnyType, kUnsupported, kNoOptions, kNeedsNamedUser)
 
 // Streams. With BLOCK, route_of() turns XREAD and XREADGROUP into kBound.
-//   command                route   effect     reply     quorum        forms, traits
+//     command                route   effect     reply     quorum        forms, traits
 TRAITS(kXack,                 kToKey, kMayWrite, kInteger, kDelta,       kOnlyData)
 TRAITS(kXadd,                 kToKey, kMayWrite, kString,  kState,       options(2, "*:* #:* NOMKSTREAM MAXLEN:~ MINID:~ LIMIT:1"))
 TRAITS(kXautoclaim,           kToKey, kMayWrite, kArray,   kState,       options(6, "COUNT:1 JUSTID"), kNilInArray)
@@ -279,9 +279,9 @@ TRAITS(kXtrim,                kToKey, kMayWrite, kInteger, kState,       options
 
 // Scripts and functions. A script runs on the backend of its keys, so it is loaded on all backends.
 // SCRIPT DEBUG would stop the server and turn the connection into a debugger.
-// Replicated pools do serve EVAL, EVALSHA and SCRIPT LOAD, EXISTS and FLUSH: proxy/redis handles
-// these commands before it reads the column "quorum".
-//   command           route                  effect     reply     quorum        forms, traits
+// Quorum pools do serve EVAL, EVALSHA and SCRIPT LOAD, EXISTS and FLUSH: proxy/redis handles these
+// commands before it reads the column "quorum".
+//     command           route                  effect     reply     quorum        forms, traits
 TRAITS(kEval,            kToKey,                kMayWrite, kAnyType, kUnsupported, kNeverKnown, kRunsScript)
 TRAITS(kEvalRo,          kToKey,                kNoWrite,  kAnyType, kUnsupported, kNeverKnown, kRunsScript)
 TRAITS(kEvalsha,         kToKey,                kMayWrite, kAnyType, kUnsupported, kNeverKnown, kRunsScript, kBySha)
@@ -306,9 +306,9 @@ TRAITS(kScriptHelp,      kToAny,                kNoWrite,  kAnyType, kUnsupporte
 TRAITS(kScriptKill,      to_all(kFirstSuccess), kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kScriptLoad,      to_all(kSame),         kMayWrite, kAnyType, kUnsupported, kNoOptions)
 
-// Transactions. Replicated pools do serve these commands: proxy/redis handles them before it reads
-// the column "quorum".
-//   command   route   effect     reply     quorum        forms, traits
+// Transactions. Quorum pools do serve these commands: proxy/redis handles them before it reads the
+// column "quorum".
+//     command   route   effect     reply     quorum        forms, traits
 TRAITS(kDiscard, kBound, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kExec,    kBound, kMayWrite, kAnyType, kUnsupported, kNoOptions, kNilArray)
 TRAITS(kMulti,   kBound, kMayWrite, kAnyType, kUnsupported, kNoOptions)
@@ -316,7 +316,7 @@ TRAITS(kUnwatch, kBound, kMayWrite, kAnyType, kUnsupported, kNoOptions, kBackend
 TRAITS(kWatch,   kBound, kMayWrite, kAnyType, kRead,        kOnlyData, kMetaOnly)
 
 // Publish and subscribe. Only the proxy knows the subscribers.
-//   command               route       effect     reply     quorum        forms, traits
+//     command               route       effect     reply     quorum        forms, traits
 TRAITS(kPsubscribe,          kBound,     kMayWrite, kAnyType, kLocal,       kNoOptions, kWhileSubscribed)
 TRAITS(kPublish,             kToChannel, kMayWrite, kInteger, kLocal,       kNoOptions, kPausedAsWrite)
 TRAITS(kPubsub,              kToProxy,   kMayWrite, kAnyType, kLocal,       kNoOptions)
@@ -335,7 +335,7 @@ TRAITS(kUnsubscribe,         kBound,     kMayWrite, kAnyType, kLocal,       kNoO
 
 // The connection. CLIENT REPLY is refused inside MULTI, because it would tear the reply of EXEC.
 // The line of kClient applies to the subcommands of newer_client_commands.h.
-//   command              route     effect     reply     quorum        forms, traits
+//     command              route     effect     reply     quorum        forms, traits
 TRAITS(kAuth,               kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
 TRAITS(kClient,             kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 TRAITS(kClientCaching,      kBound,   kMayWrite, kAnyType, kLocal,       kNoOptions)
@@ -363,7 +363,7 @@ TRAITS(kSelect,             kToProxy, kMayWrite, kAnyType, kLocal,       kNoOpti
 
 // Information about the server. Each backend has its own slow log. The smallest LASTSAVE is the
 // time at which all backends had been saved.
-//   command                  route                 effect     reply     quorum        forms, traits
+//     command                  route                 effect     reply     quorum        forms, traits
 TRAITS(kCommand,                kToAny,               kNoWrite,  kAnyType, kLocal,       kNoOptions)
 TRAITS(kCommandCount,           kToAny,               kNoWrite,  kAnyType, kLocal,       kNoOptions)
 TRAITS(kCommandDocs,            kToAny,               kNoWrite,  kAnyType, kLocal,       kOnlyData)
@@ -394,7 +394,7 @@ TRAITS(kTime,                   kToProxy,             kNoWrite,  kAnyType, kLoca
 TRAITS(kWait,                   kBound,               kMayWrite, kAnyType, kUnsupported, kNoOptions, kBackendInMulti)
 
 // Memory. A report is prose about one process, so reports cannot be joined.
-//   command             route           effect     reply     quorum        forms, traits
+//     command             route           effect     reply     quorum        forms, traits
 TRAITS(kMemory,            kToAny,         kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kMemoryDoctor,      kToAny,         kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kMemoryHelp,        kToAny,         kNoWrite,  kAnyType, kUnsupported, kNoOptions)
@@ -404,7 +404,7 @@ TRAITS(kMemoryStats,       kToAny,         kMayWrite, kAnyType, kUnsupported, kN
 TRAITS(kMemoryUsage,       kToKey,         kNoWrite,  kAnyType, kUnsupported, options(3, "SAMPLES:1"))
 
 // Configuration. CONFIG GET of one backend stands for all backends.
-//   command           route           effect     reply     quorum        forms, traits
+//     command           route           effect     reply     quorum        forms, traits
 TRAITS(kConfig,          kToProxy,       kMayWrite, kAnyType, kLocal,       kNoOptions)
 TRAITS(kConfigGet,       kToAny,         kNoWrite,  kAnyType, kUnsupported, kOnlyData)
 TRAITS(kConfigHelp,      kToAny,         kNoWrite,  kAnyType, kUnsupported, kNoOptions)
@@ -413,7 +413,7 @@ TRAITS(kConfigRewrite,   kDenied,        kMayWrite, kAnyType, kUnsupported, kNoO
 TRAITS(kConfigSet,       kDenied,        kMayWrite, kAnyType, kUnsupported, kNoOptions)
 
 // Users. The proxy has its own users, and hides the users of the backends.
-//   command      route     effect     reply     quorum        forms, traits
+//     command      route     effect     reply     quorum        forms, traits
 TRAITS(kAcl,        kDenied,  kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)
 TRAITS(kAclCat,     kToAny,   kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kAclDeluser, kDenied,  kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)
@@ -430,7 +430,7 @@ TRAITS(kAclUsers,   kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kPr
 TRAITS(kAclWhoami,  kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 
 // Cluster. The proxy replies as one node that owns every slot.
-//   command                      route     effect     reply     quorum        forms, traits
+//     command                      route     effect     reply     quorum        forms, traits
 TRAITS(kAsking,                     kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
 TRAITS(kCluster,                    kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions)
 TRAITS(kClusterAddslots,            kDenied,  kMayWrite, kAnyType, kUnsupported, kNoOptions, kDeniedToAll)
@@ -464,7 +464,7 @@ TRAITS(kReadonly,                   kToProxy, kMayWrite, kAnyType, kLocal,      
 TRAITS(kReadwrite,                  kToProxy, kMayWrite, kAnyType, kLocal,       kNoOptions, kProxyInMulti)
 
 // Administration of the server process.
-//   command        route    effect     reply     quorum        forms, traits
+//     command        route    effect     reply     quorum        forms, traits
 TRAITS(kBgrewriteaof, kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kBgsave,       kDenied, kMayWrite, kAnyType, kUnsupported, kNoOptions)
 TRAITS(kDebug,        kDenied, kMayWrite, kAnyType, kUnsupported, kNeverKnown)

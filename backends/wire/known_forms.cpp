@@ -29,7 +29,7 @@ struct KnownOption {
   }
 };
 
-/// The parsed options of the sheet, indexed by RedisCommand.
+/// The parsed options of the table, indexed by RedisCommand.
 const auto kKnownOptions = [] {
   std::vector<std::vector<KnownOption>> table(kRedisCommandCount);
   for (size_t command = 0; command < table.size(); ++command) {

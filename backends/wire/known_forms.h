@@ -2,9 +2,9 @@
 // reply. Only these forms share a backend connection without fences
 // (proxy/relay/backends/reply_guard.h).
 //
-// The forms come from the sheet (command_traits.inc). A form is unknown if the name or any option
-// is not listed there. Scripts are always unknown: they put the client's bytes into status and
-// error lines, and some servers do not remove line ends there.
+// The forms come from command_traits.inc. A form is unknown if the name or any option is not listed
+// there. Scripts are always unknown: they put the client's bytes into status and error lines, and
+// some servers do not remove line ends there.
 #pragma once
 
 #include <array>

@@ -20,7 +20,7 @@ CommandLookup judge_call(const CommandSpec& described, const CommandLookup& list
                          std::span<const std::string_view> args);
 
 /// Returns `accepted`, a result of judge_call(), with the table's name and number for that command
-/// or for its container. So the sheet and the users' rules still apply to the command.
+/// or for its container. So the command traits and the ACL rules still apply to the command.
 CommandSpec with_listed_name(const CommandSpec& accepted, const CommandLookup& listed);
 
 }  // namespace quorate::wire

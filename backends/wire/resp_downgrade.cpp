@@ -130,7 +130,7 @@ void append_as_resp2(std::string_view resp3, ReplyShape shape, std::string& out)
   const size_t before = out.size();
   if (Downgrade(resp3, shape, out).whole()) return;
   out.resize(before);
-  out.append("-ERR the replica's reply cannot be told in RESP2\r\n");
+  out.append("-ERR the replica's reply cannot be converted to RESP2\r\n");
 }
 
 void append_as_resp2(std::string_view resp3, ReplyShape shape, std::span<const ReplyShape> elements,

@@ -4,7 +4,7 @@
 // become integers. Two things depend on the command (ReplyShape): nil is either "$-1" or "*-1", and
 // RESP2 flattens some nested pairs.
 //
-// Replicated pools need the conversion, because they use RESP3 internally. The conversion makes one
+// Quorum pools need the conversion, because they use RESP3 internally. The conversion makes one
 // pass with a bounded stack, and allocates only for its output.
 #pragma once
 

@@ -1,5 +1,5 @@
-// Finds the route of a Redis command: from the sheet (command_traits.inc) for a built-in command,
-// and from the server's flags for a learnt command. The caller maps keys to backends.
+// Finds the route of a Redis command: from command_traits.inc for a built-in command, and from the
+// server's flags for a learnt command. The caller maps keys to backends.
 #pragma once
 
 #include <cstdint>

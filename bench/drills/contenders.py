@@ -42,7 +42,7 @@ class WithSentinel(Stage):
         self.links.cut_both(victim.name, OTHERS)
 
     def wait_until_healed(self):
-        wait_until(lambda: self.group.is_whole() and self.group.is_complete(),
+        wait_until(lambda: self.group.is_healthy() and self.group.is_complete(),
                    "the primary to have its replica", 60)
 
 
@@ -84,7 +84,7 @@ class Proxies(NetworkTest):
         """Clients reach a server only through a proxy, so one proxy stays on the server's side."""
         self.cut_off(victim, self.members[-1])
 
-    def is_whole(self):
+    def is_healthy(self):
         time.sleep(0.2)  # status pages cost CPU that the proxies and the relay need
         self.readmit(self.members[0], self.servers)
         pages = [one.proxy.status() for one in self.members]
@@ -92,7 +92,7 @@ class Proxies(NetworkTest):
                    and page["pools"][0]["healthy"] for page in pages)
 
     def wait_until_healed(self):
-        wait_until(self.is_whole, "the pool to be whole", 90)
+        wait_until(self.is_healthy, "the pool to be healthy", 90)
 
 
 class Async(Proxies):

@@ -243,7 +243,7 @@ class RedisCluster(MovesTest):
             return (all(b"cluster_state:ok" in self.info(node, "CLUSTER") for node in self.nodes) and
                     sum(b"role:master" in one for one in roles) == 3 and
                     sum(b"master_link_status:up" in one for one in roles) == 3)
-        wait_until(healed, "the cluster to be whole", 120)
+        wait_until(healed, "the cluster to be healthy", 120)
 
     def read(self, name):
         address = self.slots()[binascii.crc_hqx(name.encode(), 0) % SLOTS]

@@ -101,7 +101,7 @@ def measure(stale_of, lost):
             wait_until(lambda: on.members[0].state(victim) == "joining", "the loss to be noticed", 60)
             swept_from = time.monotonic()
             wait_until(lambda: on.members[0].state(victim) == "up", "it to be filled", 900)
-            note("one of three restarted empty, until it counts again", keys, keys,
+            note("one of three restarted empty, until it is in sync again", keys, keys,
                  time.monotonic() - began, time.monotonic() - swept_from)
             assert are_the_same(on, list(range(keys)))
     return rows

@@ -51,7 +51,7 @@ def connect(on):
     """Connects to a proxy that is not the home, if there is one. Yields the client and a hash tag
     whose writes that proxy forwards, as it does with most writes."""
     with Resp(on.members[0].proxy.address()) as client:
-        wait_until(lambda: client.ask("MSET", "a", 1, "b", 2) == b"OK", "the rules for MSET")
+        wait_until(lambda: client.ask("MSET", "a", 1, "b", 2) == b"OK", "the cluster version for MSET")
         home = route(client, "~q:t:0")[b"owner"]
         tag = next(tag for tag in map("{{{}}}".format, itertools.count())
                    if route(client, tag)[b"owner"] == home)

@@ -1,5 +1,5 @@
 """Compares SET in a quorum pool with SET and WAIT 2 on a plain primary with two replicas. WAIT
-promises less: three servers have the write in memory, but a failover may lose it."""
+guarantees less: three servers have the write in memory, but a failover may lose it."""
 import os
 
 from harness import run, wait_until

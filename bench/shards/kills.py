@@ -19,7 +19,7 @@ class Killing(Stage, ShardsTest):
         with Resp(self.primary_of(member, servers).address) as primary:
             return min(primary.ask("KEYS", "key-*"))
 
-    def is_whole(self, members, servers):
+    def is_healthy(self, members, servers):
         self.readmit(members[0], servers)
         return all(self.counting(member) >= {one.address for one in servers} for member in members)
 
@@ -37,7 +37,7 @@ def in_shards(consistency, kills):
         keys = [on.key_of(members[0], servers) for servers in groups]
         for number in range(kills):
             servers = groups[number % SHARDS]
-            wait_until(lambda: on.is_whole(members, servers), "the replica to be in sync", 90)
+            wait_until(lambda: on.is_healthy(members, servers), "the replica to be in sync", 90)
             victim = on.primary_of(members[0], servers)
             time.sleep(draw.uniform(0, PROBE_INTERVAL))  # or every kill would follow a probe
             waits.append(max(waits_of(clients, keys[number % SHARDS], victim.kill)))

@@ -4,7 +4,7 @@ still reach a server that is cut off."""
 import tempfile
 import time
 
-from beside_cluster import LASTS, TIME_FACTOR, Client, judged
+from beside_cluster import LASTS, CLIENT_TIMEOUT, Client, judged
 from harness import HOST, wait_until
 from links import Links
 from resp import Resp
@@ -37,11 +37,11 @@ class Group(Sentinel):
         return fronted
 
     def primary(self, sentinel=0):
-        with Resp(self.sentinels[sentinel].address, TIME_FACTOR) as client:
+        with Resp(self.sentinels[sentinel].address, CLIENT_TIMEOUT) as client:
             port = int(client.ask("SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME)[1])
         return next(one for one in self.servers if one.port == port)
 
-    def is_whole(self):
+    def is_healthy(self):
         roles = []
         for server in self.servers:
             with Resp(server.direct) as client:
@@ -95,7 +95,7 @@ class WithSentinel(Stage):
     def wait_until_healed(self):
         def healed():
             time.sleep(0.05)
-            return all(group.is_whole() and group.is_complete() for group in self.groups)
+            return all(group.is_healthy() and group.is_complete() for group in self.groups)
         wait_until(healed, "every primary to have its replica", 120)
 
     def read(self, name):

@@ -1,4 +1,4 @@
-// Versions order the states of a replicated key, and terms determine which session may write.
+// Versions order the states of a key in a quorum pool, and terms tell which session may write.
 //
 //   Term     (T, S): T = configuration of the slot * 2^16 + bump, S = the session that owns it.
 //            A slot's fence in a backend holds a term. No two sessions share a term.

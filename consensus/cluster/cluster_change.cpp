@@ -16,7 +16,7 @@ const char* to_string(RefusalKind kind) {
     case RefusalKind::kFloor: return "floor";
     case RefusalKind::kZone: return "zone";
     case RefusalKind::kLimit: return "limit";
-    case RefusalKind::kClusterVersion: return "rules";
+    case RefusalKind::kClusterVersion: return "cluster version";
   }
   return "?";
 }

@@ -5,10 +5,10 @@
 //                               then applies or refuses the change, with one result on all members
 //
 // The functions are pure: the effect of a change depends only on the map and the change. Random and
-// observed values (nonces, the agreeing voters of a failure) are part of the change.
+// observed values (nonces, the voters that saw a failure) are part of the change.
 //
-// Each change needs a cluster version, and a map with older rules refuses it. cluster_version.h
-// explains how to add a change.
+// Each change needs a cluster version, and a map with an older version refuses it.
+// cluster_version.h explains how to add a change.
 #pragma once
 
 #include <string>
@@ -56,7 +56,8 @@ struct OpenSession {
   std::string address;
   bool coordinator = false;
   uint32_t ttl_ms = 0;
-  /// A session that was opened under older rules gets its zone from a repetition of this change.
+  /// A session that was opened under an older cluster version gets its zone from a repetition of
+  /// this change.
   std::string zone{};
 };
 enum class SessionEnd : uint8_t { kLeft, kLost, kExpired };
@@ -216,7 +217,7 @@ struct Recover {
 
 // ---- Releases.
 
-/// Makes the cluster use newer rules. A program that does not know them stops applying changes.
+/// Makes the cluster use a newer version. A program that does not know it stops applying changes.
 struct RaiseVersion {
   ClusterVersion cluster_version = 0;
 };
@@ -309,7 +310,7 @@ using Change =
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);
 
-/// Returns the oldest rules under which a cluster may make the change.
+/// Returns the oldest cluster version under which a cluster may make the change.
 ClusterVersion version_needed_by(const Change& change);
 
 enum class RefusalKind : uint8_t {
@@ -319,7 +320,7 @@ enum class RefusalKind : uint8_t {
   kFloor,           ///< too few backends would remain up
   kZone,            ///< the last backend of a zone would be ejected automatically
   kLimit,           ///< a size limit of the map is reached
-  kClusterVersion,  ///< the change needs newer rules than the cluster uses
+  kClusterVersion,  ///< the change needs a newer cluster version than the map has
 };
 const char* to_string(RefusalKind kind);
 

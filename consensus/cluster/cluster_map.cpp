@@ -22,7 +22,7 @@ class Inspection {
             "numbers that cannot have been given");
     require(map_.cluster_version >= kFirstClusterVersion &&
                 map_.cluster_version <= kNewestClusterVersion,
-            "rules that are not known");
+            "a cluster version that is not known");
     inspect_members();
     inspect_sessions();
     inspect_pools();

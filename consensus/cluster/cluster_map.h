@@ -187,7 +187,7 @@ struct Pool {
   PoolSerial serial{};
   PoolRules rules;
   uint64_t epoch = 0;  ///< identifies the current PoolView; unique across all pools
-  /// Ascending runs that cover all slots; neighbours differ. Empty if the pool is not replicated.
+  /// Ascending runs that cover all slots; neighbours differ. Empty except in a quorum pool.
   std::vector<SlotRun> slots;
   /// The distinct member sets that the runs refer to, in the order of first use.
   std::vector<SlotMembers> member_sets;
@@ -305,8 +305,8 @@ const SlotRun& run_of(const Pool& pool, uint16_t slot);
 const Shard* shard_of(const ClusterMap& map, const Backend& backend);
 /// Returns true if the backend is the primary of a shard.
 bool is_primary(const ClusterMap& map, const Backend& backend);
-/// Returns true if the backend is up, or drains but still leads its shard. Only such a backend can
-/// be ejected.
+/// Returns true if the backend is up, or drains but is still its shard's primary. Only such a
+/// backend can be ejected.
 bool is_in_service(const ClusterMap& map, const Backend& backend);
 /// Returns the servers of a shard, ascending by serial, without the removed ones.
 std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool, const Shard& shard);

@@ -1,8 +1,8 @@
 // The cluster version: which changes a cluster may make, and what each change does. Proxies of two
-// releases work together, because both follow the rules that the map names (ClusterMap::rules).
-// The version only rises, by RaiseVersion, and only when every member knows the new version.
-//
-//   rules   release   what is new
+// releases work together, because both behave as the map's version says
+// (ClusterMap::cluster_version). The version only rises, by RaiseVersion, and only when every
+// member knows the new version.
+//   version release   what is new
 //   1       0.1.0
 //   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
 //                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
@@ -11,7 +11,7 @@
 //                     NoteLoss, Pool::losses, NoteJoinRefusal, Backend::join_refusal
 //                     marks in the servers' data (data_mark.h), AdoptServers, Backend::adopted
 //                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill links between
-//                     proxies (proxy/member/drills), the zones of members and sessions
+//                     proxies (proxy/member/peers/drill_links.h), the zones of members and sessions
 //                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
 //                     transactions: marks in metas, records, forwarded steps
 //                     (backends/redis/quorum/step.h)
@@ -19,7 +19,7 @@
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
 //
-// The rules of a release never change afterwards. To add something in the next release:
+// A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.
 //  - A new kind of change, or a new value in an old kind: name its version in change_versions.cpp.
 //  - A new field: write `if (io.version() >= N) io(m.field)` in cluster_codec.cpp. A change that
@@ -60,7 +60,7 @@ std::string to_string(const Program& program);
 
 /// Part of the peer protocol: a refusal with these words means that the refused proxy is too old.
 inline constexpr std::string_view kTooOld = " is too old for this cluster";
-/// Returns the message for a program that does not know the rules that its cluster uses.
+/// Returns the message for a program that does not know the version that its cluster uses.
 std::string too_old(const Program& program, ClusterVersion used);
 
 }  // namespace quorate::cluster

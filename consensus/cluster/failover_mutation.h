@@ -21,7 +21,7 @@ enum class ShardMutation : uint8_t {
   kRestartedPrimaryStays,
   kDropWithoutPrimary,
   kProtectNobody,
-  kAdmitStranger,
+  kAdmitServerWithKeys,
   kKeepLimits,
   kNeverAbortSwitchover,
   kIgnoreOrigin,

@@ -1,7 +1,7 @@
 // Loss: the record of one unplanned change of a shard's primary, and of what that change cost.
 //
-// SetShard creates the record in the same step that moves the lead, so no such change is silent.
-// The group's leader adds its findings afterwards, with NoteLoss:
+// SetShard creates the record in the same step that names the new primary, so no such change is
+// silent. The group's leader adds its findings afterwards, with NoteLoss:
 //
 //   kNew ──► kUnread ──► kCounted     the former primary has handed out what it had not shipped
 //     └─────────┴──────► kEstimated   it cannot do so
@@ -22,10 +22,10 @@ namespace quorate::cluster {
 inline constexpr size_t kLossesKept = 16;
 
 enum class LossCause : uint8_t {
-  kTakeover,  ///< a replica that counted took the lead
-  kRestart,   ///< the primary restarted, and no replica could take the lead
-  kGivenUp,   ///< a server that did not count took the lead
-  kDemotion,  ///< somebody else made the primary a replica, and no replica could take the lead
+  kTakeover,  ///< a replica that was in sync was promoted
+  kRestart,   ///< the primary restarted, and no replica could be promoted
+  kGivenUp,   ///< a server that was not in sync was promoted
+  kDemotion,  ///< somebody else made the primary a replica, and no replica could be promoted
   kRejoin,    ///< a server took writes while it was out of the shard, and joins again
 };
 
@@ -34,7 +34,7 @@ enum class LossStage : uint8_t { kNew, kUnread, kEstimated, kCounted, kHarmless 
 struct LossFindings {
   LossStage stage = LossStage::kNew;
   uint64_t unix_seconds = 0;  ///< when the leader noted the change; 0 until then
-  bool has_size = false;      ///< false if the three figures below are only lower bounds
+  bool has_size = false;      ///< false if the three numbers below are only lower bounds
   uint64_t writes = 0;
   uint64_t bytes = 0;
   uint64_t keys = 0;  ///< whole keys that are gone; not known after a takeover
@@ -42,7 +42,7 @@ struct LossFindings {
   /// lacks. Empty and 0 if the new primary did not copy that stream.
   std::string stream{};
   uint64_t offset = 0;
-  std::string remark{};  ///< why the figures are not exact, or why the file is not whole
+  std::string remark{};  ///< why the numbers are not exact, or why the file is incomplete
   std::string member{};  ///< the member that has the file
   std::string file{};    ///< the file's name in that member's folder of lost writes, or empty
 

@@ -4,9 +4,9 @@
 // pools its file has (NotePools). A member whose file lacks a pool connects only if the pool is
 // known to need no TLS. Otherwise that member
 //
-//   does not check the pool's servers   the other voters decide among themselves
-//   (group/ejection_vote.h) owns none of the pool's slots hands the Raft lead on because the leader
-//   admits servers and promotes replicas
+//  - does not check the pool's servers, so the other voters decide (group/ejection_vote.h);
+//  - owns none of the pool's slots;
+//  - transfers the leadership, because the leader admits servers and promotes replicas.
 //
 // Pure.
 #pragma once

@@ -90,7 +90,7 @@ class Reconfiguration {
 };
 
 /// Returns true if every slot assigned to `backend` has moved there. Computes the placement of all
-/// slots, so call it only when the backend becomes ready. REQUIRES: the pool is replicated.
+/// slots, so call it only when the backend becomes ready. REQUIRES: a quorum pool.
 bool holds_its_slots(const ClusterMap& map, const Backend& backend);
 
 }  // namespace quorate::cluster

@@ -1,5 +1,5 @@
 // The keys that hold the records of transactions in a quorum pool. They all belong to one slot,
-// whose owner is the home of the pool's transactions.
+// whose owner is the pool's transaction coordinator.
 #pragma once
 
 #include <cstdint>

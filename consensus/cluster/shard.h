@@ -1,8 +1,8 @@
-// Shard: one member of a pool's ring that several servers keep, as a primary and its replicas.
+// Shard: one node of a pool's ring that several servers keep, as a primary and its replicas.
 //
-// The ring hashes the shard's name, whoever leads. The servers of a shard are the pool's backends
-// that name the shard (shard_name_of). A server that is neither primary nor replica waits for its
-// turn. Only SetShard changes who leads and who follows.
+// The ring hashes the shard's name, whichever server is the primary. The servers of a shard are the
+// pool's backends that name the shard (shard_name_of). A server that is neither primary nor replica
+// waits for its turn. Only SetShard changes the roles of the servers.
 //
 // Invariants: primary and replicas are different servers of this shard; since <= view and
 // fence <= view; the index, the view and the fence never go back.
@@ -40,7 +40,7 @@ struct ShardServer {
 enum class ReplicaStage : uint8_t {
   kJoining,  ///< it is being filled, and nobody waits for it
   kAwaited,  ///< replies of `all` wait for it, but it may lack older writes
-  kInSync,   ///< it has every acknowledged write of `all`, and so it may lead
+  kInSync,   ///< it has every acknowledged write of `all`, and so it may be promoted
 };
 
 constexpr const char* to_string(ReplicaStage stage) {
@@ -127,28 +127,29 @@ struct Rollback {
 
 inline constexpr size_t kRollbacksKept = 8;
 
-/// The most entries of Shard::enlisted: the servers of the shard, and as many that have left.
+/// The most entries of Shard::managed: the servers of the shard, and as many that have left.
 inline constexpr size_t kMaxManaged = 2 * kMaxShardServers;
 
 struct Shard {
   std::string name;    ///< hashed by the ring; unique within the pool
   uint32_t index = 1;  ///< grows with each change of the shard
-  /// Grows when the replicas that are waited for change, and when another process leads. 0 until
-  /// the group's leader has opened the shard: it has seen the primary, and written the view there.
+  /// Grows when the replicas that are waited for change, and when another process becomes the
+  /// primary. 0 until the group's leader has opened the shard: it has seen the primary, and written
+  /// the view there.
   uint32_t view = 0;
-  uint32_t since = 0;  ///< the view in which the primary took the lead; names its primary term
+  uint32_t since = 0;  ///< the view in which the primary was promoted; names its primary term
   ShardServer primary;
   std::vector<ShardReplica> replicas;
-  /// The replica to which the primary is handing the lead, or 0. Workers hold commands meanwhile.
+  /// The replica that a switchover is about to promote, or 0. Workers hold commands meanwhile.
   BackendSerial failover_target{};
-  /// Redis only: the primary's replication id when a replica last began to count.
+  /// Redis only: the primary's replication id when a replica last got in sync.
   std::string replid{};
   std::vector<ManagedServer> managed{};  ///< Redis only
   /// Redis only: the view of the last change that no proxy may miss, which is a new primary, a
   /// stronger consistency, or other owners of keys. The servers refuse proxies with an older view.
   uint32_t fence = 0;
-  /// True until every proxy obeys the pool's consistency, rules and ring, or is fenced at the
-  /// primary, and the replicas have all that was written before.
+  /// True until every proxy obeys the pool's consistency, prefix rules and ring, or is fenced at
+  /// the primary, and the replicas have all that was written before.
   bool is_fencing = false;
   /// True if the shard has served no client yet. Its commands wait until it is open.
   bool is_new = false;

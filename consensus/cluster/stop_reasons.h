@@ -1,5 +1,5 @@
-// The reasons for which a member gives up its vote and follows its cluster as an observer. They are
-// part of the peer protocol: the member refuses its peers with these words.
+// The reasons for which a member gives up its vote and goes on as an observer. They are part of the
+// peer protocol: the member refuses its peers with these words.
 #pragma once
 
 #include <cstdint>

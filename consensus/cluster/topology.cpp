@@ -38,7 +38,7 @@ BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolRules& 
   const Backend& primary = map.backends.at(shard.primary.backend);
   BackendView view = view_of(primary, primary, rules);
   view.member.name = shard.name;
-  // The keys stay while the lead moves.
+  // The keys stay while the primary changes.
   if (primary.state == BackendState::kDraining || has_failover_target(map, shard)) {
     view.member.on_ring = primary.state != BackendState::kJoining;
     view.refuses = false;

@@ -51,7 +51,7 @@ std::string refusal_for_data(const cluster::Shard& shard, const ServerState& pri
            flush;
   }
   const bool is_unverified = std::ranges::count(shard.unverified, backend) > 0;
-  if ((server.view != 0 && !is_unverified) || mutated(cluster::ShardMutation::kAdmitStranger))
+  if ((server.view != 0 && !is_unverified) || mutated(cluster::ShardMutation::kAdmitServerWithKeys))
     return {};
   if (primary.keys == 0) {
     return "has " + std::to_string(server.keys) +

@@ -1,5 +1,5 @@
-// Admission: which Redis servers may follow or lead in a shard. A join empties the server, so a
-// server is admitted only if its data is known to be an old copy of the shard.
+// Admission: which Redis servers may be a replica or the primary of a shard. A join empties the
+// server, so a server is admitted only if its data is known to be an old copy of the shard.
 //
 // A refusal is words that continue the server's name, or an empty string.
 #pragma once
@@ -19,10 +19,10 @@ uint64_t offset_of_data(const ServerState& server);
 bool is_protected(const cluster::Shard& shard, cluster::BackendSerial backend,
                   const ServerState& server);
 
-/// Objects if something else than the group decides about the server's role.
+/// Refuses if something else than the group decides about the server's role.
 std::string refusal_for_role(const ServerState& server);
 
-/// Objects if another backend names the same process under another address.
+/// Refuses if another backend names the same process under another address.
 std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSerial backend,
                              const ServerState& server);
 
@@ -34,13 +34,13 @@ bool has_data_of_shard(const cluster::ManagedServer& known, const ServerState& s
 /// advances the offset all the same. `known` may be nullptr.
 bool has_apply_errors(const cluster::ManagedServer* known, const ServerState& server);
 
-/// Objects if the server could not apply every command that `primary` may send.
+/// Refuses if the server could not apply every command that `primary` may send.
 std::string refusal_for_software(const ServerState& primary, const ServerState& server);
 
-/// Objects if the server could not keep all keys of a primary with the settings `primary`.
+/// Refuses if the server could not keep all keys of a primary with the settings `primary`.
 std::string refusal_for_memory(const ServerConfig& primary, const ServerConfig& server);
 
-/// Objects if the server must not become a replica of `primary`. REQUIRES: it is not foreign.
+/// Refuses if the server must not become a replica of `primary`. REQUIRES: it is not foreign.
 std::string refusal_for_join(const cluster::Shard& shard, const ServerState& primary,
                              cluster::BackendSerial backend, const ServerState& server);
 

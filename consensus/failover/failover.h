@@ -1,12 +1,13 @@
-// Failover: decides who leads and who follows in the shards of Redis pools. It runs on the
-// group's leader, and turns the map, sightings and the time into looks, orders and SetShard.
+// Failover: decides which server has which role in the shards of Redis pools. It runs on the
+// group's leader, and turns the map, the servers' states and the time into polls, commands and
+// SetShard.
 //
 // Everything that must outlive a leader is in the map or on the servers, so a new leader begins
 // with a new Failover. This class does no I/O and is not thread-safe.
 //
 // The caller calls step() after each new map, after each answer, and at Output::wake. It answers
-// each errand and each proposal exactly once, in bounded time; answers with an unknown ticket are
-// ignored. A server has at most one errand at a time, and a shard at most one proposal.
+// each request and each proposal exactly once, in bounded time; answers with an unknown ticket are
+// ignored. A server has at most one request at a time, and a shard at most one proposal.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +30,7 @@ namespace quorate::failover {
 
 class ShardController;
 
-/// Names one errand or proposal.
+/// Names one request or proposal.
 struct Ticket {
   uint64_t shard = 0;
   uint64_t serial = 0;
@@ -37,7 +38,7 @@ struct Ticket {
   auto operator<=>(const Ticket&) const = default;
 };
 
-/// A look at one server, or an order to it. The answer should come within about a second.
+/// A poll of one server, or a command to it. The answer should come within about a second.
 struct ServerRequest {
   Ticket ticket;
   cluster::PoolSerial pool{};
@@ -72,11 +73,11 @@ class Failover {
     answering_others_ = std::move(servers);
   }
 
-  /// Answers a look.
+  /// Answers a poll.
   void on_poll_reply(Ticket ticket, ServerState server_state, base::Instant now);
-  /// Answers a look. `why` is for the operator, as "connection refused".
+  /// Answers a poll. `why` is for the operator, as "connection refused".
   void on_poll_failed(Ticket ticket, Miss miss, std::string_view why, base::Instant now);
-  /// Answers an order. `error` is the server's first error reply, for kRefused.
+  /// Answers a command. `error` is the server's first error reply, for kRefused.
   void on_command_end(Ticket ticket, CommandEnd end, std::string_view error, base::Instant now);
   /// Answers a proposal. `is_applied` is true only if this very proposal has changed the map.
   void on_proposal_end(Ticket ticket, bool is_applied, base::Instant now);

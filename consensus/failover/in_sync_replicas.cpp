@@ -29,8 +29,8 @@ bool is_missed_only_here(const ShardServers& servers, const OffsetHistory& offse
          offsets.has_kept_replicas(servers.shard().replicas.size(), silent_from - kLongestAck);
 }
 
-bool has_fallen_away(const ShardServers& servers, const OffsetHistory& offsets,
-                     const cluster::ShardReplica& replica) {
+bool is_out_of_sync(const ShardServers& servers, const OffsetHistory& offsets,
+                    const cluster::ShardReplica& replica) {
   const PollStatus& poll_status = servers.poll_status(replica.server.backend);
   if (servers.state_of(replica.server.backend) != cluster::BackendState::kUp) return true;
   if (poll_status.miss == Miss::kRefused ||
@@ -60,7 +60,7 @@ cluster::Shard without_replica(const ShardServers& servers, cluster::BackendSeri
 
 /// A proxy that knows this view waits for the replica. Any other proxy is stopped by the view in
 /// the primary's data. The replica has all that was written before that view.
-void let_count(ShardServers& servers, const cluster::ShardReplica& replica) {
+void mark_in_sync(ShardServers& servers, const cluster::ShardReplica& replica) {
   const cluster::BackendSerial backend = replica.server.backend;
   const ServerState* primary = servers.sound_primary();
   const ServerState* seen = servers.seen(backend);
@@ -128,9 +128,9 @@ void InSyncReplicas::step(ShardServers& servers, const OffsetHistory& offsets) {
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const cluster::BackendSerial backend = replica.server.backend;
     if (replica.stage == cluster::ReplicaStage::kJoining ||
-        !has_fallen_away(servers, offsets, replica)) {
+        !is_out_of_sync(servers, offsets, replica)) {
       doubts_.erase(backend);
-      if (replica.stage == cluster::ReplicaStage::kAwaited) let_count(servers, replica);
+      if (replica.stage == cluster::ReplicaStage::kAwaited) mark_in_sync(servers, replica);
       continue;
     }
     const LogicalTime doubt = doubts_.try_emplace(backend, servers.tick()).first->second;

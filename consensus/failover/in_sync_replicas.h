@@ -1,9 +1,9 @@
-// InSyncReplicas: watches the replicas that are waited for. It lets one count once it shows the
-// view, and drops one that no longer follows.
+// InSyncReplicas: watches the replicas that are waited for. It marks one as in sync once it shows
+// the view, and drops one that no longer replicates.
 //
 // A replica whose link is down looks the same whether the link or the primary has died, and in the
-// second case it has the only copy. So a replica is dropped only if the primary has answered a
-// look that began after the doubt.
+// second case it has the only copy. So a replica is dropped only if the primary has answered a poll
+// that began after the doubt.
 #pragma once
 
 #include <map>

@@ -1,5 +1,5 @@
-// OffsetHistory: the offsets that the leader has seen at a primary, with their times. Each look
-// publishes first, so a replica that has reached such an offset has acked that look.
+// OffsetHistory: the offsets that the leader has seen at a primary, with their times. Each poll
+// publishes first, so a replica that has reached such an offset has acked that poll.
 #pragma once
 
 #include <algorithm>

@@ -15,13 +15,13 @@ namespace {
 
 /// The time that the servers have to answer, and a replica to apply what it has received.
 constexpr std::chrono::milliseconds kChoosingTime{300};
-constexpr std::chrono::milliseconds kOffsetAtRest{50};
+constexpr std::chrono::milliseconds kOffsetStableTime{50};
 constexpr std::chrono::milliseconds kWhileChoosing{10};
 constexpr const char* kNotPromotable =
     "has the newest data of its shard, but its replica-priority is 0: the shard waits for its "
     "primary, or until you run CONFIG SET replica-priority 100 here";
 
-bool may_succeed(const cluster::ShardReplica& replica) {
+bool is_candidate(const cluster::ShardReplica& replica) {
   return replica.stage == cluster::ReplicaStage::kInSync ||
          mutated(cluster::ShardMutation::kPromoteJoiningReplica);
 }
@@ -51,14 +51,15 @@ void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
   servers.propose(std::move(next));
 }
 
-/// Returns true if the replica `one` should rather lead than `other`. REQUIRES: both were seen.
+/// Returns true if the replica `one` should rather be promoted than `other`. REQUIRES: both were
+/// seen.
 bool is_better(const ShardServers& servers, cluster::BackendSerial one,
                cluster::BackendSerial other) {
-  // Offsets say nothing about a replica that has already begun to lead, but its view does.
+  // Offsets say nothing about a replica that has already been promoted, but its view does.
   const bool have_views = servers.seen(one)->view != 0 && servers.seen(other)->view != 0;
   const auto rank = [&](cluster::BackendSerial backend) {
     const ServerState& seen = *servers.seen(backend);
-    // An older release comes first, because the other replicas can follow it.
+    // An older release comes first, because the other replicas can replicate from it.
     return std::tuple(servers.poll_status(backend).refusal.empty(), have_views ? seen.view : 0,
                       ~seen.settings.priority, seen.offset,
                       servers.state_of(backend) == cluster::BackendState::kUp,
@@ -134,14 +135,15 @@ uint64_t offset_beside(const ServerState& one, const ServerState& other) {
   return one.replid == other.former_replid ? one.offset : offset_of_data(one);
 }
 
-/// Returns true if a replica has led in a view that the map has forgotten (`member recover`).
+/// Returns true if a replica has been the primary in a view that the map has forgotten (`member
+/// recover`).
 bool has_forgotten_primary_term(const ShardServers& servers) {
   const ServerState* primary = servers.sound_primary();
   if (primary == nullptr || primary->view == 0) return false;
   return std::ranges::any_of(servers.shard().replicas, [&](const cluster::ShardReplica& replica) {
     const ServerState* seen = servers.seen(replica.server.backend);
     return seen != nullptr && !seen->is_replica && seen->view > primary->view &&
-           seen->view <= servers.shard().view && may_succeed(replica) &&
+           seen->view <= servers.shard().view && is_candidate(replica) &&
            can_become_primary(servers, replica, *seen);
   });
 }
@@ -173,7 +175,7 @@ void promote(ShardServers& servers, cluster::BackendSerial backend, const Server
     return propose_primary_term(servers, backend, seen, seen.view);
   // A view that cannot be read would be written again without end.
   if ((!seen.is_replica && seen.hides_view) || !servers.clear(backend)) return;
-  // A replica refuses to queue a write, so these are two orders.
+  // A replica refuses to queue a write, so these are two commands.
   servers.command(backend, seen.is_replica
                                ? ServerAction{Detach{}}
                                : ServerAction{WriteView{servers.mark(view + 1, view + 1)}});
@@ -237,7 +239,7 @@ bool Promotion::is_primary_lost(const ShardServers& servers) {
   if (const auto& seen = poll_status.seen) {
     const bool has_foreign_data = !seen->is_loading && seen->view < shard.since &&
                                   !shares_history(shard, *seen) &&
-                                  std::ranges::any_of(shard.replicas, may_succeed);
+                                  std::ranges::any_of(shard.replicas, is_candidate);
     is_demoted_ = seen->is_replica || seen->is_foreign || has_foreign_data;
   }
   const bool has_restarted =
@@ -254,7 +256,8 @@ bool Promotion::continue_with_chosen(ShardServers& servers) {
   const PollStatus& poll_status = servers.poll_status(backend);
   const cluster::ShardReplica* replica = servers.shard().find_replica(backend);
   const bool is_lost = replica == nullptr || replica->server != *chosen_ ||
-                       !may_succeed(*replica) || poll_status.miss || !poll_status.refusal.empty() ||
+                       !is_candidate(*replica) || poll_status.miss ||
+                       !poll_status.refusal.empty() ||
                        servers.state_of(backend) == cluster::BackendState::kEjected;
   if (is_lost || (poll_status.seen && !can_become_primary(servers, *replica, *poll_status.seen))) {
     chosen_.reset();
@@ -271,7 +274,7 @@ Promotion::Search Promotion::promote_replica(ShardServers& servers) {
   Search search = Search::kNoCandidate;
   bool must_wait = false;
   for (const cluster::ShardReplica& replica : servers.shard().replicas) {
-    if (!may_succeed(replica)) continue;
+    if (!is_candidate(replica)) continue;
     const cluster::BackendSerial backend = replica.server.backend;
     const PollStatus& poll_status = servers.poll_status(backend);
     const ServerState* seen = servers.seen(backend, began_);
@@ -295,9 +298,9 @@ Promotion::Search Promotion::promote_replica(ShardServers& servers) {
     } else if (servers.state_of(backend) == cluster::BackendState::kEjected) {
       block("has the newest data of its shard, but is ejected");
     } else if (auto words = refusal_for_role(*seen); !words.empty()) {
-      block("cannot take the lead: it " + words);
+      block("cannot be promoted: it " + words);
     } else {
-      must_wait = must_wait || (has_time && !has_come_to_rest(servers, backend, *seen));
+      must_wait = must_wait || (has_time && !has_stable_offset(servers, backend, *seen));
       if (best == nullptr || is_better(servers, backend, best->server.backend)) best = &replica;
     }
   }
@@ -307,14 +310,15 @@ Promotion::Search Promotion::promote_replica(ShardServers& servers) {
   chosen_ = best->server;
   const bool is_willing = servers.poll_status(chosen_->backend).refusal.empty();
   promote(servers, chosen_->backend, *servers.seen(chosen_->backend));
-  // A server that refuses the lead must not keep the shard from going on with its primary.
+  // A server that refuses its promotion must not keep the shard from going on with its primary.
   return is_willing ? Search::kBusy : Search::kBlocked;
 }
 
-bool Promotion::has_come_to_rest(ShardServers& servers, cluster::BackendSerial backend,
-                                 const ServerState& seen) const {
+bool Promotion::has_stable_offset(ShardServers& servers, cluster::BackendSerial backend,
+                                  const ServerState& seen) const {
   const PollStatus& poll_status = servers.poll_status(backend);
-  if (!seen.is_linked || poll_status.asked_at - poll_status.moved_at >= kOffsetAtRest) return true;
+  if (!seen.is_linked || poll_status.asked_at - poll_status.moved_at >= kOffsetStableTime)
+    return true;
   servers.hurry(backend, kWhileChoosing);
   return false;
 }
@@ -334,7 +338,7 @@ bool Promotion::has_seen_all(ShardServers& servers) const {
       if (matters && (poll_status.seen->is_loading || poll_status.seen->is_switching_over))
         has_seen = false;
     } else if (!poll_status.miss) {
-      has_seen = false;  // an order is on its way
+      has_seen = false;  // a command is on its way
     }
   }
   return has_seen;
@@ -376,10 +380,10 @@ void Promotion::open_shard(ShardServers& servers) {
     return set_blocker(backend, best->capabilities.refusal);
   }
   if (best->is_replica && !best->settings.is_ours) {
-    return set_blocker(backend,
-                       "is a replica of " + best->source +
-                           ", so it cannot lead: name its primary first, or send it REPLICAOF "
-                           "NO ONE");
+    return set_blocker(
+        backend, "is a replica of " + best->source +
+                     ", so it cannot be the primary: name its primary first, or send it REPLICAOF "
+                     "NO ONE");
   }
   if (backend != first && !is_promotable(*best)) return set_blocker(backend, kNotPromotable);
   if (needs_keys && !best->has_data() && with_keys != cluster::BackendSerial{}) {
@@ -431,7 +435,7 @@ void Promotion::verify_servers(ShardServers& servers) {
   if (full == unverified.end()) {
     full_seen_ = 0;
   } else {
-    // Only a later look shows that no client had written to the primary when this server came.
+    // Only a later poll shows that no client had written to the primary when this server came.
     if (full_seen_ == 0) full_seen_ = servers.tick();
     if (servers.sound_primary(full_seen_) == nullptr) return servers.hurry(shard.primary.backend);
   }
@@ -440,7 +444,7 @@ void Promotion::verify_servers(ShardServers& servers) {
   cluster::Shard next = shard;
   next.is_provisional = is_provisional;
   if (full != unverified.end()) {
-    // begin_again() goes on from here. It spares what clients write to the old primary meanwhile.
+    // begin_again() goes on from here. It protects what clients write to the old primary meanwhile.
     next.primary = {*full};
     next.replicas.clear();
     next.since = ++next.view;
@@ -451,11 +455,11 @@ void Promotion::verify_servers(ShardServers& servers) {
   servers.propose(std::move(next));
 }
 
-/// The map must not promise a failover that cannot come: an operator may have to give the data up.
+/// The map must not show a failover that cannot come: an operator may have to give the data up.
 void Promotion::drop_restarted(ShardServers& servers) const {
   for (const cluster::ShardReplica& replica : servers.shard().replicas) {
     const ServerState* seen = servers.seen(replica.server.backend, began_);
-    if (seen != nullptr && may_succeed(replica) && !seen->is_loading &&
+    if (seen != nullptr && is_candidate(replica) && !seen->is_loading &&
         seen->run_id != replica.server.run_id) {
       return drop_replica(servers, replica.server.backend);
     }
@@ -512,7 +516,7 @@ void Promotion::begin_again(ShardServers& servers) {
     return set_blocker(backend, std::move(words));
   }
 
-  // This is recorded first, because the next order overwrites the view that the data has.
+  // This is recorded first, because the next command overwrites the view that the data has.
   cluster::Shard next = shard;
   // Any other copy may have the writes that a diverged server has skipped.
   const uint32_t view = has_diverged(backend) ? 0 : view_of_data(shard, *best);

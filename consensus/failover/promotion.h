@@ -1,10 +1,11 @@
 // Promotion: finds a primary for a shard that is not open, or whose primary is dead, has restarted,
 // or has been made a replica.
 //
-//   a replica is in sync ──► the one with the most data ─┐
-//   none does, and the primary's server is back       ├─► REPLICAOF NO ONE ─► SET view ─► SetShard
-//                     ──► the server with the newest  ┘
-//                         data; all others are spared
+//   a replica is in sync ──► the one with the most data ───┐
+//                                                          ├─► REPLICAOF NO ONE ─► mark ─► SetShard
+//   none is, and the primary's server is back              │
+//                        ──► the server with the newest ───┘
+//                            data; all others are protected
 //
 // Each step is read from the server, so a new leader finishes what its predecessor began.
 #pragma once
@@ -16,14 +17,14 @@
 
 namespace quorate::failover {
 
-/// Returns true if `seen` shows the process that counted, with the data that made it count.
+/// Returns true if `seen` shows the process that got in sync, and that it still has that data.
 bool can_become_primary(const ShardServers& servers, const cluster::ShardReplica& replica,
                         const ServerState& seen);
 
 /// Returns false if the server's replica-priority forbids its promotion.
 bool is_promotable(const ServerState& seen);
 
-/// Takes the next step towards making `backend` the primary. REQUIRES: `seen` is its sighting.
+/// Takes the next step towards making `backend` the primary. REQUIRES: `seen` is its polled state.
 void promote(ShardServers& servers, cluster::BackendSerial backend, const ServerState& seen);
 
 class Promotion {
@@ -42,8 +43,8 @@ class Promotion {
   bool is_primary_lost(const ShardServers& servers);
   Search promote_replica(ShardServers& servers);
   bool continue_with_chosen(ShardServers& servers);
-  bool has_come_to_rest(ShardServers& servers, cluster::BackendSerial backend,
-                        const ServerState& seen) const;
+  bool has_stable_offset(ShardServers& servers, cluster::BackendSerial backend,
+                         const ServerState& seen) const;
   bool has_seen_all(ShardServers& servers) const;
   void open_shard(ShardServers& servers);
   void verify_servers(ShardServers& servers);
@@ -53,7 +54,7 @@ class Promotion {
 
   LogicalTime began_ = 0;  // 0 while the primary is in order
   base::Instant began_at_{};
-  bool is_demoted_ = false;  // the last sighting of the primary showed a replica or foreign data
+  bool is_demoted_ = false;  // the last poll of the primary showed a replica or foreign data
   LogicalTime full_seen_ =
       0;  // since when a server with keys is seen beside an empty first primary
   std::optional<cluster::ShardServer> chosen_;

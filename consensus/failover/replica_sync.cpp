@@ -20,7 +20,7 @@ constexpr std::chrono::milliseconds kWhileLinking{20};
 
 constexpr std::chrono::seconds kLongestStandstill{10};
 constexpr std::chrono::seconds kLongestCatchUp{120};
-constexpr std::chrono::seconds kLinkAtRest{1};
+constexpr std::chrono::seconds kLinkIdleTime{1};
 constexpr std::chrono::seconds kFirstJoinPause{10};
 constexpr uint32_t kMaxDoublings = 6;
 constexpr const char* kResyncBrokeOff = "its full resync broke off (see the logs of both servers)";
@@ -48,7 +48,7 @@ bool needs_its_link(const ShardServers& servers, cluster::BackendSerial backend,
   const PollStatus& poll_status = servers.poll_status(backend);
   return seen.is_linked && seen.replid == primary.replid && seen.offset < primary.offset &&
          primary.offset - seen.offset > primary.settings.limits.backlog_bytes / 2 &&
-         poll_status.asked_at - std::max(poll_status.moved_at, since) < kLinkAtRest &&
+         poll_status.asked_at - std::max(poll_status.moved_at, since) < kLinkIdleTime &&
          servers.now() - since < kLongestCatchUp;
 }
 
@@ -130,10 +130,10 @@ void ReplicaSync::admit(ShardServers& servers, bool may_begin) {
     if (record.run_id != seen->run_id) record = {.run_id = seen->run_id};
     record.refusal = refusal_of(servers, backend, *seen);
     if (!may_begin || !record.refusal.empty() || servers.now() < record.next_attempt) continue;
-    // A dropped replica's last sighting may be the one before it fell silent.
+    // A dropped replica's last poll may be the one before it fell silent.
     if (poll_status.silent_from != base::kNever) continue;
     if (cluster::has_unread_writes(servers.pool(), {backend, seen->run_id})) continue;
-    // What it is receiving from a former primary may have to be spared.
+    // What it is receiving from a former primary may have to be protected.
     const cluster::ManagedServer* known = shard.find_managed(backend);
     if (seen->is_syncing && known != nullptr &&
         known->protected_above != cluster::ManagedServer::kNotProtected)
@@ -170,11 +170,11 @@ void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& rep
   if (seen != nullptr && !std::exchange(attempt.is_loading, seen->is_loading) && seen->is_loading) {
     ++attempt.loads;
   }
-  // Redis begins the next full resync so quickly that no look may show the link down.
+  // Redis begins the next full resync so quickly that no poll may show the link down.
   if (attempt.loads > 1) return fail(servers, attempt, kResyncBrokeOff);
   if (seen != nullptr && (seen->is_syncing || seen->is_loading)) {
     attempt.progress_at = servers.now();
-    attempt.has_synced = attempt.followed != 0;
+    attempt.has_synced = attempt.replica_of_sent != 0;
     return servers.hurry(backend, kWhileLinking);
   }
   if (servers.now() - attempt.progress_at >= kLongestStandstill) {
@@ -184,7 +184,7 @@ void ReplicaSync::pursue(ShardServers& servers, const cluster::ShardReplica& rep
                     : "it gets no link to its primary (see its log, and replicate_from)");
   }
   if (seen == nullptr || servers.sound_primary() == nullptr) return;
-  if (!servers.is_done(backend, attempt.followed)) return connect(servers, attempt, *seen);
+  if (!servers.is_done(backend, attempt.replica_of_sent)) return connect(servers, attempt, *seen);
   if (!seen->is_linked) return await_link(servers, attempt, *seen);
   if (seen->replid != servers.sound_primary()->replid) {
     // A primary takes a new replication id when its first replica comes.
@@ -214,7 +214,7 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
       attempt.detached = servers.command(backend, Detach{});
     return;
   }
-  if (attempt.followed == 0 && needs_its_link(servers, backend, seen, attempt.began_at)) {
+  if (attempt.replica_of_sent == 0 && needs_its_link(servers, backend, seen, attempt.began_at)) {
     attempt.progress_at = servers.now();
     return;
   }
@@ -223,16 +223,16 @@ void ReplicaSync::connect(ShardServers& servers, Attempt& attempt, const ServerS
     return !poll_status.refusal.empty() && poll_status.refused_action == action.index() &&
            poll_status.refused_at >= attempt.began_at;
   };
-  const SetReplicaPassword invite{attempt.password};
-  const ReplicaOf follow{primary, attempt.password};
-  if (has_refused(primary, invite)) {
+  const SetReplicaPassword set_password{attempt.password};
+  const ReplicaOf replica_of{primary, attempt.password};
+  if (has_refused(primary, set_password)) {
     fail(servers, attempt, "its primary answers " + servers.poll_status(primary).refusal);
-  } else if (has_refused(backend, follow)) {
+  } else if (has_refused(backend, replica_of)) {
     fail(servers, attempt, "it answers " + servers.poll_status(backend).refusal);
-  } else if (!servers.is_done(primary, attempt.invited)) {
-    attempt.invited = servers.command(primary, invite);
+  } else if (!servers.is_done(primary, attempt.password_sent)) {
+    attempt.password_sent = servers.command(primary, set_password);
   } else if (servers.clear(backend)) {
-    attempt.followed = servers.command(backend, follow);
+    attempt.replica_of_sent = servers.command(backend, replica_of);
     attempt.has_synced = false;
     attempt.loads = 0;
   }
@@ -245,7 +245,7 @@ void ReplicaSync::await_link(ShardServers& servers, Attempt& attempt, const Serv
   } else if (attempt.has_synced) {
     fail(servers, attempt, kResyncBrokeOff);
   } else if (!seen.is_replica || seen.settings.is_locked) {
-    attempt.invited = attempt.followed = 0;  // somebody else has given it an order
+    attempt.password_sent = attempt.replica_of_sent = 0;  // somebody else has given it a command
     servers.hurry(backend, kWhileLinking);
   } else {
     servers.hurry(backend, kWhileLinking);

@@ -1,9 +1,8 @@
 // ReplicaSync: makes the idle servers of a shard its replicas, one at a time.
 //
-//   admitted ─► SetShard: joining ─► SetReplicaPassword at the primary ─► ReplicaOf ─► link up ─►
-//   ForgetPassword (upkeep.h)
-//            ─► five quick acks ─► SetShard: awaited, in a new view ─► (InSyncReplicas lets it
-//            count)
+//   admitted ─► SetShard: joining ─► SetReplicaPassword at the primary ─► ReplicaOf ─► link up
+//            ─► ForgetPassword (upkeep.h) ─► five quick acks ─► SetShard: awaited, in a new view
+//            ─► in sync (in_sync_replicas.h)
 //
 // A join overwrites the server. So a server with the shard's data must refuse writes first, and
 // writes that it has taken outside the shard are recorded and read back.
@@ -40,18 +39,18 @@ class ReplicaSync {
     cluster::Nonce password;
     base::Instant began_at{};
     base::Instant progress_at{};
-    LogicalTime invited = 0;
-    LogicalTime followed = 0;
+    LogicalTime password_sent = 0;
+    LogicalTime replica_of_sent = 0;
     LogicalTime detached = 0;  // only for a server that has diverged
     bool has_synced = false;
-    bool is_loading = false;  // at the last look
-    uint32_t loads = 0;       // since `followed`
+    bool is_loading = false;  // at the last poll
+    uint32_t loads = 0;       // since `replica_of_sent`
     base::Instant linked_at = base::kNever;
     uint32_t acks = 0;
-    LogicalTime round = 0;           // the next ack is of a look at the primary after this moment
-    std::optional<uint64_t> mark{};  // the primary's offset at that look
+    LogicalTime round = 0;           // the next ack is of a poll of the primary after this moment
+    std::optional<uint64_t> mark{};  // the primary's offset at that poll
     base::Instant marked_at{};
-    bool is_late = false;  // a look at the replica has missed the mark
+    bool is_late = false;  // a poll of the replica has missed the mark
   };
 
   void admit(ShardServers& servers, bool may_begin);

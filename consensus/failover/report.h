@@ -16,8 +16,8 @@ struct Lag {
 };
 
 struct ServerReport {
-  /// Why the server does not follow or lead, or why its last join failed; else empty. The words
-  /// continue the server's name, and stay the same while the reason does.
+  /// Why the server is neither a replica nor the primary, or why its last join failed; else empty.
+  /// The words continue the server's name, and stay the same while the reason does.
   std::string join_refusal;
   uint32_t failed_joins = 0;                  ///< in a row
   base::Instant next_attempt = base::kNever;  ///< kNever unless a failed join waits

@@ -1,9 +1,9 @@
-// Order: what the group's leader tells a Redis server of a shard.
+// ServerCommand: what the group's leader tells a Redis server of a shard.
 //
-// An order is sent only on the connection of the server's last look (server_state.h), whose WATCH
-// it relies on. If that connection is gone, the order fails and is not sent. So an order reaches
-// only the process that was seen, and a late order of a former leader does nothing once the view
-// has changed. An order is one write:
+// A command is sent only on the connection of the server's last poll (server_state.h), whose WATCH
+// it relies on. If that connection is gone, the command fails and is not sent. So a command reaches
+// only the process that was seen, and a late command of a former leader does nothing once the view
+// has changed. A ServerCommand is sent in one write:
 //
 //   CONFIG SET maxmemory 0                   if `max_memory` is not 0: a full server queues nothing
 //   CONFIG SET min-replicas-to-write 0       if `min_replicas` is not 0
@@ -76,7 +76,7 @@ using ServerAction =
     std::variant<WriteView, SetLimits, SetReplicaPassword, ReplicaOf, ForgetPassword, Detach,
                  FailoverTo, FailoverAbort, Release, KillClients>;
 
-/// Returns true if the action needs the WATCH of a look.
+/// Returns true if the action needs the WATCH of a poll.
 inline bool is_conditional(const ServerAction& action) {
   return !std::holds_alternative<SetLimits>(action) && !std::holds_alternative<KillClients>(action);
 }
@@ -89,9 +89,9 @@ struct ServerCommand {
 
 enum class CommandEnd : uint8_t {
   kDone,
-  kOvertaken,  ///< nothing was done: EXEC answered nil, or the look's connection was gone
+  kOvertaken,  ///< nothing was done: EXEC answered nil, or the poll's connection was gone
   kRefused,    ///< a command of the action was answered with an error
-  kUnknown,    ///< the order was sent, and no answer came
+  kUnknown,    ///< the command was sent, and no answer came
 };
 
 }  // namespace quorate::failover

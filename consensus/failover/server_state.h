@@ -1,15 +1,15 @@
-// Look and ServerState: what the group's leader asks a Redis server of a shard, and what it learns.
+// Poll and ServerState: what the group's leader asks a Redis server of a shard, and what it learns.
 //
-// The leader keeps one connection to each server, in database 0. A look is one pipeline:
+// The leader keeps one connection to each server, in database 0. A poll is one pipeline:
 //
 //   UNWATCH · WATCH ~q:view · GETRANGE ~q:view 0 511
 //   PUBLISH ~q:e:leader 0            only if `publishes`
 //   REPLCONF GETACK *                only if `prompts`; this command has no reply
-//   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of Settings)
+//   INFO · PUBSUB NUMSUB __sentinel__:hello · CONFIG GET (each setting of ServerConfig)
 //   CLIENT LIST                      only with a `fence`
 //
-// The WATCH stays, and guards the order that may follow (server_command.h). An error reply to a
-// command other than INFO is part of the sighting, and does not end the look.
+// The WATCH stays, and guards the ServerCommand that may follow (server_command.h). An error reply
+// to a command other than INFO is part of the ServerState, and does not end the poll.
 #pragma once
 
 #include <cstdint>
@@ -23,7 +23,7 @@
 
 namespace quorate::failover {
 
-/// The channel of a look's PUBLISH. Nobody listens: the message only moves the primary's offset.
+/// The channel of a poll's PUBLISH. Nobody listens: the message only moves the primary's offset.
 inline constexpr std::string_view kLeaderChannel = "~q:e:leader";
 /// The Redis user as which a replica connects to its primary.
 inline constexpr std::string_view kReplicaUser = "quorate-follower";
@@ -82,7 +82,7 @@ struct ServerState {
   uint64_t keys = 0;        ///< in all databases, without the mark
 
   cluster::DataMark mark{};  ///< without an origin if kViewKey is missing, or holds no mark
-  /// The desk sets these two by the map. `view` is that of the mark, or 0 unless that is the
+  /// ShardServers sets these two by the map. `view` is that of the mark, or 0 unless that is the
   /// shard's.
   uint32_t view = 0;
   bool is_foreign = false;
@@ -101,7 +101,7 @@ struct ServerState {
   uint64_t former_end = 0;         ///< the last offset of `former_replid`: second_repl_offset - 1
   uint64_t apply_errors = 0;  ///< unexpected_error_replies: commands that a replica has skipped
   std::optional<uint64_t> writes{};  ///< the calls of write commands since the start
-  /// The connections of the workers that know no view from Look::fence on. The mark was read first.
+  /// The connections of the workers that know no view from Poll::fence on. The mark was read first.
   std::optional<std::vector<uint64_t>> outdated{};
 
   Software software{};
@@ -118,7 +118,7 @@ struct ServerState {
   bool operator==(const ServerState&) const = default;
 };
 
-/// The reason why a look has brought no sighting.
+/// The reason why a poll has failed.
 enum class Miss : uint8_t {
   kRefused,  ///< the host has refused the connection, so the process is gone
   kSilent,   ///< anything else: a timeout, a lost connection, an error to the greeting or to INFO

@@ -34,9 +34,9 @@ void ShardController::step(const cluster::ClusterMap& map, base::Instant now,
 
 void ShardController::decide() {
   if (note_fitness(servers_)) return;
-  const bool hands_over = servers_.shard().failover_target != cluster::BackendSerial{};
-  if (hands_over) primary_term_.switchover.step(servers_);
-  if (hands_over || primary_term_.promotion.step(servers_))
+  const bool is_switchover = servers_.shard().failover_target != cluster::BackendSerial{};
+  if (is_switchover) primary_term_.switchover.step(servers_);
+  if (is_switchover || primary_term_.promotion.step(servers_))
     return keep_servers(servers_, primary_term_.offsets);
   primary_term_.in_sync_replicas.step(servers_, primary_term_.offsets);
   keep_view(servers_);
@@ -73,7 +73,7 @@ ServerReport ShardController::report_of(const cluster::ClusterMap& map,
     report.join_refusal = primary_term_.switchover.join_refusal();
   }
   if (report.join_refusal.empty() && !poll_status.refusal.empty()) {
-    report.join_refusal = "refuses an order of the group: " + poll_status.refusal;
+    report.join_refusal = "refuses a command of the cluster's leader: " + poll_status.refusal;
   }
   const auto named = map.backends.find(backend);
   const cluster::Shard* shard =

@@ -1,7 +1,7 @@
-// ShardController: the failover of one shard. It asks its parts in the order of urgency: who leads
-// (Switchover, Promotion), who is waited for (InSyncReplicas), the servers' state (upkeep.h), who
-// joins (ReplicaSync), and which proxies must be kept out (Fencing). All parts begin anew with each
-// primary term.
+// ShardController: the failover of one shard. It asks its parts in the order of urgency: who is the
+// primary (Switchover, Promotion), who is waited for (InSyncReplicas), the servers' state
+// (upkeep.h), who joins (ReplicaSync), and which proxies must be kept out (Fencing). All parts
+// begin anew with each primary term.
 #pragma once
 
 #include <functional>
@@ -29,7 +29,7 @@ class ShardController {
   void step(const cluster::ClusterMap& map, base::Instant now, Failover::Output& output);
 
   void on_poll_reply(LogicalTime request, ServerState server_state, base::Instant now);
-  /// Returns the desk, for an answer after which the next step must run.
+  /// Returns the servers, for an answer after which the next step must run.
   ShardServers& wake() {
     due_ = {};
     return servers_;

@@ -11,10 +11,10 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kBetweenPolls{100};
-/// The least time between looks at a server that fails them at once.
+/// The least time between polls of a server that fails them at once.
 constexpr milliseconds kAfterFailedPoll{20};
 constexpr milliseconds kAfterFailedProposal{20};
-constexpr milliseconds kAfterRefusedOrder{1'000};
+constexpr milliseconds kAfterRefusedCommand{1'000};
 constexpr milliseconds kRefusalIsNews{5'000};
 
 /// Returns true if no group can have written `view`. A script could use up a shard's numbers.
@@ -115,7 +115,7 @@ void ShardServers::finish(Failover::Output& output) const {
 }
 
 void ShardServers::poll(cluster::BackendSerial backend, Entry& entry) {
-  // A primary that hands over holds PUBLISH back, and the whole look with it.
+  // A primary in a switchover holds PUBLISH back, and the whole poll with it.
   const bool publishes = backend == shard_->primary.backend && !shard_->replicas.empty() &&
                          shard_->failover_target == cluster::BackendSerial{} &&
                          sound_primary() != nullptr &&
@@ -287,9 +287,9 @@ bool ShardServers::clear(cluster::BackendSerial backend) {
                         : cluster::ShardMutation::kCommandWithoutCondition)) {
     return true;
   }
-  // A server that refuses its orders must not fill the log.
+  // A server that refuses its commands must not fill the log.
   const PollStatus& known = found->second.poll_status;
-  if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedOrder) return false;
+  if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedCommand) return false;
   cluster::Shard next = *shard_;
   if (next.is_open()) next.view = std::max(next.view, view);
   // The missing key may have held the next view, from a leader that died before its commit.
@@ -304,7 +304,7 @@ bool ShardServers::confirm_leadership(cluster::BackendSerial backend) {
   if (found == entries_.end() || !can_send(backend, found->second)) return false;
   if (found->second.is_confirmed) return true;
   const PollStatus& known = found->second.poll_status;
-  if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedOrder) return false;
+  if (!known.refusal.empty() && now_ - known.refused_at < kAfterRefusedCommand) return false;
   propose(*shard_);
   pinned_ = backend;
   return false;
@@ -316,7 +316,7 @@ LogicalTime ShardServers::command(cluster::BackendSerial backend, const ServerAc
   Entry& entry = entries_.at(backend);
   PollStatus& known = entry.poll_status;
   const bool rests = !known.refusal.empty() && known.refused_action == action.index() &&
-                     now_ - known.refused_at < kAfterRefusedOrder;
+                     now_ - known.refused_at < kAfterRefusedCommand;
   if (rests || !can_send(backend, entry)) return 0;
 
   ServerCommand command{action};

@@ -1,14 +1,14 @@
-// ShardServers: the leader's dealings with the servers of one shard and with the log. It keeps the
-// last sighting of each server, paces the looks, and lets one proposal be open at a time. It
-// decides nothing about who leads or follows; the parts of ShardController do, through it.
+// ShardServers: all that the leader sends to the servers of one shard, or proposes about them. It
+// keeps the last polled state of each server, paces the polls, and lets one proposal be open at a
+// time. It decides nothing about their roles; the parts of ShardController do, through it.
 //
-// The fence. An order that can destroy data or move the lead needs clear(), which holds if
-//   - the look has shown a view that is not above the map's, or
-//   - a proposal of this leader was applied after the look, so its map was the newest then.
-// Whoever lets a server count or lead afterwards must first write a higher view there. That write
-// breaks the look's WATCH, and the order does nothing.
+// The fence. A command that can destroy data or promote a server needs clear(), which holds if
+//   - the poll has shown a view that is not above the map's, or
+//   - a proposal of this leader was applied after the poll, so its map was the newest then.
+// Whoever makes a server in sync or primary afterwards must first write a higher view there. That
+// write breaks the poll's WATCH, and the command does nothing.
 //
-// A foreign server (data_mark.h) gets no order at all.
+// A foreign server (data_mark.h) gets no command at all.
 #pragma once
 
 #include <array>
@@ -21,27 +21,27 @@
 
 namespace quorate::failover {
 
-/// Orders the events of one desk. ServerRequests and proposals use their moment as Ticket::serial.
+/// Orders the events of one shard. Requests and proposals use their time as Ticket::serial.
 using LogicalTime = uint64_t;
 
 /// What the leader knows about one server.
 struct PollStatus {
-  /// The answer to the last look. Both are empty before it, and from an order until the next look.
+  /// The answer to the last poll. Both are empty before it, and from a command until the next poll.
   std::optional<ServerState> seen;
   std::optional<Miss> miss;
   std::string why_missed;
-  LogicalTime asked = 0;  ///< of that look
+  LogicalTime asked = 0;  ///< of that poll
   base::Instant asked_at{};
   base::Instant answered_at{};
 
-  std::string run_id;                        ///< of the last sighting, however old
+  std::string run_id;                        ///< of the last answered poll, however old
   uint64_t offset = 0;                       ///< likewise
   uint64_t linked_offset = 0;                ///< the last offset of this process with its link up
   base::Instant moved_at{};                  ///< when `offset` was first seen
-  base::Instant silent_from = base::kNever;  ///< when the oldest look without a sighting began
+  base::Instant silent_from = base::kNever;  ///< when the oldest unanswered poll began
   base::Instant switching_from = base::kNever;  ///< since when is_switching_over is seen
 
-  std::string refusal;  ///< the error of a recent order, or empty
+  std::string refusal;  ///< the error of a recent command, or empty
   size_t refused_action = 0;
   base::Instant refused_at{};
 };
@@ -57,17 +57,17 @@ class ShardServers {
   /// Begins a step. The arguments stay valid until close().
   void open(const cluster::ClusterMap& map, const cluster::Pool& pool, const cluster::Shard& shard,
             base::Instant now, Failover::Output& output);
-  /// Returns true if the primary term is another one than in the last step. All sightings are
+  /// Returns true if the primary term is another one than in the last step. All polled states are
   /// forgotten.
   bool notice_primary_term();
   /// Returns false while a proposal is open, or the map does not show it yet.
   bool may_decide() const;
-  /// Sends the looks that are due, and returns the time of the next step.
+  /// Sends the polls that are due, and returns the time of the next step.
   base::Instant close();
   /// Gives up all servers.
   void finish(Failover::Output& output) const;
 
-  /// Returns the server that was seen, or 0 if the sighting is of no use.
+  /// Returns the server that was seen, or 0 if the answer is of no use.
   cluster::BackendSerial on_poll_reply(LogicalTime request, ServerState server_state,
                                        base::Instant now);
   void on_poll_failed(LogicalTime request, Miss miss, std::string_view why, base::Instant now);
@@ -82,7 +82,7 @@ class ShardServers {
   const cluster::Shard& shard() const { return *shard_; }
   base::Instant now() const { return now_; }
   base::Instant primary_term_seen_at() const { return primary_term_seen_at_; }
-  /// Returns a moment before all later errands.
+  /// Returns a time before all later requests.
   LogicalTime tick() { return ++clock_; }
   cluster::Nonce draw_password() const { return draw_(); }
 
@@ -97,28 +97,28 @@ class ShardServers {
   }
   /// Returns true if one voter other than the leader gets answers from both servers.
   bool answer_same_voter(cluster::BackendSerial one, cluster::BackendSerial other) const;
-  /// Returns the server's sighting if its look began after `after`, else nullptr.
+  /// Returns the server's state if its poll began after `after`, else nullptr.
   const ServerState* seen(cluster::BackendSerial backend, LogicalTime after = 0) const;
-  /// Returns the primary's sighting if it shows the process of the map, able to take writes.
+  /// Returns the primary's state if it shows the process of the map, able to take writes.
   const ServerState* sound_primary(LogicalTime after = 0) const;
 
-  /// Asks for the next look at most `pause` after the last one.
+  /// Asks for the next poll at most `pause` after the last one.
   void hurry(cluster::BackendSerial backend, base::Duration pause = {});
-  /// Makes the next look at the server prompt it (Look::prompts).
+  /// Makes the next poll of the server prompt it (Poll::prompts).
   void prompt(cluster::BackendSerial backend);
-  /// Returns false while an errand is open. Otherwise asks for a look with this Look::fence.
+  /// Returns false while a request is open. Otherwise asks for a poll with this Poll::fence.
   bool list_clients(cluster::BackendSerial backend, uint32_t fence);
-  /// Returns true if the fence lets an order to the server pass. Otherwise it may propose.
+  /// Returns true if the fence lets a command to the server pass. Otherwise it may propose.
   bool clear(cluster::BackendSerial backend);
-  /// Returns true if a proposal of this leader was applied after the look. Otherwise it may
+  /// Returns true if a proposal of this leader was applied after the poll. Otherwise it may
   /// propose.
   bool confirm_leadership(cluster::BackendSerial backend);
   /// Returns the mark that the shard's data should have in `view`.
   cluster::DataMark mark(uint32_t view, uint32_t fence) const;
-  /// Returns the order's moment, or 0 if the server cannot take the order now.
+  /// Returns the command's time, or 0 if the server cannot take the command now.
   LogicalTime command(cluster::BackendSerial backend, const ServerAction& action);
   bool is_open(cluster::BackendSerial backend, LogicalTime command) const;
-  /// Returns true if `order` is the last order of its kind that the server has carried out.
+  /// Returns true if `command` is the last command of its kind that the server has carried out.
   bool is_done(cluster::BackendSerial backend, LogicalTime command) const;
   /// Proposes `next`, unless a proposal is open.
   void propose(cluster::Shard next, cluster::SetShard::OutsideWrites outside = {});
@@ -129,12 +129,12 @@ class ShardServers {
     std::string address;
     LogicalTime request = 0;  // the open one
     base::Instant request_at{};
-    std::optional<size_t> action;  // of the open errand, if it is an order
+    std::optional<size_t> action;  // of the open request, if it is a command
     std::array<LogicalTime, std::variant_size_v<ServerAction>> done{};
     base::Instant poll_at{};
     bool prompts = false;
     uint32_t fence = 0;
-    bool is_confirmed = false;  // a proposal of this leader was applied after the look
+    bool is_confirmed = false;  // a proposal of this leader was applied after the poll
   };
 
   void match_servers();
@@ -166,7 +166,7 @@ class ShardServers {
   uint32_t proposed_index_ = 0;  // the index that the last proposal expects
   uint32_t outdated_index_ = 0;  // the map is behind while the shard's index is not above this
   base::Instant rest_until_{};
-  cluster::BackendSerial pinned_{};  // gets no look, because the proposal vouches for its last one
+  cluster::BackendSerial pinned_{};  // gets no poll, because the proposal confirms its last one
 };
 
 }  // namespace quorate::failover

@@ -19,8 +19,8 @@ constexpr std::chrono::milliseconds kBeforeSwitchover{100};
 constexpr std::chrono::seconds kLongestAttempt{4};
 constexpr std::chrono::milliseconds kDuringSwitchover{2};
 
-bool can_inherit(const ShardServers& servers, const cluster::ShardReplica& replica,
-                 const ServerState& seen) {
+bool can_take_over(const ShardServers& servers, const cluster::ShardReplica& replica,
+                   const ServerState& seen) {
   return replica.stage == cluster::ReplicaStage::kInSync && seen.is_linked && is_promotable(seen) &&
          servers.state_of(replica.server.backend) == cluster::BackendState::kUp &&
          can_become_primary(servers, replica, seen) && refusal_for_role(seen).empty();
@@ -40,8 +40,9 @@ void Switchover::consider(ShardServers& servers) {
   cluster::Shard next = shard;
   for (const cluster::ShardReplica& replica : shard.replicas) {
     const ServerState* seen = servers.seen(replica.server.backend);
-    if (seen == nullptr || !can_inherit(servers, replica, *seen)) continue;
-    // No write is lost here, so the others' ability to follow the new primary comes before offsets.
+    if (seen == nullptr || !can_take_over(servers, replica, *seen)) continue;
+    // No write is lost here, so the others' ability to replicate from the new primary comes before
+    // offsets.
     const auto rank = [](const ServerState& one) {
       return std::tuple(one.settings.priority, one.software.release, ~one.offset);
     };
@@ -59,7 +60,7 @@ void Switchover::step(ShardServers& servers) {
   if (attempt_.failover_target != shard.failover_target)
     attempt_ = {shard.failover_target, servers.now(), servers.draw_password()};
   const cluster::ShardReplica& replica = *shard.find_replica(shard.failover_target);
-  const ServerState* primary = servers.seen(old, attempt_.handed);
+  const ServerState* primary = servers.seen(old, attempt_.failover_to_sent);
   const ServerState* failover_target = servers.seen(shard.failover_target);
 
   const bool has_stepped_down =
@@ -76,8 +77,9 @@ void Switchover::step(ShardServers& servers) {
     return fail(servers, "the replica failed");
   if (is_late) return fail(servers, "the replica did not take over in time");
 
-  if (servers.is_done(old, attempt_.handed) || (primary != nullptr && !servers.sound_primary())) {
-    if (servers.sound_primary(attempt_.handed))
+  if (servers.is_done(old, attempt_.failover_to_sent) ||
+      (primary != nullptr && !servers.sound_primary())) {
+    if (servers.sound_primary(attempt_.failover_to_sent))
       return fail(servers, "the replica did not catch up");
     servers.prompt(shard.failover_target);
     servers.hurry(shard.failover_target, kDuringSwitchover);
@@ -91,9 +93,9 @@ void Switchover::send_commands(ShardServers& servers, const ServerState& primary
                                const ServerState& failover_target) {
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial old = shard.primary.backend;
-  if (!can_inherit(servers, *shard.find_replica(shard.failover_target), failover_target) ||
+  if (!can_take_over(servers, *shard.find_replica(shard.failover_target), failover_target) ||
       primary.has_sentinel) {
-    return fail(servers, "the replica cannot lead");
+    return fail(servers, "the replica cannot be promoted");
   }
   for (const cluster::BackendSerial backend : {old, shard.failover_target}) {
     const PollStatus& poll_status = servers.poll_status(backend);
@@ -101,13 +103,13 @@ void Switchover::send_commands(ShardServers& servers, const ServerState& primary
       return fail(servers, poll_status.refusal);
     }
   }
-  if (!servers.is_done(shard.failover_target, attempt_.invited)) {
-    attempt_.invited =
+  if (!servers.is_done(shard.failover_target, attempt_.password_sent)) {
+    attempt_.password_sent =
         servers.command(shard.failover_target, SetReplicaPassword{attempt_.password});
   } else if (servers.now() - attempt_.began_at < kBeforeSwitchover) {
     servers.hurry(old, kBeforeSwitchover / 10);
   } else if (servers.clear(old)) {
-    attempt_.handed =
+    attempt_.failover_to_sent =
         servers.command(old, FailoverTo{shard.failover_target, attempt_.password, kCatchUpMs});
   }
 }
@@ -116,7 +118,7 @@ void Switchover::fail(ShardServers& servers, const std::string& why) {
   if (servers.now() >= next_attempt_) {
     next_attempt_ = servers.now() + std::chrono::seconds(1 << std::min(failures_++, 6U));
   }
-  join_refusal_ = "could not hand the lead over: " + why;
+  join_refusal_ = "could not switch over: " + why;
   cluster::Shard next = servers.shard();
   next.failover_target = {};
   servers.propose(std::move(next));

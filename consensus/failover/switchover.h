@@ -1,7 +1,8 @@
-// Switchover: moves the lead from a draining primary to a replica that is in sync, without a loss.
+// Switchover: moves the primary role from a draining primary to a replica that is in sync, without
+// a loss.
 //
-//   SetShard names the failover target ─► SetReplicaPassword at the failover target ─► FAILOVER TO
-//   ─► SET view ─► SetShard: it leads
+//   SetShard names the target ─► SetReplicaPassword at the target ─► FAILOVER TO
+//                             ─► SET view ─► SetShard: the target is the primary
 //
 // Workers hold commands while the map names a failover target. An attempt that fails takes the name
 // out again, and the next one waits.
@@ -20,7 +21,7 @@ class Switchover {
   /// REQUIRES: the shard has a failover target.
   void step(ShardServers& servers);
 
-  /// Returns why the primary has not handed the lead over, or an empty string.
+  /// Returns why the primary has not switched over, or an empty string.
   const std::string& join_refusal() const { return join_refusal_; }
 
  private:
@@ -28,8 +29,8 @@ class Switchover {
     cluster::BackendSerial failover_target{};
     base::Instant began_at{};
     cluster::Nonce password;
-    LogicalTime invited = 0;
-    LogicalTime handed = 0;
+    LogicalTime password_sent = 0;
+    LogicalTime failover_to_sent = 0;
   };
 
   void send_commands(ShardServers& servers, const ServerState& primary,

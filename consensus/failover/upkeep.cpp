@@ -23,7 +23,7 @@ constexpr std::chrono::seconds kBeforeRelease{2};
 /// A removed server that does not answer for this long keeps the group's settings.
 constexpr std::chrono::seconds kGiveUpRelease{60};
 /// FAILOVER has a timeout only for its first half, and holds all writes back during both.
-constexpr std::chrono::seconds kLongestHandOver{3};
+constexpr std::chrono::seconds kLongestSwitchover{3};
 constexpr std::chrono::milliseconds kFirstPollOfReplicas{300};
 
 cluster::ServerLimits without_writes(cluster::ServerLimits limits) {
@@ -41,7 +41,7 @@ bool must_refuse_writes(const cluster::Shard& shard, const cluster::ManagedServe
   if (replica != nullptr && replica->stage != cluster::ReplicaStage::kJoining) return false;
   if (replica != nullptr && one.has_diverged && !seen.is_syncing) return true;  // it is detached
   if (seen.is_replica || mutated(cluster::ShardMutation::kLiftBeforeReplicaOf)) return false;
-  // A restart takes the fence along with the keys. An operator must be able to empty a spared
+  // A restart takes the fence along with the keys. An operator must be able to empty a protected
   // server.
   return one.fence != 0 || seen.keys == 0 ||
          (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen));
@@ -80,7 +80,7 @@ cluster::ServerLimits limits_in_service(const ShardServers& servers, const Offse
   limits.ignores_max_memory = true;  // else a replica evicts keys that its primary keeps
 
   // The primary must keep all that is written while a replica is filled. Powers of two keep a
-  // changing rate from causing many orders.
+  // changing rate from causing many commands.
   const bool fills = is_primary && count(cluster::ReplicaStage::kJoining) > 0;
   const uint64_t rate =
       std::bit_ceil(fills ? std::min(offsets.bytes_per_second(), kMaxBacklog) : 0);
@@ -95,7 +95,7 @@ cluster::ServerLimits limits_in_service(const ShardServers& servers, const Offse
   return limits;
 }
 
-void strike_off(ShardServers& servers, const cluster::ManagedServer& one) {
+void stop_managing(ShardServers& servers, const cluster::ManagedServer& one) {
   cluster::Shard next = servers.shard();
   std::erase(next.managed, one);
   servers.propose(std::move(next));
@@ -115,7 +115,7 @@ void pass_on_address(ShardServers& servers, const cluster::ManagedServer& one,
                      const cluster::Backend& other) {
   if (!one.removed_shard.empty() || cluster::shard_of(servers.map(), other) != &servers.shard() ||
       servers.shard().find_managed(other.serial)) {
-    return strike_off(servers, one);
+    return stop_managing(servers, one);
   }
   cluster::Shard next = servers.shard();
   std::ranges::find(next.managed, one)->server.backend = other.serial;
@@ -139,7 +139,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   if (seen == nullptr || seen->is_foreign || !seen->first_error.empty() || refuses) {
     const bool is_hopeless =
         seen != nullptr || poll_status.silent_from <= servers.now() - kGiveUpRelease;
-    if (is_removed && is_hopeless) strike_off(servers, one);
+    if (is_removed && is_hopeless) stop_managing(servers, one);
     return;
   }
   if (seen->is_loading || cluster::has_unread_writes(servers.pool(), {backend, seen->run_id}))
@@ -147,7 +147,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   const bool has_restarted = seen->run_id != one.server.run_id;
   const bool is_untouched =
       !seen->settings.is_ours && seen->settings.limits.sync_delay_s != 0 && !refuses_writes(*seen);
-  if (is_removed && has_restarted && is_untouched) return strike_off(servers, one);
+  if (is_removed && has_restarted && is_untouched) return stop_managing(servers, one);
   // A restart has ended all connections, and proxies refuse a process that their map does not name.
   const bool needs_checkpoint = !has_restarted && successor == nullptr && !one.released.is_set &&
                                 backend != servers.shard().primary.backend;
@@ -169,10 +169,10 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   if (one.own != seen->settings.limits && !mutated(cluster::ShardMutation::kKeepLimits)) {
     return set_limits(servers, backend, *seen, one.own);
   }
-  // A drained server stays on the list, because it may have to be spared.
+  // A drained server stays on the list, because it may have to be protected.
   const bool copies = cluster::has_shard_replicas(servers.pool().rules.consistency);
   if (is_removed || (!copies && !is_protected(servers.shard(), backend, *seen)))
-    strike_off(servers, one);
+    stop_managing(servers, one);
 }
 
 void keep_server(ShardServers& servers, const OffsetHistory& offsets,
@@ -182,7 +182,7 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   const ServerState* seen = servers.seen(backend);
   if (seen != nullptr && seen->is_switching_over) {
     const bool is_stuck =
-        servers.now() - servers.poll_status(backend).switching_from >= kLongestHandOver;
+        servers.now() - servers.poll_status(backend).switching_from >= kLongestSwitchover;
     if (is_stuck && !mutated(cluster::ShardMutation::kNeverAbortSwitchover)) {
       servers.command(backend, FailoverAbort{});
     }
@@ -196,8 +196,8 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   const bool has_left = cluster::has_shard_replicas(servers.pool().rules.consistency)
                             ? is_leaving && !is_primary && replica == nullptr
                             : shard.replicas.empty();
-  // A server that follows the primary must not reconnect to it by itself: the primary may have come
-  // back empty, with a file into which CONFIG REWRITE has put the password.
+  // A server that replicates from the primary must not reconnect to it by itself: the primary may
+  // have come back empty, with a file into which CONFIG REWRITE has put the password.
   const bool connects = replica != nullptr && replica->stage == cluster::ReplicaStage::kJoining &&
                         seen != nullptr && !seen->is_linked;
   const bool is_usable = seen != nullptr && seen->first_error.empty() && !seen->is_loading;

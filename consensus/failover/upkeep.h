@@ -1,6 +1,7 @@
-// Upkeep: holds the servers of a shard in the state that the map asks for, whoever leads: the view
-// in the primary's data, the settings, the forgotten password. It gives a server that leaves its
-// own settings back. Each function compares sightings with the map, and keeps no state.
+// Upkeep: holds the servers of a shard in the state that the map asks for, whichever is the
+// primary: the view in the primary's data, the settings, the forgotten password. It gives a server
+// that leaves its own settings back. Each function compares polled states with the map, and keeps
+// no state.
 #pragma once
 
 #include "consensus/failover/offset_history.h"
@@ -18,7 +19,7 @@ bool refuses_writes(const ServerState& seen);
 /// Writes the map's view at the primary, or raises the map's view to the primary's.
 void keep_view(ShardServers& servers);
 
-/// Corrects the settings of all enlisted servers, and releases those that have left.
+/// Corrects the settings of all managed servers, and releases those that have left.
 void keep_servers(ShardServers& servers, const OffsetHistory& offsets);
 
 }  // namespace quorate::failover

@@ -64,7 +64,7 @@ void Group::State::apply_command(const raft::Entry& entry, const std::string& by
   const std::optional<cluster::Change>& change = read.value();
   if (!change) {
     return note(EventKind::kRejected, "entry " + std::to_string(entry.index) +
-                                          " needs newer rules than the cluster uses");
+                                          " needs a newer version than the cluster uses");
   }
   const std::string text = cluster::describe(map_, change.value());
   const auto result = cluster::apply(map_, entry.index, change.value());

@@ -23,7 +23,8 @@ class DiskStallDetector {
 
   bool is_stalled() const { return ticks_ >= kStalledTicks; }
   /// Returns true if the member should give up its vote. It keeps the vote unless the others have
-  /// committed an entry without it, because an observer needs a quorum to follow.
+  /// committed an entry without it, because an observer gets new maps only while the others have a
+  /// majority.
   bool has_failed() const { return ticks_ >= kFailedTicks && others_commit_; }
 
  private:

@@ -266,21 +266,22 @@ std::vector<SessionContact> Feed::sessions(Instant now) const {
   return sessions;
 }
 
-std::vector<Cohort> Feed::cohorts() const {
-  std::map<std::pair<cluster::ClusterVersion, std::string_view>, Cohort> by_program;
+std::vector<ObserverGroup> Feed::observer_groups() const {
+  std::map<std::pair<cluster::ClusterVersion, std::string_view>, ObserverGroup> by_program;
   for (const auto& [id, observer] : observers_) {
     if (!observer.subscribed) continue;
-    Cohort& cohort = by_program[{observer.program.cluster_version, observer.program.release}];
-    if (cohort.count++ == 0) {
-      cohort.program = observer.program;
+    ObserverGroup& observer_group =
+        by_program[{observer.program.cluster_version, observer.program.release}];
+    if (observer_group.count++ == 0) {
+      observer_group.program = observer.program;
       // The name goes to an operator's terminal.
-      for (const char c : observer.name) cohort.name += c > ' ' && c <= '~' ? c : '?';
+      for (const char c : observer.name) observer_group.name += c > ' ' && c <= '~' ? c : '?';
     }
-    if (observer.session != SessionId{}) cohort.sessions.push_back(observer.session);
+    if (observer.session != SessionId{}) observer_group.sessions.push_back(observer.session);
   }
-  std::vector<Cohort> oldest;
-  for (auto& [program, cohort] : by_program) {
-    if (oldest.size() < kMaxCohorts) oldest.push_back(std::move(cohort));
+  std::vector<ObserverGroup> oldest;
+  for (auto& [program, observer_group] : by_program) {
+    if (oldest.size() < kMaxObserverGroups) oldest.push_back(std::move(observer_group));
   }
   return oldest;
 }

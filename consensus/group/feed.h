@@ -1,10 +1,10 @@
 // Feed: sends a voter's map to its observers. An observer first gets a snapshot, unless its map is
 // recent enough, and then every change.
 //
-//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …     and a Keepalive per
-//   interval:
-//        └── has the map of an index that is still kept ──▲             only Keepalives name the
-//        leader
+//   subscribed ──► Pieces of one snapshot ──► Changes ──► Changes …
+//        └── has the map of an index that is still kept ──▲
+//
+// The voter also sends a Keepalive in each interval. Only Keepalives name the leader.
 //
 // Sending pauses while an observer has too many unconfirmed messages. If the entries that it lacks
 // are dropped meanwhile, the observer gets a new snapshot. So a slow observer costs a bounded queue
@@ -70,7 +70,7 @@ class Feed {
   /// Returns LinkState::observers.
   std::vector<ObserverHealth> health() const;
   std::vector<SessionContact> sessions(Instant now) const;
-  std::vector<Cohort> cohorts() const;
+  std::vector<ObserverGroup> observer_groups() const;
   std::vector<ObserverStatus> status() const;
 
  private:

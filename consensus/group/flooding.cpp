@@ -13,8 +13,8 @@ constexpr size_t kPaddingBytes = 1500;
 
 void Group::State::set_health(HealthSummary health) { health_ = std::move(health); }
 
-/// A member that has just started learns the cluster's rules from the leader. If it is cut off from
-/// the leader, the link states of the others show that the rules have them.
+/// A member that has just started learns the cluster version from the leader. If it is cut off from
+/// the leader, the link states of the others show that the version allows them.
 bool Group::State::floods() const {
   return (map_.cluster_version >= 3 || has_heard_link_states_) && !outdated_ &&
          raft_.configuration().contains(self_);

@@ -1,9 +1,9 @@
 // Group: the layer that a voter or a learner runs above Raft. Events and time in, output out.
 //
-//   members' messages ─┐                              ┌─► messages to members, persist orders
-//   observers' bytes ──┤   raft::Raft ─► ClusterMap ──┼─► changes to observers, the map to publish
-//   probes' results ───┤   Detector ─► reports ─► EjectionVote├─► probes wanted
-//   requests, time ────┘                              └─► ends of requests, events
+//   members' messages ─┐                           ┌─► messages to members, persist orders
+//   observers' bytes ──┤  raft::Raft ─► ClusterMap ┼─► changes to observers, the map to publish
+//   probes' results ───┤  Detector ─► EjectionVote ├─► probes wanted
+//   requests, time ────┘                           └─► ends of requests, events
 //
 // The Group applies committed entries, feeds them to observers, forwards requests to the leader,
 // orders probes, and reports their results to the leader. On the leader, the EjectionVote turns the
@@ -137,11 +137,12 @@ class Group {
   // ---- Releases (upgrading.cpp).
 
   /// Returns the reason for refusing a peer that is too old. `member` is 0 for other peers. The
-  /// caller asks at each handshake, and for all connections when the map's rules have risen.
+  /// caller asks at each handshake, and for all connections when the cluster version has risen.
   std::optional<std::string> refusal_for(MemberId member, const cluster::Program& program) const;
   /// Returns the reason why this member votes but applies no changes, or nullopt.
   const std::optional<std::string>& outdated() const;
-  /// Returns a text for each proxy that keeps the rules from rising; none unless this member leads.
+  /// Returns a text for each proxy that keeps the cluster version from rising; none unless this
+  /// member leads.
   std::vector<std::string> version_waits_for() const;
   Programs programs() const;
 

@@ -83,7 +83,7 @@ struct Format {
     io.unbounded(m.life);
     io(m.request, m.outcome);
   }
-  static void fields(auto& io, Is<Cohort> auto& m) {
+  static void fields(auto& io, Is<ObserverGroup> auto& m) {
     io(m.program.cluster_version, m.program.release, m.count, m.name, m.sessions);
     io.require(m.program.release.size() <= cluster::kMaxReleaseBytes &&
                m.name.size() <= cluster::kMaxNameBytes);
@@ -92,7 +92,7 @@ struct Format {
     io(m.term);
     io.unbounded(m.stamp);
     io(m.outdated, m.observers);
-    io.require(m.observers.size() <= kMaxCohorts);
+    io.require(m.observers.size() <= kMaxObserverGroups);
   }
 
   static void fields(auto& io, Is<IncidentSummary> auto& m) {

@@ -4,7 +4,7 @@
 // (cluster/cluster_version.h).
 //
 // Clocks are never compared across machines, so an observation is sent with its age. A message may
-// be delayed, so a HealthReport also echoes the leader's last timestamp and the time since it
+// be delayed, so a HealthReport also repeats the leader's last timestamp and the time since it
 // arrived. From these the leader computes an upper bound of the age.
 #pragma once
 
@@ -69,14 +69,14 @@ struct ForwardEnd {
 };
 
 /// The observers of one voter that run the same program.
-struct Cohort {
+struct ObserverGroup {
   cluster::Program program;
   uint32_t count = 0;
   std::string name;                 ///< the name of one of these observers
   std::vector<SessionId> sessions;  ///< the sessions of those that have one
 };
-/// A VersionReport has the cohorts with the oldest rules, and at most this many.
-inline constexpr size_t kMaxCohorts = 16;
+/// A VersionReport has the observer groups with the oldest versions, and at most this many.
+inline constexpr size_t kMaxObserverGroups = 16;
 
 /// A member's second answer to a ReportRequest, for the VersionTracker. Release 0.1.0 does not know
 /// this message.
@@ -84,7 +84,7 @@ struct VersionReport {
   raft::Term term = 0;
   int64_t stamp = 0;      ///< copied from the ReportRequest
   bool outdated = false;  ///< the member has stopped applying changes
-  std::vector<Cohort> observers;
+  std::vector<ObserverGroup> observers;
 };
 
 struct Advertisement {
@@ -102,8 +102,8 @@ struct Stored {
   Index index = 0;
 };
 
-/// All fresh link states that the sender has (link_states.h). Needs rules 3. A voter also sends
-/// this message to its observers, whenever its table changes.
+/// All fresh link states that the sender has (link_states.h). Needs cluster version 3. A voter also
+/// sends this message to its observers, whenever its table changes.
 struct Advertisements {
   std::vector<Advertisement> all;
   std::vector<Stored> stored{};  ///< empty for an observer

@@ -30,7 +30,7 @@ struct ObserverCoreStatus {
   Instant behind_since = base::kNever;
   bool is_voter_set_back = false;  ///< the only voter has lost entries that this observer has
   SessionId session{};
-  /// The reason why this program is too old to follow the map any further, or empty.
+  /// The reason why this program is too old to apply further changes, or empty.
   std::string outdated;
 
   Index behind_by() const { return voters_index > index ? voters_index - index : 0; }

@@ -1,5 +1,5 @@
 // ObserverRights: limits the requests of *restricted* observers, which have proved only
-// observer_secret. Such an observer follows the map and may open one session that owns nothing. It
+// observer_secret. Such an observer gets the map and may open one session that owns nothing. It
 // cannot make other changes, keep a member's session alive, fill the session table, or put its own
 // words into the status of other proxies.
 #pragma once

@@ -33,8 +33,8 @@ struct Options {
   base::Duration reconnect_backoff_max = std::chrono::seconds(1);
   /// An observer switches to another voter if its voter has known no leader for this long.
   base::Duration leaderless_timeout = std::chrono::seconds(2);
-  /// The leader raises the rules when all proxies have known newer rules for this long. The value
-  /// exceeds the time that an observer needs to find another voter.
+  /// The leader raises the cluster version when all proxies have known a newer one for this long.
+  /// The value exceeds the time that an observer needs to find another voter.
   base::Duration version_delay = std::chrono::seconds(10);
 
   raft::Index snapshot_every = 4096;     ///< entries
@@ -57,7 +57,7 @@ struct ProcessInfo {
   cluster::Program program{};
   std::string zone{};  ///< may be empty
 
-  /// Returns the zone that the session can have under the map's rules.
+  /// Returns the zone that the session can have under the map's cluster version.
   std::string zone_in(const cluster::ClusterMap& map) const {
     return map.cluster_version >= 3 ? zone : "";
   }

@@ -1,4 +1,4 @@
-// The effects that a Group or a ObserverCore asks its caller to carry out, and request outcomes.
+// The effects that a Group or an ObserverCore asks its caller to carry out, and request outcomes.
 //
 // The order of the alternatives in Request and Outcome is part of their encoding.
 #pragma once
@@ -101,7 +101,7 @@ enum class EventKind : uint8_t {
   kMembership,      ///< the Raft group's members changed
   kProtocol,        ///< a peer sent an invalid message
   kUpgradeNeeded,   ///< this program is too old for the cluster
-  kVersionHeld,     ///< some proxies keep the leader from raising the rules
+  kVersionHeld,     ///< some proxies keep the leader from raising the cluster version
   kLeaderTransfer,  ///< this leader hands its role to a voter that reaches more
 };
 
@@ -156,7 +156,7 @@ struct Output {
   bool more = false;  ///< take the next output soon
 };
 
-/// A ObserverCore's output. The caller carries it out from top to bottom.
+/// An ObserverCore's output. The caller carries it out from top to bottom.
 struct ObserverOutput {
   bool disconnect = false;             ///< close the connection, or cancel the attempt
   std::optional<std::string> connect;  ///< an address; call on_connected or on_lost with the result

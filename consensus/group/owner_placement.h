@@ -1,5 +1,5 @@
 // OwnerPlacement: decides which voters own no slots of a pool because of broken links. The owner of
-// the home slot coordinates the transactions, so that role moves with the slots.
+// the coordinator slot coordinates the transactions, so that role moves with the slots.
 //
 // The best voter reaches a quorum for the most slots, and then the most members. It shares the
 // slots with the voters that do as well, reach the same members, and miss the fewest servers. So a

@@ -1,9 +1,8 @@
 // Health reports: the leader requests them, voters send them, and the EjectionVote evaluates them
 // (ejection_vote.h).
 //
-//   leader: ReportRequest(stamp of its clock) ──► voter: HealthReport(that stamp, its age, probe
-//   results) voter, when a result changes or a session is new: HealthReport at once, with the last
-//   stamp
+//   leader: ReportRequest(stamp of its clock) ──► voter: HealthReport(that stamp, its age, results)
+//   voter, when a result changes or a session is new: HealthReport at once, with the last stamp
 #include <algorithm>
 
 #include "consensus/group/mutation.h"

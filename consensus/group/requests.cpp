@@ -83,7 +83,7 @@ void Group::State::route(uint64_t id) {
   if (leads_) return carry_out(id, pending);
   if (stays) return finish(id, Refused{Reason::kNoLeader, "this member does not lead"});
   // The request waits until this leader is reachable again, or a new leader is elected. An outdated
-  // leader is about to hand over.
+  // leader is about to transfer the leadership.
   const cluster::Program* program = leader_ ? versions_.program_of(*leader_) : nullptr;
   if (program == nullptr || program->cluster_version < map_.cluster_version ||
       unreachable_.contains(*leader_)) {

@@ -107,7 +107,7 @@ bool Group::State::on_message(MemberId from, const cluster::Program& program,
       proves_set_back(*of_raft, self_, process_.nonce, raft_.log().last_index())) {
     was_set_back_ = true;
   }
-  // The rules of a new cluster wait for the VersionReport of its last founder.
+  // The version of a new cluster waits for the VersionReport of its last founder.
   if (versions_.program_of(from) == nullptr) next_report_request_ = now_;
   versions_.on_message(from, program);
   link_states_.on_message(from, now_);

@@ -124,7 +124,8 @@ bool ObserverCore::State::on_message(std::string_view bytes, Instant now) {
     leave("the voter sent an invalid message");
     return false;
   }
-  if (!std::exchange(heard_anything_, true)) note(EventKind::kSubscription, "follows " + voter_);
+  if (!std::exchange(heard_anything_, true))
+    note(EventKind::kSubscription, "subscribed to " + voter_);
   heard_ = now;
   std::visit([this](auto&& one) { handle(std::forward<decltype(one)>(one)); }, std::move(*message));
   check_whether_behind();
@@ -161,7 +162,7 @@ void ObserverCore::State::take_map(const std::string& bytes) {
   if (map.index > map_.index + raft::kMaxCatchUp) {
     return leave("the voter's log index is implausibly high");
   }
-  // A recovery may return to older rules.
+  // A recovery may return to an older cluster version.
   if (map.generation > map_.generation) {
     outdated_.clear();
     is_voter_set_back_ = false;

@@ -1,13 +1,13 @@
-// A group of several releases (cluster/cluster_version.h): the leader raises the rules, and a
-// member that is too old for the rules becomes *outdated*.
+// A group of several releases (cluster/cluster_version.h): the leader raises the cluster version,
+// and a member that is too old for it becomes *outdated*.
 //
 //   leader: ReportRequest ──► member: VersionReport ──► VersionTracker ──► RaiseVersion
 //
-// The leader never raises the rules above a member. But a member can be downgraded after its last
+// The leader never raises the version above a member. But a member can be downgraded after its last
 // VersionReport. Such a member cannot skip the changes that it does not know, because its map would
 // then differ from the other maps at the same index. So its map stays as it is, and it gives up its
 // session, its observers and the leadership. It still votes and stores the log, so that the group
-// keeps its quorum. After an upgrade, the member applies the rest of its log.
+// keeps its majority. After an upgrade, the member applies the rest of its log.
 #include "consensus/group/mutation.h"
 #include "consensus/group/state.h"
 
@@ -25,10 +25,10 @@ std::string listed(const std::vector<std::string>& texts) {
 
 }  // namespace
 
-// ---- Raising the rules.
+// ---- Raising the cluster version.
 
 VersionReport Group::State::make_version_report(int64_t stamp) const {
-  return {term_, stamp, outdated_.has_value(), feed_.cohorts()};
+  return {term_, stamp, outdated_.has_value(), feed_.observer_groups()};
 }
 
 void Group::State::handle(MemberId from, const VersionReport& message) {
@@ -46,8 +46,8 @@ void Group::State::watch_version() {
   next_version_note_ = now_ + options_.version_delay;
   const std::string waits = listed(versions_.waits_for(map_, raft_.configuration(), now_));
   if (std::exchange(noted_waits_, waits) == waits || waits.empty()) return;
-  note(EventKind::kVersionHeld,
-       "rules " + std::to_string(map_.cluster_version) + " stay because of " + waits);
+  note(EventKind::kVersionHeld, "the cluster stays at version " +
+                                    std::to_string(map_.cluster_version) + " because of " + waits);
 }
 
 std::optional<Refused> Group::State::refusal_of(const cluster::RaiseVersion& raise) const {
@@ -65,7 +65,7 @@ std::optional<std::string> Group::State::refusal_for(MemberId member,
                                                      const cluster::Program& program) const {
   if (program.cluster_version >= map_.cluster_version || mutated(Mutation::kAdmitTooOld))
     return std::nullopt;
-  // An outdated voter still counts for the quorum. The first release would stop instead.
+  // An outdated voter still counts for the majority. The first release would stop instead.
   if (raft_.configuration().is_voter(member) && !program.is_first()) return std::nullopt;
   return cluster::too_old(program, map_.cluster_version);
 }

@@ -22,10 +22,11 @@ std::string member_text(const cluster::ClusterMap& map, MemberId id) {
   return "member " + (named ? member->second.name : std::to_string(raft::number(id)));
 }
 
-std::string cohort_text(const Cohort& cohort) {
+std::string observer_group_text(const ObserverGroup& observer_group) {
   const std::string others =
-      cohort.count > 1 ? " and " + std::to_string(cohort.count - 1) + " more" : "";
-  return "observer " + cohort.name + others + " (" + to_string(cohort.program) + ")";
+      observer_group.count > 1 ? " and " + std::to_string(observer_group.count - 1) + " more" : "";
+  return "observer " + observer_group.name + others + " (" + to_string(observer_group.program) +
+         ")";
 }
 
 }  // namespace
@@ -80,7 +81,7 @@ std::optional<ClusterVersion> VersionTracker::due(ClusterVersion used,
     const Counted* member = fresh(id, now);
     all_answer = all_answer && member != nullptr;
     if (member == nullptr || mutated(Mutation::kRaiseWithoutObservers)) continue;
-    for (const Cohort& one : member->observers)
+    for (const ObserverGroup& one : member->observers)
       common = std::min(common, one.program.cluster_version);
   }
   if (common <= used) is_new_cluster_ = false;
@@ -119,8 +120,9 @@ std::vector<std::string> VersionTracker::waits_for(const cluster::ClusterMap& ma
   for (const MemberId id : configuration.members()) {
     const Counted* member = fresh(id, now);
     if (member == nullptr) continue;
-    for (const Cohort& cohort : member->observers) {
-      if (cohort.program.cluster_version < newest) texts.push_back(cohort_text(cohort));
+    for (const ObserverGroup& observer_group : member->observers) {
+      if (observer_group.program.cluster_version < newest)
+        texts.push_back(observer_group_text(observer_group));
     }
   }
   return texts;
@@ -145,8 +147,9 @@ std::map<SessionId, cluster::Program> VersionTracker::observers(Instant now) con
   std::map<SessionId, cluster::Program> programs;
   for (const auto& [id, member] : members_) {
     if (fresh(id, now) == nullptr) continue;
-    for (const Cohort& cohort : member.observers) {
-      for (const SessionId session : cohort.sessions) programs[session] = cohort.program;
+    for (const ObserverGroup& observer_group : member.observers) {
+      for (const SessionId session : observer_group.sessions)
+        programs[session] = observer_group.program;
     }
   }
   return programs;

@@ -1,12 +1,12 @@
 // VersionTracker: knows which program each member and each observer runs, and tells the leader when
 // the cluster version may rise (cluster/cluster_version.h). The class is pure.
 //
-//  - Every member must know the new rules: voters, learners, and both sides of a joint
+//  - Every member must know the new version: voters, learners, and both sides of a joint
 //    configuration. A member counts only with a fresh VersionReport, because a member that is down
 //    may return as any release.
 //  - The leader also waits for the connected observers, because a raise cuts off the observers that
 //    are too old. An operator's raise does not wait for them, so an observer cannot block it.
-//  - The leader raises the rules when all this has held for version_delay. So an observer that is
+//  - The leader raises the version when all this has held for version_delay. So an observer that is
 //    just changing its voter is not overlooked. A new cluster has no such observer, and no delay.
 #pragma once
 
@@ -40,18 +40,18 @@ class VersionTracker {
   void begin();
   /// Drops the delay, until a proxy turns out to be older than the others.
   void on_founded() { is_new_cluster_ = true; }
-  /// REQUIRES: on_message() has seen the roster, which answers a ReportRequest of this leadership.
+  /// REQUIRES: on_message() has seen the report, which answers a ReportRequest of this leadership.
   void on_version_report(MemberId from, const VersionReport& version_report, Instant stamp);
 
-  /// Returns the version to which the leader should raise the rules now, or nullopt.
+  /// Returns the version to which the leader should raise the cluster now, or nullopt.
   std::optional<cluster::ClusterVersion> due(cluster::ClusterVersion used,
                                              const raft::Configuration& configuration, Instant now);
-  /// Returns a text for each member that may not know `rules`.
+  /// Returns a text for each member that may not know `cluster_version`.
   std::vector<std::string> members_without(cluster::ClusterVersion cluster_version,
                                            const cluster::ClusterMap& map,
                                            const raft::Configuration& configuration,
                                            Instant now) const;
-  /// Returns a text for each proxy that keeps the cluster from the newest rules of any member.
+  /// Returns a text for each proxy that keeps the cluster from the newest version of any member.
   std::vector<std::string> waits_for(const cluster::ClusterMap& map,
                                      const raft::Configuration& configuration, Instant now) const;
   /// Returns a voter that can take over from a leader that has stopped applying changes.
@@ -66,7 +66,7 @@ class VersionTracker {
     std::optional<Instant>
         answered;  ///< the time of the last ReportRequest that this program answered
     bool outdated = false;
-    std::vector<Cohort> observers;
+    std::vector<ObserverGroup> observers;
   };
 
   /// Returns nullptr unless the member has sent a fresh VersionReport.
@@ -74,7 +74,7 @@ class VersionTracker {
 
   Options options_;
   std::map<MemberId, Counted> members_;
-  cluster::ClusterVersion common_ = 0;  ///< the newest rules that all proxies know
+  cluster::ClusterVersion common_ = 0;  ///< the newest version that all proxies know
   Instant common_since_{};
   bool is_new_cluster_ = false;
 };

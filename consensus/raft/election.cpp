@@ -1,4 +1,4 @@
-// Elections: §3.4, the restriction of §3.6.1, pre-vote (§9.6), stickiness (§4.2.3), check-quorum
+// Elections: §3.4, the restriction of §3.6.1, pre-vote (§9.6), stickiness (§4.2.3), CheckQuorum
 // (§6.2). A member sends a vote only after persisting it. A request for votes also waits for the
 // disk, because the term and the log that it claims must survive a crash.
 #include <algorithm>
@@ -24,7 +24,7 @@ Instant Raft::election_deadline() const {
 
 bool Raft::hears_leader() const {
   if (mutated(Mutation::kForgetStickiness)) return false;
-  if (leader() != nullptr) return true;  // check-quorum makes an isolated leader step down
+  if (leader() != nullptr) return true;  // CheckQuorum makes an isolated leader step down
   const auto* follower = std::get_if<Follower>(&role_);
   return follower != nullptr && follower->leader &&
          now_ - follower->last_contact < options_.election_timeout;

@@ -1,8 +1,8 @@
 // ReadIndex (§6.4): a read sees every write acknowledged before the read began, and needs neither a
 // log entry nor a clock.
 //
-//   any member ── ReadIndex ──► leader: index := its commit index        (once it has committed
-//                               round of heartbeats ──► a majority answers  an entry of its term)
+//   any member ── ReadIndex ──► leader: index := its commit index           (once it has committed
+//                               round of heartbeats ──► a majority answers   an entry of its term)
 //   wait until applied ≥ index ◄── ReadIndexResponse
 //
 // The responses prove that no newer leader existed when the read began. Reads that arrive while a

@@ -116,7 +116,7 @@ void Raft::on_leader_time() {
   Leader& leading = *leader();
   if (leading.transfer && now_ >= leading.transfer->deadline) leading.transfer.reset();
   if (now_ < leading.heartbeat_deadline) return;  // replicate() handles resending
-  // Check-quorum (§6.2): a leader that has lost its majority steps down, so clients try elsewhere.
+  // CheckQuorum (§6.2): a leader that has lost its majority steps down, so clients try elsewhere.
   if (!hears_majority()) return become_follower(hard_state_.term, std::nullopt);
   leading.heartbeat_deadline = now_ + options_.heartbeat_interval;
   std::erase_if(leading.progress, [this](const auto& entry) {

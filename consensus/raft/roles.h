@@ -1,11 +1,11 @@
 // The roles of a member (§3.1), as types, so that a leader's state exists only while it leads.
 //
-//            election timeout             a majority would vote           a majority voted
+//            election timeout            a majority would vote        a majority voted
 //   Follower ───────────────► PreCandidate ───────────────► Candidate ───────────────► Leader
 //      ▲                        │      ▲                      │    │                      │
 //      │◄── a leader is found ──┘      └── no winner in time ─┘    │                      │
 //      │◄── a leader is found, or a newer term ────────────────────┘                      │
-//      └◄── a newer term, or no majority replies ───────────────────────────────────────────┘
+//      └◄── a newer term, or no majority replies ─────────────────────────────────────────┘
 //
 // A learner, or a member that has left the configuration, is a Follower that never campaigns.
 #pragma once

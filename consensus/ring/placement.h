@@ -1,7 +1,7 @@
 // Placement: maps a key to the node of a pool that owns it.
 //
-//   key -> hash tag -> hash -> place -> node        owner(), or explain() to see each step
-//                              place -> nodes       preference_list(), for quorum pools
+//   key -> hash tag -> hash -> place -> node    owner(), or explain() to see each step
+//                              place -> nodes   preference_list(), for quorum pools
 //
 // A Placement is immutable: each change of the pool builds a new one, and workers read it without a
 // lock. A node is only an index into the list given to build(), with no address or state. Equal

@@ -18,7 +18,7 @@ namespace quorate::admin {
 
 class AccessControl {
  public:
-  /// `settings` must outlive the gate; a reload may change them.
+  /// `settings` must outlive this object; a reload may change them.
   explicit AccessControl(const config::AdminSettings& settings) : settings_(settings) {}
 
   /// Returns false if the page may not be shown under the request's Host.

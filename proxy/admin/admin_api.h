@@ -1,5 +1,5 @@
 // The routes of the admin port. Every POST needs the token (token.h). A GET shows the names of keys
-// only with the token (key_names.h).
+// only with the token (client_data.h).
 //
 //   GET  /                 the page, whose other files are below /page/ (page/files.h)
 //   GET  /drills/N.html    the report of a drill, as a page
@@ -9,9 +9,9 @@
 //   GET  /api/v1/status    pools and backends, as JSON
 //   GET  /api/v1/members   the group's members, as its leader sees them
 //   GET  /api/v1/timeline  what this proxy has seen happen; ?since_ms=N leaves older events out
-//   GET  /api/v1/ring      the members and the epoch of every pool's ring
+//   GET  /api/v1/ring      the nodes and the epoch of every pool's ring
 //   GET  /api/v1/where     ?pool=&key=: the servers of a key, and its fate if one of them dies
-//   GET  /api/v1/shares    ?pool=: the share of the keys that each member of the ring holds
+//   GET  /api/v1/shares    ?pool=: the share of the keys that each node of the ring holds
 //   GET  /api/v1/history   requests, errors and p99 of each pool in the last ten minutes
 //   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
@@ -19,9 +19,9 @@
 //   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
 //   POST /api/v1/change    runs an operator's command (control/changes/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
-//   POST /api/v1/drill     begins, feeds and ends a drill (drill/api/io/drill_desk.h)
+//   POST /api/v1/drill     begins, feeds and ends a drill (drill/api/io/drill_api.h)
 //        /api/v1/drills    the reports of drills, and /api/v1/drill/observations (drill_routes.h)
-//   POST /api/v1/orphans    counts or deletes orphans (control/changes/io/stray_job.h)
+//   POST /api/v1/orphans   counts or deletes orphaned keys (control/changes/io/orphan_job.h)
 //   POST /api/v1/reload    reloads the configuration; /api/v1/reload/check changes nothing
 //   POST /api/v1/upgrade   starts the new program; the body is empty, or a timeout in milliseconds
 //   POST /api/v1/unpause   ends CLIENT PAUSE in the pool that the body names

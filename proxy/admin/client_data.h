@@ -1,5 +1,5 @@
 // The names of keys, and the names and addresses of clients, are the clients' data. So the admin
-// port shows them only with the token. The timeline, a observations and a drill's report name the
+// port shows them only with the token. The timeline and a drill's observations and report name the
 // keys whose writes a failover has lost, and the clients that a drill has hit worst.
 #pragma once
 

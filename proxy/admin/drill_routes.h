@@ -1,8 +1,9 @@
 // The admin port's routes for what drills have seen.
 //
-//   GET  /api/v1/drill/observations   ?number=N: what all proxies have seen; &brief=1: only the
-//   totals GET  /api/v1/drills            the kept reports, the newest first GET  /api/v1/drills/N
-//   one report POST /api/v1/drills            keeps the report in the body
+//   GET  /api/v1/drill/observations   ?number=N: what all proxies have seen; &brief=1: only totals
+//   GET  /api/v1/drills               the kept reports, the newest first
+//   GET  /api/v1/drills/N             one report
+//   POST /api/v1/drills               keeps the report in the body
 #pragma once
 
 #include <cstdint>

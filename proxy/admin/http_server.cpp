@@ -236,8 +236,8 @@ void HttpServer::make_room() {
   drop(*(idle != connections_.end() ? idle : connections_.begin())->second);
 }
 
-/// One long request is read at a time, so that strangers cannot hold a report's size for each of
-/// their connections. The newer request wins, because the older one may have stalled.
+/// One long request is read at a time, so that anonymous clients cannot hold a report's size for
+/// each connection. The newer request wins, because the older one may have stalled.
 void HttpServer::drop_other_long_request(const Connection& connection) {
   const auto other = std::ranges::find_if(connections_, [&](const auto& entry) {
     return entry.first != connection.id && entry.second->received > limits::kAdminRequestBytes;

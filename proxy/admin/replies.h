@@ -227,12 +227,12 @@ struct ClusterReply {
   std::string name{};
   std::string member{};
   bool has_leader = false;
-  bool leads = false;
+  bool is_leader = false;
   std::optional<uint64_t> term{};
   uint64_t applied = 0;
   std::optional<uint64_t> behind{};
   uint64_t epoch = 0;
-  std::optional<uint64_t> rules{};
+  std::optional<uint64_t> cluster_version{};
   std::vector<std::string> version_waits_for{};
   std::vector<std::string> differences{};
 
@@ -241,12 +241,12 @@ struct ClusterReply {
     io.optional("name", name);
     io.optional("member", member);
     io.optional("has_leader", has_leader);
-    io.added("is_leader", leads);
+    io.added("is_leader", is_leader);
     io.added("term", term);
     io.required("applied", applied);
     io.added("behind", behind);
     io.required("epoch", epoch);
-    io.added("cluster_version", rules);
+    io.added("cluster_version", cluster_version);
     io.optional("version_waits_for", version_waits_for);
     io.optional("differences", differences);
   }

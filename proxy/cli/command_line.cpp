@@ -20,6 +20,7 @@
 #include "proxy/cli/drill/drill_options.h"
 #include "proxy/cli/import_command.h"
 #include "proxy/cli/manual/manual_commands.h"
+#include "proxy/cli/old_names.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/playground/playground_command.h"
 #include "proxy/cli/recover_command.h"
@@ -42,7 +43,7 @@ namespace quorate::cli {
 namespace {
 
 constexpr const char* kFooter =
-    "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no quorum,\n"
+    "Exit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 unreachable, 5 no leader,\n"
     "6 a drill's hypothesis did not hold.\n"
     "Environment: QUORATE_ADMIN is the default of --admin; QUORATE_CACERT, QUORATE_CERT and\n"
     "QUORATE_KEY are those of --cacert, --cert and --key.\n"
@@ -135,7 +136,8 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   command->add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command->add_flag_callback(
       "--no-wait", [&options] { options.wait = false; },
-      "do not wait until data or the lead has moved (quorum pools)");
+      "do not wait until slots have moved, replicas are in sync,\n"
+      "or a switchover is done");
   const auto json = std::make_shared<std::string>();
   command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
@@ -172,7 +174,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   add->add_flag("--spare", change.spare, "use the backend only in place of an ejected backend");
   add_time_option(*add, "--over", change.over,
                   "give the backend its keys in ten steps within this time,\n"
-                  "such as 10m, so that a cache warms up (pools without copies)")
+                  "such as 10m, so that a cache warms up (pools without replicas)")
       ->excludes("--spare", "--shard", "replicas");
   const auto named = [&](const char* verb, const char* what, bool dangerous, bool forcible) {
     auto* command = add_change(backend, verb, what, dangerous, change, result);
@@ -187,7 +189,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   named("remove", "remove a backend permanently", true, true)
       ->add_flag("--whole-shard", change.whole_shard, "remove all servers of the backend's shard");
   named("drain",
-        "take a backend out of service, until `backend ready`;\na primary first hands the lead to "
+        "take a backend out of service, until `backend ready`;\na primary first switches over to "
         "a replica",
         true, true);
   named("eject", "take a backend out as if it had failed, until `backend ready`", true, true);
@@ -210,9 +212,10 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
                                            "do not inspect the new server first");
   }
   for (const char* verb : {"add", "remove", "weight"}) {
-    backend.get_subcommand(verb)->add_flag("--moves-keys-away", change.moves_keys_away,
-                                           "accept that keys of an async or all pool get other\n"
-                                           "owners without their data, and are not found");
+    backend.get_subcommand(verb)->add_flag(
+        "--moves-keys-away", change.moves_keys_away,
+        "accept that keys of an async or all pool move to other\n"
+        "shards without their data, and are then not found");
   }
 }
 
@@ -223,8 +226,8 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
         "before and after the change, delete keys from servers that do not\n"
         "own them; this empties a new server (not a replica; not in quorum pools)");
   }
-  auto* orphans =
-      backend.add_subcommand("orphans", "count keys left on servers that do not own them");
+  auto* orphans = backend.add_subcommand(
+      "orphans", "count orphaned keys: those on servers that do not own them");
   orphans->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   orphans->add_flag("--delete,--delete-orphans", change.delete_orphans,
                     "delete these keys, so that their old values cannot come back");
@@ -237,7 +240,7 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
 }
 
 void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
-  auto* rule = pool.add_subcommand("rule", "change the rules for keys that begin with a prefix");
+  auto* rule = pool.add_subcommand("rule", "change the prefix rules of a pool");
   rule->require_subcommand(1);
   auto* add = add_change(*rule, "add", "give keys another consistency, or put them in another pool",
                          true, change, result);
@@ -246,7 +249,7 @@ void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
     command->add_option("prefix", change.prefix, "the start of the keys")->required();
     command->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   }
-  add->add_option("--consistency", change.consistency, "the consistency for these keys")
+  add->add_option("--consistency", change.consistency, "the consistency mode of these keys")
       ->check(CLI::IsMember({"async", "all"}));
   add->add_option("--to-pool", change.to_pool, "the pool that has these keys from now on");
   add->add_flag("--force", change.force, "accept a pool that the cluster does not have");
@@ -254,8 +257,8 @@ void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
 
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   add_rule_commands(pool, change, result);
-  auto* replicas =
-      add_change(pool, "replicas", "change the number of copies of each key", true, change, result);
+  auto* replicas = add_change(pool, "replicas", "change the number of replicas of a quorum pool",
+                              true, change, result);
   replicas->add_option("replicas", change.replicas, "3 or 5")->required();
   replicas->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   auto* recover =
@@ -276,7 +279,7 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   auto* set = add_change(pool, "set", "change a pool's consistency, health checks and failover",
                          true, change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  set->add_option("--consistency", change.consistency, "the consistency; the data stays")
+  set->add_option("--consistency", change.consistency, "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
   set->add_option("--bounded-loss", change.bounded_loss,
                   "async: a primary refuses writes while its replica\nis silent (true or false)");
@@ -323,8 +326,8 @@ void add_member_commands(CLI::App& member, ChangeOptions& change, int& result) {
   named("promote", "turn a learner that has caught up into a voter", false);
   named("remove", "remove a member permanently, even if it is down", true);
   named("transfer-leader", "make another voter the leader", false);
-  add_change(member, "raise-version", "finish an upgrade without waiting for the observers", true,
-             change, result);
+  add_change(member, "raise-version", "raise the cluster version without waiting for the observers",
+             true, change, result);
 }
 
 void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions& change,
@@ -342,7 +345,7 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   };
   add_list(app, "status", "show what is wrong, and the state of a proxy, its cluster and its pools",
            run_status)
-      ->footer("Exit codes: 0 all commands are served, 1 a pool refuses commands, 5 no quorum.")
+      ->footer("Exit codes: 0 all commands are served, 1 a pool refuses commands, 5 no leader.")
       ->add_flag("--strict", options.is_strict, "also exit with 1 if something is only degraded");
   auto* member = app.add_subcommand("member", "list and change the members of the cluster");
   member->require_subcommand(1);
@@ -357,8 +360,8 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   auto* pool = app.add_subcommand("pool", "list, change and recover pools");
   pool->require_subcommand(1);
   add_list(*pool, "list", "list the pools and their settings", run_pool_list);
-  auto* exporting =
-      pool->add_subcommand("export", "print the agreed pools as TOML, for the configuration file");
+  auto* exporting = pool->add_subcommand(
+      "export", "print the cluster's pools as TOML, for the configuration file");
   exporting->add_option("-p,--pool", options.pool, "only this pool");
   add_admin_option(*exporting, options.admin);
   exporting->callback([&] { result = run_pool_export(options, std::cout, std::cerr); });
@@ -375,7 +378,7 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
 void add_recover_command(CLI::App& member, RecoverOptions& options, int& result) {
   auto* recover = member.add_subcommand("recover",
                                         "rebuild the cluster from one stopped member\n"
-                                        "(after quorum loss or a corrupt Raft term)");
+                                        "(after the loss of a majority, or a corrupt Raft term)");
   add_config_option(*recover, options.config_file, "the stopped member's configuration");
   recover->add_flag("--force", options.force, "recover now; without this flag, only show the plan");
   recover->callback([&] { result = run_recover(options, std::cout, std::cerr); });
@@ -503,6 +506,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   CLI::App app{"quorate: a drop-in Redis and memcached endpoint in front of the servers you have."};
   app.name("quorate");
   app.footer(kFooter);
+  add_examples_to_help(app);
   app.set_version_flag("--version", version_line);
   app.require_subcommand(1);
   int result = kExitOk;
@@ -570,7 +574,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   }
   if (answer_completion(app, argc, argv)) return kExitOk;
   try {
-    app.parse(argc, argv);
+    app.parse(argc, with_current_names({argv, argv + argc}, std::cerr).data());
   } catch (const CLI::RequiredError& error) {
     const std::string text = unknown_command(app);
     if (text.empty()) return app.exit(error, std::cout, std::cerr), kExitUsage;

@@ -39,7 +39,7 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     ring.prefixes = pool.prefix_rules();
     for (const ring::RingNode& member : pool.ring_members()) {
       if (!member.on_ring) continue;
-      // The file knows only which server of a shard leads at the beginning.
+      // The file knows only which server of a shard is primary at the beginning.
       const auto first =
           std::ranges::find(pool.backends, member.name, &config::BackendSettings::shard_name);
       ring.members.push_back(member);

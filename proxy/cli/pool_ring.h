@@ -17,7 +17,7 @@ struct RingServer {
   std::string name;
   std::string address;
   std::string state;
-  std::string place;  ///< the name of its member of the ring, as people see it
+  std::string place;  ///< the name of its node of the ring, as people see it
 };
 
 /// The backends that hold one slot of a quorum pool.
@@ -31,15 +31,15 @@ struct PoolRing {
   std::optional<uint64_t> epoch;  ///< not set for a ring from a file
   ring::PlacementRules rules;
   std::vector<ring::RingNode> members;
-  std::vector<RingServer> servers;  ///< the server of each member
+  std::vector<RingServer> servers;  ///< the server of each node
   ring::Placement placement;
   uint32_t replicas = 1;           ///< copies of each key
-  std::vector<SlotHolders> slots;  ///< kSlots entries if replicated, otherwise empty
+  std::vector<SlotHolders> slots;  ///< kSlots entries in a quorum pool, otherwise empty
   std::vector<cluster::PrefixRule> prefixes;
 
   /// Returns the slot of a key. REQUIRES: replicas > 1.
   uint16_t slot_of(const std::string& key) const;
-  /// Returns the members that hold a key. The list is empty if none does, or placement is random.
+  /// Returns the nodes that hold a key. The list is empty if none does, or placement is random.
   std::vector<uint32_t> holders(const std::string& key) const;
 };
 

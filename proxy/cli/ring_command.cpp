@@ -99,7 +99,7 @@ void add_location(const std::string& asked, const PoolRing& ring, const std::str
 int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& err) {
   int exit_code = kExitOk;
   const auto rings = load_rings(options.source, exit_code, err);
-  Table table({"POOL", "KEY", "HASHED", "HASH", "TOKEN", "BACKEND", "ADDRESS"});
+  Table table({"POOL", "KEY", "HASHED-PART", "HASH", "TOKEN", "BACKEND", "ADDRESS"});
   Json json = Json::array();
   std::vector<PoolRing> all;  // loaded when a rule names another pool
   for (const PoolRing& asked : rings) {
@@ -128,7 +128,7 @@ int run_ring_where(const RingOptions& options, std::ostream& out, std::ostream& 
 int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& err) {
   int exit_code = kExitOk;
   const auto rings = load_rings(options.source, exit_code, err);
-  Table table({"POOL", "EPOCH", "PLACE", "WEIGHT", "ZONE", "STATE", "ON-RING", "KEYS-%", "ANSWERS",
+  Table table({"POOL", "EPOCH", "NODE", "WEIGHT", "ZONE", "STATE", "ON-RING", "KEYS-%", "BACKEND",
                "ADDRESS"});
   Json json = Json::array();
   for (const PoolRing& ring : rings) {

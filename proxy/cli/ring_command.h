@@ -2,7 +2,7 @@
 // gives the ring with no backend ejected.
 //
 //   where KEY…   prints the hash and the backend of a key in each pool
-//   show         prints each member of the ring, its server and its share of the keys
+//   show         prints each node of the ring, its server and its share of the keys
 //   diff FILE    prints the share of the keys that the file would move
 #pragma once
 

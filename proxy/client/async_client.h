@@ -1,9 +1,9 @@
-// AsyncClient: the control thread's conversations with servers. A *connection* is one connection:
+// AsyncClient: sends requests to servers from the control loop, without blocking. A connection is:
 //
 //   open() ─► dial ─► ask(), any number of times ─► end(), or one call of OnFailure
 //
-// A connection never connects again, so all its replies come from one server process. The caller
-// builds the requests and judges the replies. Runs on the control loop.
+// A connection is never reopened, so all its replies come from one server process. The caller
+// builds the requests and checks the replies.
 //
 // Invariants: no callback runs within a call of this class, or after its connection has ended; a
 // callback may call any method; a connection holds a bounded number of bytes; the id of a
@@ -42,8 +42,7 @@ class AsyncClient final : private io::Stream::Listener {
   AsyncClient(uv_loop_t* loop, io::ReadBuffer& buffer);
   ~AsyncClient() override;
 
-  /// Dials the server. The connection fails `timeout` from now, unless set_timeout() moves that
-  /// time.
+  /// Dials the server. The connection fails after `timeout`, unless set_timeout() moves that time.
   ConnectionId open(const relay::BackendPlan& server, link::Flavor flavor, base::Duration timeout,
                     OnFailure on_failure);
   /// Like open(), and logs in to Redis with RESP2. The connection stays in database 0. A refused
@@ -51,16 +50,15 @@ class AsyncClient final : private io::Stream::Listener {
   ConnectionId open_redis(const relay::BackendPlan& server, base::Duration timeout,
                           OnFailure on_failure);
 
-  /// Sends `requests`, also while the connection still dials. `on_replies` gets their `count`
-  /// replies. REQUIRES: count > 0.
+  /// Sends `requests`, also before the dial has ended. `on_replies` gets their `count` replies.
+  /// REQUIRES: count > 0.
   void ask(ConnectionId id, std::string_view requests, size_t count, OnReplies on_replies);
   /// `on_reply` gets each reply that answers no request, such as a message of a subscription.
   /// Without listen(), such a reply fails the connection.
   void listen(ConnectionId id, OnBytes on_reply);
   /// `on_bytes` gets all bytes behind the last reply that was asked for, as they arrive.
   void listen_to_bytes(ConnectionId id, OnBytes on_bytes);
-  /// The connection fails if the replies to one question exceed `bytes`; kMaxConnectionBytes at
-  /// first.
+  /// The connection fails if the replies to one ask() exceed `bytes` (kMaxConnectionBytes).
   void set_max_bytes(ConnectionId id, size_t bytes);
   /// The connection fails `timeout` from now.
   void set_timeout(ConnectionId id, base::Duration timeout);

@@ -49,7 +49,7 @@ class BlockingSocket {
   std::string receive(size_t size, std::string& bytes);
   /// Appends the bytes that have arrived; waits for at least one.
   std::string receive_more(std::string& bytes);
-  /// Reads a line of at most `most` bytes, and strips the CRLF.
+  /// Reads a line of at most `max` bytes, and strips the CRLF.
   std::string receive_line(size_t max, std::string& line);
 
  private:

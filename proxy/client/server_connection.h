@@ -30,7 +30,7 @@ class ServerConnection {
   /// Returns the next RESP reply, or the next line of a memcached with its line end. Returns an
   /// empty text after a failure; a reply above 64 MiB is a failure.
   std::string receive();
-  /// Returns at least one and at most `most` of the next bytes, or an empty text after a failure.
+  /// Returns at least one and at most `max` of the next bytes, or an empty text after a failure.
   std::string receive_bytes(size_t max);
   /// Sends a Redis command and returns receive().
   std::string ask(std::initializer_list<std::string_view> command);

@@ -55,7 +55,7 @@ inline int64_t time(const Json& object, const char* name) {
 
 inline bool flag(const Json& object, const char* name) { return field(object, name) == true; }
 
-/// Returns at most `most_bytes`.
+/// Returns at most `max_bytes`.
 inline std::string text(const Json& object, const char* name, size_t max_bytes = SIZE_MAX) {
   const Json& value = field(object, name);
   return value.is_string() ? value.get_ref<const std::string&>().substr(0, max_bytes) : "";

@@ -10,7 +10,7 @@
 namespace quorate::common {
 
 /// Returns a discarded value if `text` is not JSON, has more than 32 levels, or has an object with
-/// more than `most_fields`. `Json` is one of nlohmann's types. The ordered type needs quadratic
+/// more than `max_fields`. `Json` is one of nlohmann's types. The ordered type needs quadratic
 /// time for the fields of an object.
 template <class Json>
 Json parse_untrusted_json(std::string_view text, size_t max_fields = SIZE_MAX) {

@@ -107,9 +107,13 @@ void SettingsReader::read_keys(const Table& table, Owner& owner, const std::stri
                                const std::string& where) {
   const auto keys = keys_of<Owner>();
   for (const Entry& entry : table.entries) {
-    const auto key = std::find_if(keys.begin(), keys.end(),
-                                  [&](const Key<Owner>& known) { return known.name == entry.key; });
-    if (key != keys.end()) {
+    const auto key = std::find_if(keys.begin(), keys.end(), [&](const Key<Owner>& known) {
+      return known.name == entry.key || (!entry.key.empty() && known.former_name == entry.key);
+    });
+    if (key != keys.end() && key->name != entry.key && table.find(key->name) != nullptr) {
+      findings_.error(entry.key_location, toml_string(entry.key) + " is the former name of " +
+                                              toml_string(key->name) + "; set only one of them");
+    } else if (key != keys.end()) {
       read_entry(entry, *key, owner, path);
     } else if (!kIsTop<Owner> ||
                std::find(kTables.begin(), kTables.end(), entry.key) == kTables.end()) {
@@ -121,7 +125,7 @@ void SettingsReader::read_keys(const Table& table, Owner& owner, const std::stri
 template <class Owner>
 void SettingsReader::read_entry(const Entry& entry, const Key<Owner>& key, Owner& owner,
                                 const std::string& path) {
-  const std::string full = path.empty() ? entry.key : path + "." + entry.key;
+  const std::string full = (path.empty() ? "" : path + ".") + std::string(key.name);
   locations_.set(full, entry.value.location);
   std::visit(
       [&](auto member) {

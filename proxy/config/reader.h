@@ -1,5 +1,5 @@
 // Reads a parsed document into Settings along the schema, and reports everything that the schema
-// forbids. Keeps going after an error; the value then keeps its default and is marked unsound.
+// forbids. Keeps going after an error; the value then keeps its default and is marked invalid.
 #pragma once
 
 #include "proxy/config/parser/diagnostic.h"

@@ -190,7 +190,8 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
     {"probe_timeout", &C::probe_timeout, agreed(between(1ms, 1h))},
     {"probe_failures", &C::probe_failures, agreed({0, 100})},
     {"moving_slots", &C::moving_slots, live({1, 4096})},
-    {"max_cluster_version", &C::max_cluster_version, restarted(kJoinedWith, live({0, 65535}))},
+    {"max_cluster_version", &C::max_cluster_version, restarted(kJoinedWith, live({0, 65535})),
+     "max_rules"},
 }};
 
 using P = PoolSettings;

@@ -2,9 +2,8 @@
 // reader, "did you mean", the printer, the diff and the test of conf/quorate.toml all walk these
 // tables, so they cannot disagree.
 //
-// A key has the type and the default of the member that it fills. cross_checks.h has the
-// cross-checks. The members are in settings.h, and the limits of a pool in
-// backends/link/pool_limits.h.
+// A key has the type and the default of the member that it fills. checks/ has the cross-checks. The
+// members are in settings.h, and the limits of a pool in backends/link/pool_limits.h.
 #pragma once
 
 #include <cstdint>
@@ -139,6 +138,8 @@ struct Key {
   std::string_view name;
   typename Members<Owner>::Type member;  ///< determines the type of the value
   KeyTraits traits{};
+  /// The key's name in the previous release. The reader still accepts it, and nothing prints it.
+  std::string_view former_name{};
 };
 
 /// Returns the keys of one kind of table, in the order of conf/quorate.toml.

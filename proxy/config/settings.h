@@ -124,7 +124,7 @@ struct PoolSettings {
   uint32_t replicas = 1;      ///< copies of each key; default 3 if is_quorum()
   bool bounded_loss = false;  ///< "async": a primary refuses writes while its replica is silent
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
-  /// At least one. The first server of each shard leads at the beginning.
+  /// At least one. The first server of each shard is its first primary.
   std::vector<BackendSettings> backends{};
   /// For the servers without a `tls` of their own, also those that the file does not list.
   tls::Choice backend_tls{};
@@ -169,9 +169,9 @@ struct PoolSettings {
   bool operator==(const PoolSettings&) const = default;
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
-  /// Returns true if the members of the ring are shards, which may have several servers.
+  /// Returns true if the nodes of the ring are shards, which may have several servers.
   bool has_shards() const;
-  /// Returns the members of the ring: each backend, or the first server of each shard.
+  /// Returns the nodes of the ring: each backend, or the first server of each shard.
   std::vector<ring::RingNode> ring_members() const;
   /// Returns `rules` as the cluster keeps them.
   std::vector<cluster::PrefixRule> prefix_rules() const;
@@ -232,7 +232,7 @@ struct ClusterSettings {
   Duration probe_timeout = 250ms;
   uint32_t probe_failures = 2;       ///< failures in a row; zero turns ejection off
   uint32_t moving_slots = 512;       ///< slots that move at once in each quorum pool
-  uint32_t max_cluster_version = 0;  ///< this proxy acts as if it knew no newer rules; 0: no limit
+  uint32_t max_cluster_version = 0;  ///< hides newer versions from the cluster; 0: no limit
 
   SecretKeys secrets{};
   bool operator==(const ClusterSettings&) const = default;

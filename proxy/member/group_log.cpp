@@ -18,11 +18,11 @@ std::string_view name_of(const group::Event& event) {
     case group::EventKind::kHeld:
       return event.condition == group::Condition::kResyncing ? "backend resyncing"
                                                              : "backend change refused";
-    case group::EventKind::kSubscription: return "following";
+    case group::EventKind::kSubscription: return "subscription";
     case group::EventKind::kMembership: return "members changed";
     case group::EventKind::kProtocol: return "message refused";
     case group::EventKind::kUpgradeNeeded: return "upgrade needed";
-    case group::EventKind::kVersionHeld: return "rules not raised";
+    case group::EventKind::kVersionHeld: return "cluster version not raised";
     case group::EventKind::kLeaderTransfer: return "leadership transfer";
   }
   return "?";

@@ -139,7 +139,7 @@ base::Result<MemberTable, std::string> decode_table(const std::string& text) {
   return decode<MemberTable>(text, [](const Json& json) -> base::Result<MemberTable, std::string> {
     MemberTable table;
     table.term = json.at("term");
-    // A leader of release 0.1.0 says nothing about rules and releases.
+    // A leader of release 0.1.0 says nothing about cluster versions and releases.
     table.cluster_version = json.value("rules", cluster::kFirstClusterVersion);
     table.version_waits_for = json.value("rules_wait_for", std::vector<std::string>());
     for (const Json& row : json.at("members")) {

@@ -3,8 +3,8 @@
 //
 //   on_map ──► keep() ──► a second later, in libuv's thread pool: write a new file, sync, rename
 //
-// Replicated pools are not served from the file, because only the group knows a slot's owner. The
-// file is only a cache: if it is missing or damaged, the proxy starts without a map.
+// Quorum pools are not served from the file, because only the group knows a slot's owner. The file
+// is only a cache: if it is missing or damaged, the proxy starts without a map.
 #pragma once
 
 #include <uv.h>

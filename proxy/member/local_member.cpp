@@ -76,7 +76,7 @@ std::string LocalMember::start(bool succeeds) {
     }
     if (stopped_.empty()) return opened.error();
     common::log_error("member stopped; the pools are still served", {{"why", stopped_}});
-    follow();
+    subscribe();
     refuse_peers();
     return {};
   }
@@ -85,7 +85,7 @@ std::string LocalMember::start(bool succeeds) {
   if (directory || directory.error().kind != storage::ErrorKind::kLocked) {
     return settings_.data_dir + " is not the old process's data_dir; a change needs a restart";
   }
-  follow();
+  subscribe();
   return {};
 }
 
@@ -147,7 +147,7 @@ void LocalMember::close_log() {
 }
 
 void LocalMember::demote() {
-  follow();
+  subscribe();
   refuse_peers();
   close_log();
   // No reply to the Voter's forwards can arrive any more.
@@ -175,7 +175,7 @@ void LocalMember::refuse_peers() {
 
 bool LocalMember::is_set_back() const { return stopped_ == cluster::kSetBack; }
 
-void LocalMember::follow() {
+void LocalMember::subscribe() {
   if (observer_.runs()) return;
   observer_ = {};
   observer_.membership =
@@ -183,7 +183,7 @@ void LocalMember::follow() {
   if (faults_) observer_.membership->inject(faults_);
 }
 
-void LocalMember::stop_following() {
+void LocalMember::unsubscribe() {
   has_caught_up_ = true;
   forwards_as_observer_ = false;
   end(observer_);
@@ -214,7 +214,7 @@ bool LocalMember::votes() const {
 
 const Voter& LocalMember::voter() const { return static_cast<const Voter&>(*voter_.membership); }
 
-bool LocalMember::follows() const {
+bool LocalMember::is_subscribed() const {
   return observer_.runs() && observer_.membership->member_status().has_leader;
 }
 

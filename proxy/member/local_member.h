@@ -1,18 +1,17 @@
-// LocalMember: the membership of a proxy that has a Raft log. Nearly always the seat is just its
-// Voter. During an upgrade two processes bear the member's name, and only the process that has
-// locked the data directory is the Voter. The other one follows the cluster as an Observer without
-// a session.
+// LocalMember: the membership of a proxy that has a Raft log. Nearly always it is just its Voter.
+// During an upgrade two processes bear the member's name, and only the process that has locked the
+// data directory is the Voter. The other one is an Observer without a session.
 //
-//   old process   Voter ─follow()─► both ─close_log()─► Observer
-//   new process   follow(): Observer ─open_log()─► both ─stop_following()─► Voter
+//   old process   Voter ─subscribe()─► both ─close_log()─► Observer
+//   new process   subscribe(): Observer ─open_log()─► both ─unsubscribe()─► Voter
 //
-// A member whose disk has failed, or whose data_dir was set back, follows as an Observer too. Its
-// peer port tells the reason to the other proxies.
+// A member whose disk has failed, or whose data_dir was set back, is an Observer too. Its peer port
+// tells the reason to the other proxies.
 //
 //   Voter ─demote()─► Observer ─reopen_log(), once the disk takes writes─► both ─► Voter
 //
 // With both parts the newer map counts, and each forward gets its reply from the part that sent it.
-// The seat decides nothing about the order of these steps: process::Handover does.
+// This class decides nothing about the order of these steps: process::Handover does.
 #pragma once
 
 #include <uv.h>
@@ -53,15 +52,15 @@ class LocalMember final : public Membership {
   /// Returns true if the Voter has started, false if another process has locked the data directory,
   /// or an error message for the operator. The Voter takes over as soon as it has a session.
   base::Result<bool, std::string> open_log();
-  /// Ends the Voter, which frees the data directory after its last write.
-  /// REQUIRES: follow() has been called.
+  /// Ends the Voter, which frees the data directory after its last write. REQUIRES: subscribe() has
+  /// been called.
   void close_log();
   /// Starts the Observer, unless it runs.
-  void follow();
+  void subscribe();
   /// Sends all later forwards through the Observer.
   void forward_as_observer() { forwards_as_observer_ = true; }
   /// REQUIRES: the Voter runs.
-  void stop_following();
+  void unsubscribe();
 
   /// Returns true if the Voter has stopped for a reason that an Observer does not share.
   bool must_demote() const { return voter_.runs() && must_demote_; }
@@ -79,7 +78,7 @@ class LocalMember final : public Membership {
   /// Returns why the Voter has stopped, or an empty text. REQUIRES: has_log().
   std::string voter_problem() const { return voter_.membership->member_status().stopped; }
   /// Returns true if the Observer has the cluster's current map.
-  bool follows() const;
+  bool is_subscribed() const;
   /// Returns true if the Voter has answered every forward, and awaits no reply.
   bool is_voter_idle() const { return voter_.forwards <= 0 && received_forwards_ <= 0; }
   bool is_observer_idle() const { return observer_.forwards <= 0; }

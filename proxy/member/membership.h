@@ -1,9 +1,9 @@
 // Membership: this proxy's role in its group. The process requests changes and receives maps,
 // without knowing which member decides.
 //
-//   Alone      a proxy without [cluster]: a group with one member, in memory, that decides at once
-//   Voter      a member with a log (voter or learner): group::Group, a disk thread, a peer port
-//   Observer   follows a voter: group::ObserverCore and a peer port without a listener
+//   Standalone   a proxy without [cluster]: a group of one, in memory, that decides at once
+//   Voter        a member with a log (voter or learner): group::Group, a disk thread, a peer port
+//   Observer     subscribes to a voter: group::ObserverCore and a peer port without a listener
 //
 // All calls happen on the control loop.
 #pragma once
@@ -77,17 +77,17 @@ struct MemberStatus {
   /// Number of committed entries that are not applied yet; nullopt if the commit index is unknown.
   std::optional<uint64_t> behind = 0;
   bool leads = false;
-  bool has_leader = false;  ///< true if the leader, or the followed voter, responds
+  bool has_leader = false;  ///< true if the leader, or the observer's voter, responds
   std::string leader;       ///< the leader's name; empty if unknown
-  std::string voter;        ///< address of the voter that an observer follows or dials
-  std::string problem;      ///< "address: reason" of the last failure to follow, or empty
-  /// By address: why an observer has failed to follow a voter since it was last in touch.
+  std::string voter;        ///< address of the voter that an observer subscribes to or dials
+  std::string problem;      ///< "address: reason" of the last failure to subscribe, or empty
+  /// By address: why an observer has failed to subscribe to a voter since it last had a leader.
   std::map<std::string, std::string> voter_problems;
   std::string stopped;  ///< why the member has stopped, or empty
   bool is_disk_stalled = false;
   cluster::ClusterVersion known_cluster_version = cluster::kNewestClusterVersion;
-  std::string outdated;  ///< why this proxy is too old to follow its cluster, or empty
-  /// The proxies that keep the rules from rising. Only the leader knows them.
+  std::string outdated;  ///< why this proxy is too old for its cluster, or empty
+  /// The proxies that keep the cluster version from rising. Only the leader knows them.
   std::vector<std::string> version_waits_for;
 };
 

@@ -1,6 +1,6 @@
-// Observer: a proxy without a vote. Does the I/O for group::ObserverCore, which follows one voter
-// at a time. An observer owns no slots. So if a pool is replicated, the observer also connects to
-// every voter, to forward the commands that only a slot's owner can run.
+// Observer: a proxy without a vote. Does the I/O for group::ObserverCore, which subscribes to one
+// voter at a time. An observer owns no slots. So if there is a quorum pool, the observer also
+// connects to every voter, to forward the commands that only a slot's owner can run.
 #pragma once
 
 #include <uv.h>

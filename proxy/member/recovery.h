@@ -1,4 +1,4 @@
-// Recovery after the quorum is lost for good: one member's data directory becomes the state of a
+// Recovery after the majority is lost for good: one member's data directory becomes the state of a
 // group in which that member is the only voter. The member must be stopped.
 //
 // Acknowledged changes that this member never received are lost. Unacknowledged changes in its log

@@ -78,9 +78,9 @@ class Voter final : public Membership {
 
   /// Returns true if the destructor of this closed member would wait for the disk.
   bool is_writing() const { return disk_ && !disk_->has_ended(); }
-  /// Returns the voter that can take the lead soonest, or nullopt unless this member leads.
+  /// Returns the voter that can become the leader soonest, or nullopt unless this member leads.
   std::optional<raft::MemberId> transfer_target() const;
-  /// Returns true if all observers that follow this member have applied the entry at `index`.
+  /// Returns true if all observers that subscribe to this member have applied the entry at `index`.
   bool has_told_observers(raft::Index index) const;
 
  private:

@@ -35,7 +35,7 @@ inline bool may_write(const wire::TextRequest& request) {
 }
 
 /// Returns true if an old server would not know this "ms", and would execute its value. Those
-/// commands would pass the rules by prefix and the reserved keys.
+/// commands would pass the prefix rules and the reserved keys.
 inline bool runs_value_as_commands(const session::Session& session,
                                    const wire::TextRequest& request, const link::Backend& backend) {
   return session.routes_keys && request.verb == wire::TextVerb::kMetaSet &&

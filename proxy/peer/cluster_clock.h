@@ -42,7 +42,7 @@ class ClusterClock {
   Reading read(Now now) const;
   /// `asked_at` is the time of the request. Invalid and very late readings are ignored.
   void on_reading(raft::MemberId from, const Reading& reading, base::Instant asked_at, Now now);
-  /// `members` is the size of the cluster, or 0 while the cluster has no quorum.
+  /// `members` is the size of the cluster, or 0 while the cluster has no leader.
   void on_time(size_t members, Now now);
 
   /// Returns the cluster's time since the epoch, minus the monotonic clock.

@@ -1,7 +1,7 @@
 // Hello: each side's first frame, with its identity, cluster, protocol versions and a nonce.
 //
 //   hello := "QUORATE\n" min_version:2 version:2 flags:4 cluster_id:16 member:8 nonce:32
-//            cluster name address (each length:4 bytes) rules:2 release (length:4 bytes)
+//            cluster name address (each length:4 bytes) cluster_version:2 release (length:4 bytes)
 //
 // The hello of release 0.1.0 ends after the address. Every release ignores bytes that follow the
 // fields it knows.

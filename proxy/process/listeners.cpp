@@ -29,7 +29,7 @@ std::string cannot_listen(const common::ListenSpec& spec, int error) {
   return "cannot listen on " + spec.text + ": " + std::strerror(error);
 }
 
-/// Strangers may take at most half of the descriptors, and not the last eighth.
+/// Unfinished handshakes may take at most half of the descriptors, and not the last eighth.
 io::HandshakeLimits handshake_limits(const config::Settings& settings) {
   rlimit files{.rlim_cur = RLIM_INFINITY, .rlim_max = RLIM_INFINITY};
   ::getrlimit(RLIMIT_NOFILE, &files);

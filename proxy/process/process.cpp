@@ -741,7 +741,7 @@ void Process::on_signal(int number) {
   begin_drain();
 }
 
-/// Hands the lead and the slots over before the clients leave, so that no command waits for a
+/// Transfers leadership and slots before the clients leave, so that no command waits for a
 /// takeover.
 void Process::begin_drain() {
   phase_ = control::Phase::kDraining;

@@ -2,8 +2,8 @@
 //
 //   Membership ── map ──► Topology ── plan ──► workers
 //       ▲ ▲ ▲                                   │ │
-//       │ │ └── HealthChecker ◄────── link events ───┘ │
-//       │ └──── QuorumController ◄──────── wishes ───┘
+//       │ │ └── HealthChecker ◄─── link events ─┘ │
+//       │ └──── QuorumController ◄─ slot requests ┘
 //       └────── OperatorSteps ◄── admin port ──► AdminPages
 //
 //   SIGTERM, SIGINT   drain: stop accepting, finish accepted commands, exit 0; sent twice: stop now

@@ -26,7 +26,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted) {
   std::vector<std::string> lines;
   for (const config::Change& change : config::diff(running, wanted)) {
-    // In a cluster the agreed backends and rules apply, not the file. A warning names a difference.
+    // In a cluster the agreed settings apply, not the file. A warning names a difference.
     const bool is_agreed = change.moves_keys || (change.reload == config::Reload::kAgreed &&
                                                  change.path.starts_with("pool."));
     if (!is_agreed || !running.cluster.grouped()) lines.push_back(config::render(change));

@@ -1,4 +1,4 @@
-// AnswerDispatcher: has each answer of a server screened, and hands it to the part that sent the
+// AnswerDispatcher: has each answer of a server validated, and hands it to the part that sent the
 // request. All parts receive a lost request as an answer that is nullptr.
 #pragma once
 

@@ -23,7 +23,7 @@ struct Options {
   uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep checks per second
   base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
   uint64_t part_size = limits::kPartSize;      ///< approximate bytes per part of a large state
-  uint16_t record_keys = limits::kRecordKeys;  ///< the record keys that the home uses
+  uint16_t record_keys = limits::kRecordKeys;  ///< how many of them are used
   /// The bound of each table that only saves work: known keys, spare buffers, a sweep's notes.
   size_t cache_bytes = SIZE_MAX;
   /// The approximate bound of the values that reads keep until a quorum has confirmed them.

@@ -1,8 +1,9 @@
-// Coordinator: linearizable keys over unmodified Redis servers, for one worker and one replicated
-// pool. Commands, answers, forwards and time go in; Output comes out. Pure.
+// Coordinator: linearizable keys over unmodified Redis servers, for one worker and one quorum pool.
+// Commands, answers, forwards and time go in; Output comes out. Pure. docs/internals/quorum.md
+// explains the protocol.
 //
 //   client  ─ submit ────►┌ reader: majority of identical versions  ┐─ asked ─► acceptors
-//   guest   ─ on_forward ►│ owner:  install, touch, propose, choose │◄ on_answer, on_request_lost
+//   proxy   ─ on_forward ►│ owner:  install, read, propose, choose  │◄ on_answer, on_request_lost
 //           ◄─ ended ─────└ else:   forwarded to the owner ─────────┘◄ on_forward_reply
 //
 // The coordinator owns and connects the parts listed at the end of the class. It knows nothing of
@@ -78,8 +79,8 @@ class Coordinator final : private Operations::Listener,
   /// Starts a client's command, which ends exactly once, in Output::ended. REQUIRES: has_room(), a
   /// table, and a command that is not empty. A command of several keys keeps no order with others.
   void submit(OperationId id, const redis::QuorumCommand& command, Now now);
-  /// Starts a guest: a command that was forwarded to this worker as the slot's owner. The command
-  /// ends exactly once, in Output::forwarded_commands_ended. `seen` is the sender's
+  /// Starts a command that was forwarded to this worker as the slot's owner. The command ends
+  /// exactly once, in Output::forwarded_commands_ended. `seen` is the sender's
   /// Output::Forwarded::seen.
   void on_forward(ForwardedCommandId id, const redis::QuorumCommand& command, base::Term seen,
                   Now now);
@@ -111,7 +112,7 @@ class Coordinator final : private Operations::Listener,
 
   void set_drain_stage(DrainStage drain_stage, Now now);
   /// Returns true if this work has ended wherever this worker gives it up: in the released slots
-  /// (Slot::is_released), and as far as the duty demands. The next owner may then begin.
+  /// (Slot::is_released), and as far as the drain stage demands. The next owner may then begin.
   bool is_quiescent(OwnerWork work) const { return handover_.is_quiescent(work); }
   /// Returns true if this worker owns no slot and has no operation in progress.
   bool is_idle() const;

@@ -42,7 +42,7 @@ struct Key {
 
 class KeyTable {
  public:
-  /// The table keeps at most `remembered` idle keys, which take at most `most_bytes`.
+  /// The table keeps at most `remembered` idle keys, which take at most `max_bytes`.
   explicit KeyTable(uint32_t remembered, size_t max_bytes = SIZE_MAX)
       : remembered_(remembered), max_bytes_(max_bytes), buckets_(1024) {}
 

@@ -1,4 +1,4 @@
-// Every bound and every delay of replication that is not a setting.
+// Every bound and every delay of quorum pools that is not a setting.
 #pragma once
 
 #include <chrono>
@@ -9,8 +9,9 @@
 
 namespace quorate::quorum::limits {
 
-/// The most client operations per worker and pool; further clients wait. Guests have a separate
-/// limit of this size, so that two proxies that forward to each other cannot starve each other.
+/// The most client operations per worker and pool; further clients wait. Forwarded commands have a
+/// separate limit of this size, so that two proxies that forward to each other cannot starve each
+/// other.
 inline constexpr uint32_t kOperations = 32'768;
 /// The most idle keys whose state an owner caches.
 inline constexpr uint32_t kKnownKeys = 131'072;
@@ -43,7 +44,7 @@ inline constexpr base::Duration kValueDelay = std::chrono::milliseconds(50);
 inline constexpr base::Duration kRetryDelay = std::chrono::milliseconds(20);
 /// The pause before a forward, which may be large, is retried on a connection that was full.
 inline constexpr base::Duration kNoRoomDelay = std::chrono::milliseconds(100);
-/// An owner that the group has not recorded repeats its wish after this time.
+/// An owner that the group has not recorded repeats its SlotRequest after this time.
 inline constexpr base::Duration kSlotRequestRetry = std::chrono::seconds(2);
 /// The shortest pause between two offers of a slot whose owner reaches no quorum. The pause doubles
 /// after each failed offer, at most kLargestOfferShift times.
@@ -73,7 +74,7 @@ inline constexpr uint32_t kCopiesGivenUp = 3;
 // ---- Transactions.
 
 /// The number of record keys, and so the most transactions that run at a time. It is part of the
-/// format: an id names its lane modulo this number.
+/// format: an id names its record key modulo this number.
 inline constexpr uint16_t kRecordKeys = 256;
 /// No further transaction begins once the running ones have this many arguments together.
 inline constexpr size_t kTransactionWeight = 32'768;
@@ -85,8 +86,8 @@ inline constexpr size_t kCopiesOfMovedValue = 8;
 /// attempt, at most kLargestTimeoutShift times.
 inline constexpr base::Duration kLockTimeout = std::chrono::milliseconds(200);
 inline constexpr uint32_t kLargestTimeoutShift = 3;
-/// Steps that end locks have this many further places among the guests, whose commands may be
-/// waiting for these very steps.
+/// Steps that end locks may exceed the limit of forwarded commands by this number, because these
+/// commands may be waiting for these very steps.
 inline constexpr uint32_t kForwardedLockSteps = 32'768;
 /// The operator is told of a confirm that has been failing for this long.
 inline constexpr base::Duration kConfirmAlarmDelay = std::chrono::seconds(2);
@@ -129,8 +130,8 @@ inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
 inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
 /// The longest pause between passes, even if no difference is known.
 inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);
-/// The rest after a pass, as a multiple of its duration. Whole passes thus run at most about a
-/// tenth of the time. kLongestSweepPause caps the rest.
+/// The rest after a pass, as a multiple of its duration. Full passes thus run at most about a tenth
+/// of the time. kLongestSweepPause caps the rest.
 inline constexpr int kSweepRest = 9;
 /// A pass waits this long for earlier proposals, then leaves their slots out.
 inline constexpr base::Duration kDrainTime = std::chrono::seconds(2);

@@ -1,4 +1,4 @@
-// Planted faults of replication, which show that the tests would notice such bugs
+// Planted faults of quorum pools, which show that the tests would notice such bugs
 // (consensus/base/mutation.h). The numbers continue after the group's faults.
 #pragma once
 
@@ -53,7 +53,7 @@ enum class Mutation : uint8_t {
   kSkipSweep,               // M20
   kWatermarkThoughLacking,  // M5
   kDropWithoutWatermark,    // M10
-  kWatermarkBeforeDrained,  // M12: an open proposal may be below the floor
+  kWatermarkBeforeDrained,  // M12: an open proposal may be below the watermark
   kEndMoveBeforeComplete,
   // Transactions.
   kCommitUnderAnyTerm,

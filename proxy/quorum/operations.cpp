@@ -92,8 +92,8 @@ void Operations::answer(Operation& operation, End end) {
   operation.caller.is_answered = true;
   if (operation.caller.origin == Origin::kStep) [[unlikely]]
     return step_results_.push_back({&operation, end, reply});
-  if (end == End::kFailed) ++counters_.failed_ends;
-  if (end == End::kUnknown) ++counters_.unknown_ends;
+  if (end == End::kFailed) ++counters_.failed_outcomes;
+  if (end == End::kUnknown) ++counters_.unknown_outcomes;
   if (operation.caller.origin == Origin::kClient) {
     output_.ended.push_back({OperationId{operation.caller.id}, end, reply});
   } else {

@@ -1,5 +1,5 @@
 // Output: the work that a coordinator leaves to its worker: requests to acceptors, replies,
-// forwards to the owners of slots, and wishes for the group.
+// forwards to the owners of slots, and requests to the group.
 //
 // The lists are reused and keep their memory. The views point into the coordinator's operations and
 // keys, and stay valid until Coordinator::carried_out().
@@ -38,7 +38,7 @@ enum class End : uint8_t {
 
 /// The state of a key on which a majority of its replicas agreed in a direct read.
 struct FoundState {
-  /// For an absent key: its tombstone, or the floor of forgotten tombstones.
+  /// For an absent key: its tombstone, or the GC watermark if that was dropped.
   base::Version version;
   int64_t expires_at_ms = 0;
   bool is_present = false;
@@ -71,7 +71,7 @@ struct Output {
     End end{};
     std::string_view reply;
   };
-  /// A request to the group. The only response is a new table. Repeating a wish is harmless.
+  /// A request to the group. The only response is a new table. Repeating it is harmless.
   struct SlotRequest {
     enum class Kind : uint8_t {
       kRecordOwner,         ///< `owner` has taken the slot or should take it: SetSlotOwner
@@ -125,8 +125,8 @@ struct Counters {
   uint64_t copies = 0;           ///< transfers of large states, in parts
   uint64_t expiries = 0;         ///< tombstones proposed for expired keys
   uint64_t lazy_installs = 0;    ///< lagging fences raised after a takeover
-  uint64_t unknown_ends = 0;
-  uint64_t failed_ends = 0;
+  uint64_t unknown_outcomes = 0;
+  uint64_t failed_outcomes = 0;
   uint64_t transactions = 0;            ///< commands of several keys that this worker has committed
   uint64_t attempts_given_up = 0;       ///< attempts of such commands that had to begin again
   uint64_t withdrawals = 0;             ///< proposals that only a minority had room for

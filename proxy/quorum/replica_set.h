@@ -1,8 +1,9 @@
-// ReplicaSet: the replicas of a slot and their quorums. A "place" is a replica's index in the set.
+// ReplicaSet: the replicas of a slot and their quorums. Code names a replica by its index in the
+// set.
 //
 // An operation builds the set once per step, so a step counts quorums in the configuration that it
 // began with. In a joint phase a quorum needs a majority of the old replicas and a majority of the
-// new replicas. A missing replica has no place, but still counts for the size of the majority.
+// new replicas. A missing replica is not in the set, but still counts for the size of the majority.
 #pragma once
 
 #include <array>
@@ -15,7 +16,7 @@
 namespace quorate::quorum {
 
 inline constexpr size_t kMaxSetSize = size_t{2} * cluster::kMaxReplicas;
-/// One bit for each place of a ReplicaSet.
+/// One bit for each replica of a ReplicaSet.
 using ReplicaMask = uint16_t;
 
 constexpr ReplicaMask bit_of(uint8_t replica) { return static_cast<ReplicaMask>(1u << replica); }
@@ -39,7 +40,7 @@ struct ReplicaSet {
   ReplicaSet(const cluster::ReplicaTable& table, uint16_t slot) { assign(table, slot); }
 
   ReplicaMask all() const { return static_cast<ReplicaMask>((1u << count) - 1); }
-  /// Returns the bit of the backend's place, or 0 if the backend is not in the set.
+  /// Returns the backend's bit, or 0 if the backend is not in the set.
   ReplicaMask mask_of(cluster::BackendSerial backend) const {
     for (uint8_t i = 0; i < count; ++i) {
       if (replicas[i].serial == backend) return bit_of(i);

@@ -94,7 +94,7 @@ bool ReplyValidator::is_plausible_watermark(const AcceptorRequest& request,
       (!is_current || watermark <= sweep_state_[request.slot].raised)) {
     return true;
   }
-  report_damage(request, "the server has a floor of deleted keys that no owner has set");
+  report_damage(request, "the server has a GC watermark that no owner has set");
   return false;
 }
 

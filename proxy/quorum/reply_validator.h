@@ -4,8 +4,8 @@
 //   a fence       has a configuration that the group has made, and a bump not near the limit,
 //                 unless a second server confirms it
 //   a version     is not above its fence; a version of this worker is not above its counter
-//   a floor       obeys the rule for versions; in the current term, it is not above the floor sent
-//   a high water  is not above this worker's counter
+//   a watermark   obeys the same bounds; in the current term, it is not above the watermark sent
+//   a counter     is not above this worker's counter
 //
 // A false number within these bounds passes here. Other replicas may refute it later (newest.h).
 #pragma once

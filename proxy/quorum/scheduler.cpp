@@ -61,7 +61,7 @@ void Scheduler::run_queue(Key& key) {
       if (!front.caller.is_answered) {
         const base::Version version = front.as<Ready>().found.version;
         // A read must not return an older state than the reads before it. A restarted read began
-        // after they ended, so it cannot be older, whatever floor a server reported to them.
+        // after they ended, so it cannot be older, whatever watermark a server reported to them.
         const bool overtaken =
             front.direct.must_restart || (version < key.newest_read && !front.direct.was_restarted);
         if (overtaken && !mutated(Mutation::kReadsOutOfOrder)) {

@@ -37,7 +37,7 @@ class Servers {
   }
   /// Returns UINT32_MAX if the release is not known.
   uint32_t release_of(const ReplicaSet::Replica& replica) const;
-  /// Returns the place with the oldest release. REQUIRES: `replicas` is not empty.
+  /// Returns the replica with the oldest release. REQUIRES: `replicas` is not empty.
   uint8_t oldest_of(const ReplicaSet& set, ReplicaMask replicas) const;
 
   /// Returns the oldest release of all servers, or nullopt if no server is known to be newer.

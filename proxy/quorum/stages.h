@@ -5,7 +5,7 @@
 //     └─► Routing ◄───────┘
 //            ├─► Forwarded ─► Ready, or Routing again if certainly not applied
 //            └─► WaitingForSlot ─► OwnerReading ─► Proposing ─► Repairing ─► Ready
-//                    │                │  └──◄─────┘ after a reconciliation or expiry; to withdraw
+//                    │                │  └────◄───────┘ after a reconciliation, expiry; to withdraw
 //                    │                └─► Blocked ─► Inconclusive     a transaction's lock
 //                    └─► Transacting ─► Ready, or Routing again       a command of several keys
 #pragma once
@@ -74,7 +74,7 @@ struct Repairing {
 struct Blocked {
   redis::TransactionId holder;
   base::Instant since{};
-  base::Instant asks_at{};  ///< when to ask the home next
+  base::Instant asks_at{};  ///< when to ask the transaction coordinator next
 };
 /// This worker coordinates the command of several keys (transactions/transaction_coordinator.h).
 struct Transacting {};

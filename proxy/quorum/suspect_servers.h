@@ -1,10 +1,11 @@
 // SuspectServers: one worker's evidence of damaged servers in a pool. Pure.
 //
-//   a rumour   is a term that would stop this proxy from owning a slot. It is true if this proxy's
-//              table is old, and false if the server is damaged; a second server decides that.
-//   damage     is an answer that no correct server can give. It is kept for the operator.
+//   an unconfirmed term   would stop this proxy from owning a slot. It is true if this proxy's
+//                         table is old, false if the server is damaged. A second server decides.
+//   damage                is an answer that no correct server can give. The operator is told.
 //
-// The class holds at most one rumour per slot and one damage per server. See reply_validator.h.
+// The class holds at most one unconfirmed term per slot and one damage per server. See
+// reply_validator.h.
 #pragma once
 
 #include <chrono>
@@ -20,7 +21,7 @@ namespace quorate::quorum {
 
 class SuspectServers {
  public:
-  /// A second server confirms a rumour within this time, or the rumour is suspect.
+  /// A second server confirms a term within this time, or the term is suspect.
   static constexpr base::Duration kConfirmation = std::chrono::milliseconds(1500);
   /// Damage that does not recur is forgotten after this time, which exceeds the pause between
   /// sweeps.
@@ -28,20 +29,21 @@ class SuspectServers {
 
   struct Verdict {
     std::optional<base::Term> confirmed;  ///< the lower of the terms that two servers have reported
-    bool is_new = false;                  ///< the slot had no rumour before
+    bool is_new = false;                  ///< the slot had no unconfirmed term before
     /// only this server has reported the term for kConfirmation
     bool is_suspect = false;
   };
   Verdict note_unconfirmed(uint16_t slot, cluster::BackendSerial backend, base::Term term,
                            base::Instant now);
-  /// Records that a server has shown the expected fence, which contradicts a rumour.
+  /// Records that a server has shown the expected fence, which contradicts an unconfirmed term.
   void note_denial(uint16_t slot, cluster::BackendSerial backend);
 
   void report_damage(const ServerDamage& damage, base::Instant now);
   /// Returns the last damage of each server, ascending by server.
   std::vector<ServerDamage> damage(base::Instant now) const;
 
-  /// Forgets servers that were emptied or removed, and rumours of slots with a new configuration.
+  /// Forgets servers that were emptied or removed, and the unconfirmed terms of slots with a new
+  /// configuration.
   void adopt(const cluster::ReplicaTable& before, const cluster::ReplicaTable& after);
 
  private:
@@ -50,7 +52,7 @@ class SuspectServers {
     base::Term term;
     base::Instant first_seen{};
     base::Instant last_seen{};
-    bool is_denied = false;  // another server has contradicted the rumour since first_seen
+    bool is_denied = false;  // another server has contradicted the term since first_seen
   };
   struct DamageEntry {
     ServerDamage damage;

@@ -33,7 +33,7 @@ struct Vote {
   base::Version version;       ///< zero if the replica is blank
   base::Version gc_watermark;  ///< set if the replica is blank
 
-  /// Returns the version for comparisons: a blank replica counts as deleted at its floor.
+  /// Returns the version for comparisons: a blank replica counts as deleted at its GC watermark.
   base::Version effective_version() const { return is_blank ? gc_watermark : version; }
 };
 

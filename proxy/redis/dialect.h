@@ -6,16 +6,15 @@
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
 // Only Replication, BlockingRounds, GuardedScripts and TrackedKeys call back, through function
-// objects. Each folder uses only the folders that are listed above it:
+// objects. The folders are:
 //
 //   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
 //   busy/          scripts that keep a server busy: how they are found, refused and killed
 //   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
-//   replication/   the way from commands of quorum pools to their coordinators and replicas
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
 //   blocking/      BLPOP, WAIT and the other commands that wait
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
-//   versioned/     the command families of quorum pools
+//   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   prefixes/      commands whose keys a rule puts in other pools
 #pragma once
 
@@ -254,7 +253,7 @@ class RedisDialect final : public relay::Dialect {
                              server_, forwarder_,     scripts_,           paused_writes_,
                              local_,  exec_replies_,  script_gate_};
 
-  // Versioned pools.
+  // Quorum pools.
   QuorumDataCommands quorum_commands_{relay_, quorum_driver_, replies_};
   QuorumTransactions quorum_transactions_{relay_,         quorum_driver_, replies_,
                                           paused_writes_, local_,         exec_replies_};

@@ -93,10 +93,10 @@ DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::Comman
   }
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
-  const cluster::PoolId holder =
+  const cluster::PoolId target =
       session.routes_keys ? prefix_router_.pool_of_first_key({session, spec, arguments, raw})
                           : session.pool;
-  const PoolPlan& pool = *relay_.pools[holder].plan;
+  const PoolPlan& pool = *relay_.pools[target].plan;
   if (pool.is_quorum() && spec.container != RedisCommand::kCommand) {
     if (const auto why = why_newer_is_refused(pool, spec, arguments.size())) {
       return replies_.refuse_and_abort(
@@ -113,7 +113,7 @@ std::optional<std::string_view> Dispatcher::why_newer_is_refused(const PoolPlan&
   const NewerForm* form = find_newer_form(spec.id, words);
   if (form == nullptr) return ": this form is newer than Redis 7.0";
   if (relay_.pools.plan().cluster_version < form->cluster_version)
-    return ": the cluster's rules are too old for this form";
+    return ": the cluster version is too old for this form";
   // Any replica may be asked for the value.
   const auto is_too_old = [&](cluster::BackendId node) {
     const std::string& version = relay_.backends[node].server_version;

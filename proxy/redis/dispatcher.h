@@ -1,7 +1,7 @@
 // Dispatcher: the checks of every command that misses the fast path of RedisDialect, in their
 // order:
 //
-//   name and arity --> login --> subscriber mode --> ACL --> rules by prefix --> script guard
+//   name and arity --> login --> subscriber mode --> ACL --> prefix rules --> script guard
 //     --> CLIENT PAUSE --> quorum pool --> a shard's view key
 //     --> replica read or open transaction --> Router
 //

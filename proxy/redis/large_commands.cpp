@@ -39,10 +39,10 @@ bool may_stream_by_rules(const Core& relay, const Command& command) {
   const uint8_t key = wire::lone_key_of(command.spec.id);
   if (key == 0 || key != command.spec.single_key || key >= command.arguments.size()) return false;
   const PoolPlan& listener_pool = *relay.pools[session.listener_pool].plan;
-  const TargetPool holder = target_pool_of(listener_pool, command.arguments[key]);
-  if (holder == TargetPool{listener_pool.id}) return true;
-  const PoolPlan& pool = *relay.pools[holder.pool].plan;
-  return !refusal_for(relay, session, holder) && !pool.is_quorum() && !pool.by_slot &&
+  const TargetPool target = target_pool_of(listener_pool, command.arguments[key]);
+  if (target == TargetPool{listener_pool.id}) return true;
+  const PoolPlan& pool = *relay.pools[target.pool].plan;
+  return !refusal_for(relay, session, target) && !pool.is_quorum() && !pool.by_slot &&
          pool.limits.max_value >= listener_pool.limits.max_value && session.tracking == nullptr;
 }
 
@@ -184,7 +184,7 @@ session::LargeInput::Cost LargeCommands::cost_of(const Session& session,
     size_t copies =
         3 + (spec != nullptr && spec->first_key_spec != nullptr ? 0 : pool.nodes.size());
     for (const relay::PrefixPlan& rule : pool.prefixes) {
-      copies = std::max(copies, copies_of_command(*relay_.pools[rule.holder].plan));
+      copies = std::max(copies, copies_of_command(*relay_.pools[rule.target_pool].plan));
     }
     return {static_cast<uint32_t>(copies), 128};
   }

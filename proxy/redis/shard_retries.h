@@ -1,4 +1,4 @@
-// ShardRetries: the errors with which a shard's server says that it does not lead, or cannot serve
+// ShardRetries: the errors with which a shard's server says that it is not primary, or cannot serve
 // now. The request was not executed, so it is held for the shard's primary
 // (relay/backends/held_requests.h).
 //

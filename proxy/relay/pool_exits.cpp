@@ -103,7 +103,7 @@ bool PoolExits::is_named_by_rule(cluster::PoolId pool) const {
   return std::ranges::any_of(exits_, [&](const auto& other) {
     const auto& rules = core_.pools[other.first].plan->prefixes;
     return other.first != pool && !other.second.is_finished &&
-           std::ranges::count(rules, pool, &PrefixPlan::holder) != 0;
+           std::ranges::count(rules, pool, &PrefixPlan::target_pool) != 0;
   });
 }
 

@@ -60,8 +60,8 @@ class Receiver {
   virtual void on_session_end(Session&) {}
   /// The pool has a new epoch, so its keys may have new owners. on_plan() follows.
   virtual void on_keys_moved(uint32_t /*pool*/) {}
-  /// Another server leads the shard of `former` (Primaries::primary_of()). All links to `former`
-  /// are closed or retiring, except for its feed. on_plan() follows.
+  /// The shard of `former` has another primary (Primaries::primary_of()). All links to `former` are
+  /// closed or retiring, except for its feed. on_plan() follows.
   virtual void on_primary_changed(link::Backend& /*former*/, bool /*is_planned*/) {}
   /// The relay has adopted a new plan.
   virtual void on_plan() {}

@@ -73,7 +73,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
     } else if (known != nullptr && !known->removed()) {
       if (core_.primaries.is_in_shard(*known)) {
         known->set_removed();
-        removed_from_shards.push_back(known);  // its clients move to the successor first
+        removed_from_shards.push_back(known);  // its clients move to the new primary first
       } else {
         recovery_.on_removed(*known);
       }

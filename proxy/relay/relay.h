@@ -3,12 +3,10 @@
 // relay has no socket, no clock and no thread.
 //
 //   client bytes --> ClientReader --> Dialect --> Links, Requests ---------+
-//                                                                          | proxy/worker, the
-//                                                                          backend
+//                                                                          | worker, backend
 //   client bytes <-- Output <----------------- Delivery <-- LinkReader <---+
 //                       ^                         |
-//                       +-- a Receiver (Joins) <--+        no reply: Timeouts, LinkRecovery -->
-//                       Losses
+//                       +-- a Receiver (Joins) <--+     no reply: Timeouts, LinkRecovery --> Losses
 //
 // This class passes each event to the part that handles it, and then runs the sessions that the
 // event has woken. core.h lists the parts that dialects use. Only the relay's own worker calls it.

@@ -66,7 +66,7 @@ struct BlockedCommand {
   std::string refusal;    ///< the backend's error when the poll was queued there
   std::optional<Redirect> redirect;
 
-  // Replicated pools only.
+  // Quorum pools only.
   std::vector<redis::QuorumCommand> pops;  ///< one per key
   bool is_asked = false;                   ///< a try is in flight
   /// BLMOVE between two keys. Its only pop reads the length of the source.

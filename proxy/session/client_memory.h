@@ -1,4 +1,4 @@
-// ClientMemory: the memory that the proxy holds for one client, by kind. The stats are estimates,
+// ClientMemory: the memory that the proxy holds for one client, by kind. The sizes are estimates,
 // and include the reservations for the client's commands. They choose the clients that are shed at
 // max_memory, and appear in the metrics and in CLIENT LIST.
 #pragma once

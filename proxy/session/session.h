@@ -49,14 +49,13 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
-  kPrimary,   ///< until the shard's primary takes commands (relay/shards/leads.h), or a drill lets
-              ///< it
+  kPrimary,   ///< until the shard's primary takes commands, or an injected fault ends
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/clients/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
   kMemory,    ///< until the worker has measured the process' memory (relay/memory.h)
   kBlocked,   ///< until the previous, blocking command is answered; the client is still read
-  kTransfer,  ///< until the client moves to the process of an upgrade (relay/clients/emigration.h)
+  kTransfer,  ///< until an upgrade moves the client (relay/clients/session_transfer.h)
 };
 
 /// The proxy's share of the state of MULTI and WATCH. The backend has the rest.
@@ -67,7 +66,7 @@ struct Transaction {
   bool begun = false;        ///< MULTI was sent to the backend
   bool writes = false;       ///< a queued command is subject to CLIENT PAUSE WRITE
   bool runs_script = false;  ///< a queued command is a script
-  bool needs_acks = false;   ///< a command or watched key is not exempt from the replicas' echo
+  bool needs_acks = false;   ///< a command or watched key is not exempt from replica acks
   bool watching = false;     ///< keys are watched on the pinned connection
   bool watch_lost = false;   ///< the state at WATCH is lost, which counts as a changed key
   std::unique_ptr<redis::QuorumCommand> quorum_command;  ///< a quorum pool's queued commands
@@ -303,7 +302,7 @@ struct Session : link::Channel, SlowPathFlags {
   /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
   bool uses_other_pool() const { return pool != listener_pool; }
-  /// Returns true if commands need extra checks, apart from the rules by prefix.
+  /// Returns true if commands need extra checks, apart from the prefix rules.
   bool needs_checks() const {
     return is_quorum() || !authenticated || user != nullptr || transaction != nullptr ||
            in_subscriber_mode() || reads_replicas || is_canary;

@@ -12,7 +12,7 @@ namespace quorate::worker {
 
 namespace {
 
-/// Strangers must not make the proxy shed its clients. So they get small parts of max_memory.
+/// Unauthenticated peers must not make the proxy shed its clients. So they get little memory.
 io::HandshakeLimits within_memory(io::HandshakeLimits wanted, const relay::ProcessFacts& facts) {
   constexpr size_t kSilentClientBytes = 2 * limits::kKiB;
   const size_t memory = facts.memory.limit;

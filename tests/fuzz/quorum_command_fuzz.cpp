@@ -20,7 +20,8 @@ namespace {
 
 void forward_and_run(const redis::QuorumCommand& command, std::string_view said);
 
-/// Plays the home. Every key has the type that `said` begins with; the rest is every step's reply.
+/// Plays the transaction coordinator. Every key has the type that `said` begins with; the rest is
+/// every step's reply.
 void coordinate(const redis::QuorumCommand& command, std::string_view said) {
   const auto plan = redis::TransactionPlan::of(command);
   ASSERT(!plan->keys().empty());

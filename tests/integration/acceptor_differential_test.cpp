@@ -3,8 +3,8 @@
 //
 //   acceptor_differential_test [--operations n] [--seed s]
 //
-// Versions, bases, terms and floors come from small ranges, so that every kind of answer occurs.
-// The test fails if a kind of answer never occurred.
+// Versions, bases, terms and watermarks come from small ranges, so that every kind of answer
+// occurs. The test fails if a kind of answer never occurred.
 #include <algorithm>
 #include <array>
 #include <cstdio>
@@ -196,7 +196,7 @@ class Comparison {
         {"stage",
          {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kOld, AnswerKind::kNeedState,
           AnswerKind::kNack}},
-        {"floor", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNack}},
+        {"watermark", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNack}},
         {"forget", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNeedState}},
         {"purge", {AnswerKind::kOk, AnswerKind::kStale}},
         {"scan", {AnswerKind::kOk, AnswerKind::kNoFence}},
@@ -637,7 +637,7 @@ class Comparison {
 
   static std::string name_of(const Request& request) {
     constexpr const char* kNames[] = {"admit",  "install", "full", "delta", "read",
-                                      "adopt",  "dumpat",  "part", "stage", "floor",
+                                      "adopt",  "dumpat",  "part", "stage", "watermark",
                                       "forget", "purge",   "scan", "piece"};
     const auto* delta = std::get_if<Delta>(&request.what);
     if (Writes::takes(request)) {

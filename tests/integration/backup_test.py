@@ -79,7 +79,7 @@ class Redis(Backups):
                       ("SELECT", 15), ("SET", "k", "of 15"), ("SELECT", 0)])
         self.ok(self.cli(proxy, "backup", "-p", "p", self.file))
         must(client, [("FLUSHALL",), ("RPUSH", "k", "new"), ("RPUSH", "l", "new"), ("SET", "other", 1)])
-        self.assertIn("is whole: 4 keys of pool p", self.ok(self.cli(proxy, "restore", "-p", "p", "--dry-run", self.file)))
+        self.assertIn("is intact: 4 keys of pool p", self.ok(self.cli(proxy, "restore", "-p", "p", "--dry-run", self.file)))
         self.assertEqual(client.ask("EXISTS", "gone"), 0)
         self.assertIn("restored 2 keys into pool p\nkept 2 keys", self.ok(self.cli(proxy, "restore", "-p", "p", self.file)))
         self.assertEqual([client.ask("LRANGE", key, 0, -1) for key in "kl"], [[b"new"]] * 2)

@@ -81,7 +81,11 @@ class Member:
         return self.proxy.get(path)
 
     def member_status(self):
-        return json.loads(self.get("/api/v1/status")[1])["cluster"]
+        status = json.loads(self.get("/api/v1/status")[1])["cluster"]
+        # The program may be an old release.
+        old_names = {"in_touch": "has_leader", "leads": "is_leader", "rules": "cluster_version",
+                     "known_rules": "known_cluster_version", "rules_wait_for": "version_waits_for"}
+        return {old_names[name]: status[name] for name in old_names.keys() & status.keys()} | status
 
     def has_newest_version(self):
         member_status = self.member_status()
@@ -163,7 +167,7 @@ class ClusterTest(Test):
             member.start()
         for member in members:
             member.proxy.wait_until_ready()
-            wait_until(member.has_newest_version, "the rules to rise")
+            wait_until(member.has_newest_version, "the version to rise")
         return members
 
     def join(self, member_name, to, pool, **cluster):

@@ -221,7 +221,7 @@ class Leaders(ClusterTest):
 
 
 class Observers(ClusterTest):
-    def test_an_observer_serves_on_without_the_group_and_follows_again(self):
+    def test_an_observer_serves_on_without_the_group_and_subscribes_again(self):
         servers = [self.redis() for _ in range(2)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}
         members = self.found("abc", pool)
@@ -235,7 +235,7 @@ class Observers(ClusterTest):
         epoch = observer.epoch()
         for one in members:
             one.kill()
-        wait_until(lambda: not observer.member_status()["has_leader"], "it to be out of touch")
+        wait_until(lambda: not observer.member_status()["has_leader"], "it to lose its leader")
         client = Resp(observer.proxy.address())
         for i in range(20):
             self.assertEqual(client.ask("SET", f"k{i}", "v"), b"OK")
@@ -250,7 +250,7 @@ class Observers(ClusterTest):
         self.assertEqual(observer.cli("backend", "list").returncode, 5)
         for one in members:
             one.start()
-        wait_until(lambda: observer.member_status()["has_leader"], "it to follow again")
+        wait_until(lambda: observer.member_status()["has_leader"], "it to subscribe again")
         self.ok(observer.cli("backend", "ready", servers[1].address))
         wait_until(lambda: observer.state(servers[1].address) == "up", "it to know")
 
@@ -284,14 +284,14 @@ class Observers(ClusterTest):
         epochs = []
         members[1].start()
         wait_until(lambda: epochs.append(members[0].epoch()) or members[0].member_status()["has_leader"],
-                   "it to be in touch")
+                   "it to have a leader")
         self.leader(members[:2])
         self.ok(observer.cli("backend", "ready", servers[1].address))
         wait_until(lambda: all(one.state(servers[1].address) == "up"
                                for one in [*members[:2], observer]), "all to know")
         self.assertGreaterEqual(min(epochs), epoch)
 
-    def test_an_observer_whose_voter_is_stopped_follows_another_one(self):
+    def test_an_observer_whose_voter_is_stopped_subscribes_to_another_one(self):
         server = self.redis()
         pool = {"backends": [server.address]}
         members = self.found("abc", pool)
@@ -301,7 +301,7 @@ class Observers(ClusterTest):
         voter = next(one for one in members if one.peer == observer.member_status()["voter"])
         voter.proxy.freeze()
         wait_until(lambda: observer.member_status()["has_leader"]
-                   and observer.member_status()["voter"] != voter.peer, "it to follow another one")
+                   and observer.member_status()["voter"] != voter.peer, "it to subscribe to another one")
         rest = [one for one in members if one is not voter]
         self.leader(rest)
         self.ok(rest[0].cli("backend", "eject", server.address, "--force", "--yes"))

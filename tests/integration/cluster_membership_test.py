@@ -56,14 +56,14 @@ class Founding(ClusterTest):
         self.assertIn("min_up", refused.stderr)
         self.assertEqual(member.cli("backend", "eject", "nobody", "--yes").returncode, 1)
 
-    def test_exit_codes_tell_unreachable_from_no_quorum(self):
+    def test_exit_codes_tell_unreachable_from_no_leader(self):
         server = self.redis()
         members = self.found("abc", {"backends": [server.address]})
         self.leader(members)
         alone = members[0]
         for one in members[1:]:
             one.kill()
-        wait_until(lambda: not alone.member_status()["has_leader"], "it to be out of touch")
+        wait_until(lambda: not alone.member_status()["has_leader"], "it to lose its leader")
         self.assertEqual(alone.cli("member", "list").returncode, 5)
         self.assertEqual(alone.cli("backend", "eject", server.address, "--force",
                                    "--yes").returncode, 5)
@@ -255,7 +255,7 @@ class Replacing(ClusterTest):
         self.assertEqual(survivor.state(server.address), "ejected")
         self.assertGreater(survivor.epoch(), epoch + 100000)
         self.ok(survivor.cli("backend", "ready", server.address))
-        wait_until(lambda: observer.state(server.address) == "up", "the observer to follow again")
+        wait_until(lambda: observer.state(server.address) == "up", "the observer to subscribe again")
         self.assertEqual(observer.epoch(), survivor.epoch())
         # The other proxies rejoin as new members.
         for one in members[1:]:

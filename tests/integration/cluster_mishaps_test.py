@@ -61,7 +61,7 @@ class Mishaps(ShardsTest):
             time.sleep(0.1)
             self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
 
-    def test_a_leader_with_a_full_disk_follows_and_then_votes_again(self):
+    def test_a_leader_with_a_full_disk_observes_and_then_votes_again(self):
         self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
                                   "replicas": 3, "consistency": "quorum"}}
         members = self.found("abc", self.pool)
@@ -84,7 +84,7 @@ class Mishaps(ShardsTest):
         rest[0].kill()
         self.commit(victim)
 
-    def test_a_member_with_a_full_disk_follows_a_failover(self):
+    def test_a_member_with_a_full_disk_learns_of_a_failover(self):
         servers = self.shard_servers()[0]
         victim = self.leader(self.found_with_shards([servers], names="abc"))
         resource.prlimit(victim.proxy.pid, resource.RLIMIT_FSIZE, (1, UNLIMITED))
@@ -109,7 +109,7 @@ class Mishaps(ShardsTest):
         status = self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
         self.assertNotIn("start it again", status)
 
-    def test_a_member_with_a_stalled_disk_follows_and_then_votes_again(self):
+    def test_a_member_with_a_stalled_disk_observes_and_then_votes_again(self):
         self.preload("stalled_disk")
         members = self.found("abc", self.pool)
         for leads in (False, True):
@@ -305,7 +305,7 @@ class Mishaps(ShardsTest):
         voter.end()
         self.ok(run(harness.QUORATE, "member", "recover", "--config", voter.config, "--force", env=self.env))
         voter.start()
-        wait_until(lambda: observer.member_status()["has_leader"], "the observer to follow")
+        wait_until(lambda: observer.member_status()["has_leader"], "the observer to subscribe")
 
     def test_a_leader_that_was_set_back_within_one_run_elects_nobody(self):
         members = self.found("abc", self.pool)

@@ -1,5 +1,5 @@
 """Drills in a cluster: one drill at a time, a drill always ends, and the proxies inject faults
-between themselves. The orders go to POST /api/v1/drill."""
+between themselves. The requests go to POST /api/v1/drill."""
 
 import itertools
 import json
@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 import drills
 import harness
 from cluster import SECRET, ClusterTest
-from drills import Drill, faults, order, running
+from drills import Drill, faults, post_drill, running
 from harness import HOST, TIME_FACTOR, Test, free_port, wait_until
 from peer import DRILL_MESSAGE, Peer, counted
 from resp import Resp
@@ -47,7 +47,7 @@ class AProxyThatIsAlone(Test):
             drill.lift()
             self.assertEqual(running(proxy)["faults"], [])
             drills.stop(proxy, "bob@call")
-            self.assertEqual(order(proxy, "alive", number=1)[1],
+            self.assertEqual(post_drill(proxy, "alive", number=1)[1],
                              {"ok": True, "running": False,
                               "why": "drill 1 has ended: stopped by bob@call"})
         self.assertEqual(proxy.metric("quorate_drill_active"), 0)
@@ -68,27 +68,27 @@ class AProxyThatIsAlone(Test):
         with Drill(self.proxy, seconds=0.3) as drill:
             self.assertEqual(drill.number, 2)
             wait_until(lambda: running(self.proxy) is None, "the drill's end")
-            self.assertIn("its time is over", order(self.proxy, "alive", number=2)[1]["why"])
+            self.assertIn("its time is over", post_drill(self.proxy, "alive", number=2)[1]["why"])
         with Drill(self.proxy) as drill:
             self.assertEqual(drill.number, 3)
 
-    def test_a_repeated_order_has_its_effect_once(self):
+    def test_a_repeated_request_has_its_effect_once(self):
         begin = {"title": "t", "by": "b", "length_ms": 60000, "id": "first"}
-        began = order(self.proxy, "begin", **begin)
-        self.assertEqual(order(self.proxy, "begin", **begin), began)
-        status, reply = order(self.proxy, "begin", **{**begin, "id": "second"})
+        began = post_drill(self.proxy, "begin", **begin)
+        self.assertEqual(post_drill(self.proxy, "begin", **begin), began)
+        status, reply = post_drill(self.proxy, "begin", **{**begin, "id": "second"})
         self.assertEqual(status, 409)
         self.assertIn("drill 1 is running (t, by b)", reply["text"])
         fault = {"kind": "dead", "length_ms": 50000, "backends": [self.server.address]}
-        first = order(self.proxy, "fault", number=1, fault=fault)
-        self.assertEqual(order(self.proxy, "fault", number=1, fault=fault), first)
+        first = post_drill(self.proxy, "fault", number=1, fault=fault)
+        self.assertEqual(post_drill(self.proxy, "fault", number=1, fault=fault), first)
         self.assertEqual(len(faults(self.proxy)), 1)
         for _ in range(2):
-            self.assertEqual(order(self.proxy, "end", number=1)[0], 200)
-        self.assertEqual(order(self.proxy, "fault", number=1, fault=fault)[0], 409)
+            self.assertEqual(post_drill(self.proxy, "end", number=1)[0], 200)
+        self.assertEqual(post_drill(self.proxy, "fault", number=1, fault=fault)[0], 409)
         self.assertEqual(drills.stop(self.proxy)["text"], "no drill runs")
         with Drill(self.proxy):
-            order(self.proxy, "end", number=1)
+            post_drill(self.proxy, "end", number=1)
             self.assertEqual(running(self.proxy)["number"], 2)
 
     def test_hostile_bodies_and_unknown_targets_are_refused(self):
@@ -104,7 +104,7 @@ class AProxyThatIsAlone(Test):
                                  ({"zone": "moon"}, 'there is no zone "moon"'),
                                  ({"proxies": ["z"]}, 'there is no proxy "z"'),
                                  ({"side_a": ["-"], "side_b": ["-"]}, "on both sides")]:
-                status, reply = order(self.proxy, "fault", number=1,
+                status, reply = post_drill(self.proxy, "fault", number=1,
                                       fault={"kind": "dead", "length_ms": 1000, **target})
                 self.assertEqual(status, 409)
                 self.assertIn(text, reply["text"])
@@ -154,7 +154,7 @@ class Drilled(ClusterTest):
                    f"{count} faults at each proxy")
 
     def wait_until_leaderless(self, *proxies):
-        wait_until(lambda: not any(one.member_status()["has_leader"] for one in proxies), "the loss of touch")
+        wait_until(lambda: not any(one.member_status()["has_leader"] for one in proxies), "the loss of the leader")
 
     def wait_until_it_writes(self, member):
         def writes():
@@ -168,7 +168,7 @@ class Drilled(ClusterTest):
     def wait_until_healthy(self, *observers):
         proxies = [one for one in self.members if one.runs()] + list(observers)
         self.wait_for_faults(proxies, 0)
-        wait_until(lambda: all(one.member_status()["has_leader"] for one in proxies), "all to be in touch")
+        wait_until(lambda: all(one.member_status()["has_leader"] for one in proxies), "all to have a leader")
         self.leader(self.members)
         for one in proxies:
             self.wait_until_it_writes(one)
@@ -176,14 +176,14 @@ class Drilled(ClusterTest):
 
 class OneDrillAtATime(Drilled):
     def test_of_drills_that_begin_at_once_at_three_proxies_one_runs(self):
-        with Drill(self.members[0]):  # waits for the rules
+        with Drill(self.members[0]):  # waits for the cluster version
             pass
         for number in (2, 3, 4):
             def begin(member):
                 fields = {"title": "race", "by": member.name, "length_ms": 60000, "id": member.name}
 
                 def decided():
-                    answer = order(member, "begin", **fields)
+                    answer = post_drill(member, "begin", **fields)
                     return answer if answer[0] in (200, 409) else None
                 return wait_until(decided, "a decision", 40)
             wait_until(lambda: not any(map(running, self.members)), "the last drill's end")
@@ -203,17 +203,17 @@ class OneDrillAtATime(Drilled):
         wait_until(lambda: {name: row["zone"] for name, row in guest.members().items()} == zones,
                    "the zones in the member list")
         wait_until(lambda: "zone-g" in guest.cli("member", "list").stdout, "the zone in the table")
-        self.assertEqual(order(guest, "begin", title="t", by="b", length_ms=1000)[0], 403)
+        self.assertEqual(post_drill(guest, "begin", title="t", by="b", length_ms=1000)[0], 403)
         drill = self.drill(self.members[0])
         drill.fault("dead", LONG, proxies=["guest"])
         self.wait_until_leaderless(guest)
         for do in ("stop", "end", "lift"):
-            self.assertEqual(order(guest, do, number=drill.number, by="guest")[0], 403)
+            self.assertEqual(post_drill(guest, do, number=drill.number, by="guest")[0], 403)
         self.wait_for_faults(self.members + [guest], 1)
         drills.stop(self.members[1])
         self.wait_until_healthy(guest)
 
-    def test_a_note_that_ends_a_drill_counts_only_with_the_secret_of_the_members(self):
+    def test_a_message_that_ends_a_drill_counts_only_with_the_secret_of_the_members(self):
         a = self.members[0]
         drill = self.drill(a)
         wait_until(lambda: running(a), "the drill")
@@ -226,7 +226,7 @@ class OneDrillAtATime(Drilled):
                 peer.wait_for_end()
             self.assertEqual(running(a) is None, is_heard)
 
-    def test_no_report_goes_to_a_line_with_the_secret_of_observers(self):
+    def test_no_report_goes_to_a_link_with_the_secret_of_observers(self):
         a = self.members[0]
         self.drill(a)
         wait_until(lambda: running(a), "the drill")
@@ -241,10 +241,10 @@ class OneDrillAtATime(Drilled):
 
 
 class OldClusterVersion(ClusterTest):
-    def test_a_cluster_with_old_rules_refuses_drills_and_learns_zones_later(self):
+    def test_a_cluster_with_an_old_version_refuses_drills_and_learns_zones_later(self):
         pool = {"backends": [self.redis().address]}
         member, = self.found("a", pool, max_cluster_version=2, zone="here")
-        status, reply = order(member, "begin", title="t", by="b", length_ms=1000)
+        status, reply = post_drill(member, "begin", title="t", by="b", length_ms=1000)
         self.assertEqual(status, 409)
         self.assertIn("drills need cluster version 3", reply["text"])
         self.assertEqual(member.members()["a"]["zone"], "")
@@ -270,7 +270,7 @@ class FaultsBetweenProxies(Drilled):
                 self.wait_until_leaderless(leader)
                 self.leader(self.others(leader))
                 self.wait_until_it_writes(self.others(leader)[0])
-                self.assertTrue(order(leader, "alive", number=drill.number)[1]["running"])
+                self.assertTrue(post_drill(leader, "alive", number=drill.number)[1]["running"])
                 drill.lift()
                 self.wait_until_healthy()
 
@@ -334,7 +334,7 @@ class ADrillAlwaysEnds(Drilled):
                      for (kind, more), server in zip(kinds, self.servers)],
                     list(zip(itertools.cycle(left + [watcher]), keys)))
 
-        # No quorum is left during the other faults, so no new leader can end them.
+        # No majority is left during the other faults, so no new leader can end them.
         def cut(leader, left):
             return [("dead", {"side_a": [left[0].name], "side_b": [left[1].name]})], []
 
@@ -348,9 +348,9 @@ class ADrillAlwaysEnds(Drilled):
         for scene in (backends, cut, proxies, zone):
             with self.subTest(scene.__name__):
                 leader = self.leader(self.members)
-                orders, victims = scene(leader, self.others(leader))
+                planned, victims = scene(leader, self.others(leader))
                 left = self.others(leader) + [watcher]
-                ends = [drill.fault(kind, seconds, **target)["ends_ms"] for kind, target in orders]
+                ends = [drill.fault(kind, seconds, **target)["ends_ms"] for kind, target in planned]
 
                 def times(proxy, what):
                     # The faults of the scene before may have ended just when these began.
@@ -374,7 +374,7 @@ class ADrillAlwaysEnds(Drilled):
                 wait_until(lambda: running(leader), "the restarted member to know the drill")
         self.wait_until_healthy(watcher)
 
-    def test_an_observer_stops_a_drill_that_has_taken_the_quorum_away(self):
+    def test_an_observer_stops_a_drill_that_has_taken_the_majority_away(self):
         one, two = self.observer("one"), self.observer("two")
         everyone = self.members + [one, two]
         drill = self.drill(self.members[0])
@@ -386,7 +386,7 @@ class ADrillAlwaysEnds(Drilled):
         self.assertEqual(self.drill(two).number, drill.number + 1)
         self.wait_until_healthy(one, two)
 
-    def test_a_stop_needs_no_quorum_even_if_the_members_are_really_dead(self):
+    def test_a_stop_needs_no_majority_even_if_the_members_are_really_dead(self):
         a, b, c = self.members
         drill = self.drill(a)
         drill.fault("dead", LONG, backends=[self.servers[0].address])
@@ -437,19 +437,19 @@ class ADrillAlwaysEnds(Drilled):
             self.assertIsNone(running(one))
             self.assertEqual(one.proxy.events("drill fault began") + one.proxy.events("drill began"), [])
 
-    def test_a_drill_ends_ten_seconds_after_its_api_proxy_has_died_even_without_a_quorum(self):
-        api_proxy = self.observer("api_proxy")
+    def test_a_drill_ends_ten_seconds_after_its_api_proxy_has_died_even_without_a_majority(self):
+        api_proxy = self.observer("api")
         drill = self.drill(api_proxy)
         drill.fault("frozen", LONG, proxies=["a", "b"])
         self.wait_for_faults(self.members, 1)
         self.wait_until_leaderless(*self.members)
         drill.abandon()
         last_sign = time.monotonic()
-        order(api_proxy, "alive", number=drill.number)
+        post_drill(api_proxy, "alive", number=drill.number)
         api_proxy.kill()
         wait_until(lambda: not any(map(running, self.members)), "the drill's end", 40)
         self.assertGreater(time.monotonic() - last_sign, 9.5)
-        self.assertIn("no heartbeat", order(self.members[0], "alive", number=drill.number)[1]["why"])
+        self.assertIn("no heartbeat", post_drill(self.members[0], "alive", number=drill.number)[1]["why"])
         self.assertEqual(self.drill(self.members[2]).number, drill.number + 1)
         self.wait_until_healthy()
 

@@ -171,7 +171,7 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         drill = self.open_drill("--endpoint", f"redis://{self.nodes[0].address}", "--max-lost", "1000000")
         self.wait_for_traffic(*self.nodes[:3])
         self.nodes[0].kill()
-        wait_until(lambda: self.clients[3].ask("ROLE")[0] == b"master", "the replica to lead", 90)
+        wait_until(lambda: self.clients[3].ask("ROLE")[0] == b"master", "the replica to be promoted", 90)
         self.wait_for_traffic(self.nodes[3])
         found = self.close_drill(drill, code=0)
         self.assertEqual((found["unchecked"], found["unexpected"]), (0, 0))

@@ -80,4 +80,4 @@ class DrillCommandTest(ClusterTest):
                     and not any(one["id"].startswith("member_down") for one in page["incidents"]["active"])
                     and all(pool["healthy"] for pool in page["pools"]))
         wait_until(lambda: all(is_ready(one.proxy.status()) for one in members),
-                   "the newest rules, every member, and every pool to be whole", 60)
+                   "the newest cluster version, every member, and every pool to be healthy", 60)

@@ -47,7 +47,7 @@ class InACluster(DrillCommandTest, ShardsTest):
                       self.drill("backend", first, "--yes", *self.admin, code=1).stderr)
         for member in self.members[1:]:
             member.kill()
-        wait_until(lambda: not self.members[0].member_status()["has_leader"], "the quorum to be lost")
+        wait_until(lambda: not self.members[0].member_status()["has_leader"], "the majority to be lost")
         self.drill("backend", second, "--yes", *self.admin, code=5)
 
     def drill_a_zone_the_leader_and_a_cut(self):
@@ -68,7 +68,7 @@ for = "1500ms"
         report = self.report("run", "day.toml", "--rate", "50", *LENIENT, *self.admin)
         zone, leader, cut = report["windows"]
         self.assertEqual((zone["backends"], zone["proxies"]), ([self.servers[0].address], ["a"]))
-        self.assertRegex(leader["what"], "leading proxy [abc] frozen")
+        self.assertRegex(leader["what"], "leader proxy [abc] frozen")
         self.assertEqual(cut["what"], "a cut off from b,c")
         found = report["pools"][0]["canaries"]
         self.assertEqual((found["lost"], found["unchecked"], found["linearizable"]), (0, 0, True))

@@ -1,4 +1,4 @@
-"""The reporters of a drill, and the kept reports: known traffic through several proxies is found in
+"""The observations of a drill, and the kept reports: known traffic through several proxies is found in
 the observations and in the report, and a report reaches every proxy."""
 
 import http.client
@@ -42,12 +42,12 @@ class Reporting:
         except (OSError, http.client.HTTPException):
             return 0
 
-    def hear(self, proxy, number, reporters, brief=False, token=None):
-        """Returns the observations once exactly these proxies have testified."""
+    def collect(self, proxy, number, reporters, brief=False, token=None):
+        """Returns the observations once exactly these proxies have answered."""
         def attempt():
             found = get(proxy, f"/api/v1/drill/observations?number={number}&brief={int(brief)}", token)
             return found and [one["name"] for one in found["witnesses"]] == reporters and found
-        return wait_until(attempt, f"{reporters} to testify")
+        return wait_until(attempt, f"{reporters} to answer")
 
     def start_drill(self, proxy, *words):
         return self.spawn([QUORATE, "drill", *words, "--yes", "--admin", proxy.admin],
@@ -55,14 +55,14 @@ class Reporting:
 
 
 class OneProxy(Reporting, Test):
-    def test_the_observations_counts_commands_and_errors_by_kind_and_names_the_client_hit_worst(self):
+    def test_the_observations_count_commands_and_errors_by_kind_and_name_the_client_hit_worst(self):
         proxy, servers = self.redis_pool(2)
         (dead,), (alive,) = self.keys_by_owner(proxy, servers, 1)
         with Resp(proxy.address()) as victim, Resp(proxy.address()) as other:
             victim.ask("CLIENT", "SETNAME", "app-7")
             other.ask("SET", alive, "before the drill")
             with Drill(proxy) as drill:
-                self.hear(proxy, drill.number, ["-"])
+                self.collect(proxy, drill.number, ["-"])
                 with Resp(proxy.address()) as early_canary:
                     self.assertIsInstance(early_canary.ask("QUORATE", "DRILL", "unknown"), Error)
                 other.ask_all([("GET", alive)] * 100 + [("LPOP", alive)] * 3)
@@ -70,11 +70,11 @@ class OneProxy(Reporting, Test):
                 wait_until(lambda: proxy.backend_state(servers[0].address) != "up", "the ejection")
                 for _ in range(20):
                     self.assertIsInstance(victim.ask("GET", dead), Error)
-                brief = self.hear(proxy, drill.number, ["-"], brief=True)
+                brief = self.collect(proxy, drill.number, ["-"], brief=True)
             wait_until(lambda: not running(proxy), "the drill to end")
-            self.hear(proxy, drill.number, ["-"])
+            self.collect(proxy, drill.number, ["-"])
             other.ask("GET", "after the drill")
-        whole = self.hear(proxy, drill.number, ["-"], token=proxy.token())
+        whole = self.collect(proxy, drill.number, ["-"], token=proxy.token())
         for found in (brief, whole):
             self.assertEqual([found["total"][name] for name in ("commands", "errors", "unknown")],
                              [123, 20, 0])
@@ -105,11 +105,11 @@ class OneProxy(Reporting, Test):
     def test_a_slow_backend_shows_as_a_pause(self):
         proxy, (server,) = self.redis_pool(1)
         with Drill(proxy) as drill, Resp(proxy.address()) as client:
-            self.hear(proxy, drill.number, ["-"])
+            self.collect(proxy, drill.number, ["-"])
             drill.fault("slow", 600, backends=[server.address], delay_ms=200)
             def pause():
                 client.ask("GET", "k")
-                return self.hear(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
+                return self.collect(proxy, drill.number, ["-"], True)["total"]["longest_pause_us"]
             wait_until(lambda: pause() >= 100_000, "a pause in the observations")
 
     def test_only_reports_are_kept_and_only_with_the_token(self):
@@ -165,31 +165,31 @@ class Cluster(Reporting, ClusterTest):
         proxies = self.fleet()
         observer = proxies[3]
         with Drill(observer) as drill:
-            self.hear(observer, drill.number, list("abco"))
+            self.collect(observer, drill.number, list("abco"))
             drill.fault("dead", 600, side_a=["a", "b", "o"], side_b=["c"])
             wait_until(lambda: faults(proxies[2]), "the cut")
             self.send_pings(proxies)
             for one in proxies:
                 for brief in (True, False):
-                    found = self.hear(one, drill.number, list("abco"), brief)
+                    found = self.collect(one, drill.number, list("abco"), brief)
                     self.assertEqual((found["total"]["commands"], found["silent"]), (11110, []))
             drill.lift()
             leader = self.leader(proxies[:3])
             leader.kill()
-            found = self.hear(observer, drill.number,
+            found = self.collect(observer, drill.number,
                                    [one.name for one in proxies if one is not leader])
             self.assertEqual(found["silent"], [leader.name])
             self.assertEqual(found["total"]["commands"], 11110 - 10 ** (proxies.index(leader) + 1))
 
     def test_the_report_has_the_traffic_of_all_proxies_and_every_proxy_keeps_it(self):
         proxies = self.fleet()
-        with Drill(proxies[0]) as first:  # waits for the cluster's rules, and sends no report
-            self.hear(proxies[0], first.number, list("abco"))
+        with Drill(proxies[0]) as first:  # waits for the cluster version, and sends no report
+            self.collect(proxies[0], first.number, list("abco"))
         wait_until(lambda: not any(running(one) for one in proxies), "the first drill to end")
         command = self.start_drill(proxies[3], "backend", self.servers[0].address, "--dead", "--for",
                                    "10m", "--warm-up", "300ms", "--junit", "drill.xml")
         number = wait_until(lambda: faults(proxies[3]) and running(proxies[3]), "the fault")["number"]
-        self.hear(proxies[3], number, list("abco"))
+        self.collect(proxies[3], number, list("abco"))
         self.send_pings(proxies)
         wait_until(lambda: all(one.state(self.servers[0].address) == "ejected" for one in proxies),
                    "the ejection")

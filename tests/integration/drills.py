@@ -1,4 +1,4 @@
-"""Helpers for tests of drills: orders to POST /api/v1/drill, without the `quorate drill` command.
+"""Helpers for tests of drills: requests to POST /api/v1/drill, without the `quorate drill` command.
 A `proxy` is a harness.Quorate or a cluster.Member.
 
     with Drill(proxy) as drill:
@@ -36,21 +36,21 @@ def post(proxy, body):
         connection.close()
 
 
-def order(proxy, do, **fields):
-    """Returns (status, reply) for one order."""
+def post_drill(proxy, do, **fields):
+    """Returns (status, reply) for one request."""
     return post(proxy, json.dumps({"do": do, **fields}).encode())
 
 
 def done(proxy, do, **fields):
-    """Returns the reply to an order that must succeed. Repeats it while there is no leader, or
-    while a new cluster has not raised its rules, or a restarted leader has not replayed that change."""
+    """Returns the reply to a request that must succeed. Repeats it while there is no leader, or
+    while a new cluster has not raised its version, or a restarted leader has not replayed that change."""
     def attempt():
-        status, reply = order(proxy, do, **fields)
+        status, reply = post_drill(proxy, do, **fields)
         if status in (503, 504) or re.search("needs? cluster version", reply.get("text", "")):
             return None
         assert status == 200, (status, reply)
         return reply
-    return wait_until(attempt, f"the order {do} to succeed", 40)
+    return wait_until(attempt, f"the request {do} to succeed", 40)
 
 
 def stop(proxy, by="tester"):
@@ -69,7 +69,7 @@ def faults(proxy):
 
 class Drill:
     """Begins a drill, and sends its heartbeat until end() or abandon(). A test may set `api_proxy` to
-    another proxy, which then gets all orders."""
+    another proxy, which then gets all requests."""
 
     def __init__(self, proxy, title="a test", by="tester", seconds=3600):
         self.api_proxy = proxy
@@ -82,7 +82,7 @@ class Drill:
 
     def _keep_alive(self):
         while not self._over.wait(1):
-            order(self.api_proxy, "alive", number=self.number)
+            post_drill(self.api_proxy, "alive", number=self.number)
 
     def fault(self, kind, seconds, **fields):
         """Returns the reply, with began_ms and ends_ms. `fields` are those of drill::encode: backends,
@@ -101,7 +101,7 @@ class Drill:
 
     def end(self):
         self.abandon()
-        return order(self.api_proxy, "end", number=self.number)
+        return post_drill(self.api_proxy, "end", number=self.number)
 
     def __enter__(self):
         return self

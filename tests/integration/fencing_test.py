@@ -14,7 +14,7 @@ from shard_losses_test import LossesTest, members_of, pool_of
 
 class Fencing(LossesTest):
     def found_and_cut(self, consistency="async"):
-        """Sets `member`, which is in touch, and `outdated`, whose client `adder` writes."""
+        """Sets `member`, which has a leader, and `outdated`, whose client `adder` writes."""
         self.peers = Links()
         self.addCleanup(self.peers.close)
         (self.primary, self.replica), = shards = self.shard_servers()
@@ -47,7 +47,7 @@ class Fencing(LossesTest):
         errors = len(self.writer.errors)
         wait_until(lambda: len(self.writer.errors) > errors + 2, "the proxy to refuse writes")
         self.ok(self.member.cli("backend", "ready", self.primary.address))
-        self.wait_until_follows(self.member, self.primary, self.replica)
+        self.wait_until_replicates(self.member, self.primary, self.replica)
         self.peers.heal()
         self.assert_nothing_lost(self.outdated, self.writer)
 
@@ -98,7 +98,7 @@ class Fencing(LossesTest):
         self.ok(self.member.cli("backend", "eject", self.primary.address, "--yes"))
         loss = self.failover(self.member, "counted")
         self.ok(self.member.cli("backend", "ready", self.primary.address))
-        self.wait_until_follows(self.member, self.primary, self.replica)
+        self.wait_until_replicates(self.member, self.primary, self.replica)
         self.writer.stop()
         missing = self.acknowledged() - members_of(self.replica)
         self.assertEqual(missing - self.recorded(), set())
@@ -132,7 +132,7 @@ class Fencing(LossesTest):
     def test_a_former_primary_takes_no_write_although_its_file_allows_that(self):
         (primary, replica), = shards = self.shard_servers(options=("--replica-read-only", "no"))
         member, = self.found_with_shards(shards, "async")
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assertRegex(str(ask(replica, "SET", "k", "v")), "READONLY")
 
 

@@ -85,7 +85,7 @@ class FirstTries(ClusterTest):
         addresses = [server.address for server in servers]
         self.other_pools = {"cache": {"backends": addresses[4:6]}, "shard": {"consistency": "async", "backends": [addresses[6:]]}}
         member, = self.found("a", {"consistency": "quorum", "backends": addresses[:4]})
-        wait_until(lambda: all(pool["healthy"] for pool in member.proxy.status()["pools"]), "whole pools", 40)
+        wait_until(lambda: all(pool["healthy"] for pool in member.proxy.status()["pools"]), "healthy pools", 40)
         for server in (servers[0], servers[4], servers[6]):
             self.assertIn(f"{server.address} is drained (safe to stop)", member.cli("backend", "drain", server.address, "--yes").stderr)
             server.kill()

@@ -505,7 +505,7 @@ class Members(HintsTest):
     @covers("outdated")
     def test_an_old_proxy_is_upgraded(self):
         voter = self.one_member([self.redis()])
-        wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 1, "the newest rules")
+        wait_until(lambda: voter.proxy.metric("quorate_cluster_version") > 1, "the newest version")
         old = self.join("o", [voter], {"backends": voter.pools["p"]["backends"]}, role="observer", max_cluster_version=1)
         self.hint(old.proxy, "outdated", "upgrade this proxy")
         old.end()

@@ -144,7 +144,7 @@ class Hostile(harness.Test):
             wait_until(lambda: why in proxy.log(), why)
 
 
-class Replicated(QuorumTest):
+class InQuorumPool(QuorumTest):
     def setUp(self):
         super().setUp()
         (self.only,), self.servers = self.quorum(proxies="a", request_timeout="60s")

@@ -1,4 +1,4 @@
-"""What the tests of the account of incidents share."""
+"""What the tests of incidents share."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The incident list of what is wrong: `quorate status` and its exit code, /readyz, the metrics, the log and
+"""The incident list: `quorate status` and its exit code, /readyz, the metrics, the log and
 the timeline tell the same, for every kind of pool and for the cluster."""
 
 import json
@@ -72,7 +72,7 @@ class Alone(IncidentTest):
         self.assertEqual(self.cli(proxy, "status").returncode, 0)
         self.assertEqual(self.cli(proxy, "status", "--strict").returncode, 1)
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.memcached().address))
-        wait_until(lambda: proxy.status()["pools"][0]["healthy"], "the pool to be whole")
+        wait_until(lambda: proxy.status()["pools"][0]["healthy"], "the pool to be healthy")
         servers[3].kill()
         self.incident(proxy, "unavailable:s", servers[3].address)
 
@@ -148,7 +148,7 @@ class Alone(IncidentTest):
         self.assertLess(len(self.cli(proxy, "status").stdout.split("\n\n")[0].splitlines()), 12)
 
 
-class Replicated(IncidentTest):
+class InQuorumPool(IncidentTest):
     def test_the_loss_of_a_majority_and_the_recovery_that_is_advised(self):
         servers = [self.redis() for _ in range(3)]
         member, = self.found("a", {"consistency": "quorum", "replicas": 3,

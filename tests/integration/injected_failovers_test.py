@@ -1,11 +1,11 @@
-"""Pools with copies keep their promises under injected faults, and are whole again afterwards. The
+"""Pools with copies keep their guarantees under injected faults, and are healthy afterwards. The
 failed server is alive all the time: it keeps its data, and its replicas still hear it."""
 
 import glob
 import os
 
 import harness
-from drills import order
+from drills import post_drill
 from harness import wait_until
 from fault_injection import FaultInjection
 from memcached_shards_test import Cache
@@ -39,7 +39,7 @@ class Shards(FaultsTest):
         wait_until(is_whole, "both servers to count", 60)
         primary = self.primary_of(member, servers)
         replica, = (one for one in servers if one is not primary)
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         return primary, replica
 
     def test_no_write_of_all_is_lost_when_the_primary_is_dead_frozen_or_flaky(self):
@@ -80,7 +80,7 @@ class Shards(FaultsTest):
         self.whole(member, servers)
         self.assertEqual(self.through(member, "GET", "k1"), b"2")
 
-    def test_the_lead_stays_if_only_some_clients_notice_the_primarys_death(self):
+    def test_the_primary_stays_if_only_some_clients_notice_its_death(self):
         servers, = shards = self.shard_servers()
         member, = members = self.found_with_shards(shards, busy_timeout="60s")
         primary, _ = self.whole(member, servers)
@@ -103,7 +103,7 @@ class Shards(FaultsTest):
         self.whole(member, shards[0])
         self.assert_nothing_lost(member, adder)
 
-    def test_a_dead_leader_gives_no_orders_and_leaves_its_servers(self):
+    def test_a_dead_leader_sends_no_commands_and_leaves_its_servers(self):
         servers, = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
         self.whole(members[0], servers)
@@ -144,7 +144,7 @@ class Quorum(QuorumTest):
                                    "request_timeout": "1s"}, probe_failures=0)
         wait_until(lambda: self.serves(members[0]), "the pool to serve")
         drill = drill_of(self, members)
-        status, reply = order(members[0], "fault", number=drill.drill.number, fault={
+        status, reply = post_drill(members[0], "fault", number=drill.drill.number, fault={
             "kind": "dead", "backends": addresses[:1], "clients": 0.5, "length_ms": 1000})
         self.assertEqual(status, 409)
         self.assertIn("quorum pool p", reply["text"])

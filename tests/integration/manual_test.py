@@ -1,11 +1,13 @@
-"""The man pages and the completion: both know all that --help knows, and the real tools accept them."""
+"""The man pages and the completion: both know all that --help knows, and the real tools accept them.
+Every command has examples that work, and the old names of commands still work."""
 
 import os
 import pty
 import re
+import shlex
 import subprocess
 
-from harness import TIME_FACTOR, QUORATE, Test, die_with_parent, main, run
+from harness import HERE, TIME_FACTOR, QUORATE, Test, die_with_parent, main, run
 
 # What the user has typed, and the line after one Tab.
 LINES = {
@@ -35,6 +37,58 @@ def helps(words=()):
 
 def candidates(*words):
     return [line.split("\t")[0] for line in run(QUORATE, "__complete", *words).stdout.splitlines()]
+
+
+def examples_in(text):
+    """Returns the command lines below "Examples:" in a --help. Each has a line of explanation."""
+    return re.findall(r"^  (quorate.*)\n {6}\S", text.partition("\nExamples:\n")[2].split("\n\n")[0], re.M)
+
+
+def examples_in_table():
+    """Also has the rows that name no command, and that therefore no --help shows."""
+    with open(os.path.join(HERE, "../../proxy/cli/manual/examples.cpp")) as file:
+        return [plain or raw for plain, raw in re.findall(r'^    \{(?:"(.*)"|R"\((.*)\)"),$', file.read(), re.M)]
+
+
+class Examples(Test):
+    def test_every_command_has_an_example_in_its_help_and_in_its_man_page(self):
+        self.assertEqual(run(QUORATE, "manual", self.path("man")).returncode, 0)
+        sections = {}
+        for name in os.listdir(self.path("man")):
+            page = run("groff", "-man", "-Tascii", "-P-cbou", "-rLL=300n", self.path(f"man/{name}")).stdout
+            sections[name] = page.partition("\nEXAMPLES\n")[2]
+        for words, _, _ in helps():
+            examples = examples_in(run(QUORATE, *words, "--help").stdout)
+            self.assertTrue(examples, f"{words} needs a row in proxy/cli/manual/examples.cpp")
+            for line in examples:
+                self.assertEqual(line.split()[1:len(words) + 1], list(words))
+                self.assertIn(line, sections["-".join(["quorate", *words[:1]]) + ".1"])
+
+    def test_every_example_uses_a_command_and_flags_that_exist(self):
+        flags_of = {words: options for words, options, commands in helps() if not commands}
+        lines = examples_in_table()
+        self.assertGreaterEqual(len(lines), len(flags_of))
+        for line in lines:
+            program, *typed = shlex.split(line)
+            typed = typed[:typed.index(">")] if ">" in typed else typed
+            named = [words for words in flags_of if tuple(typed[:len(words)]) == words]
+            self.assertEqual((program, len(named)), ("quorate", 1), line)
+            self.assertLessEqual({word for word in typed if word.startswith("-")}, flags_of[named[0]], line)
+            # The parser checks the values before it prints the help, and runs nothing.
+            parsed = run(QUORATE, *typed, "--help")
+            self.assertEqual((parsed.returncode, parsed.stderr), (0, ""), line)
+
+
+class OldNames(Test):
+    def test_the_commands_and_flags_of_release_0_2_0_still_work_with_a_warning(self):
+        for old, new in (("backend strays", "backend orphans"),
+                         ("backend strays --drop", "backend orphans --delete"),
+                         ("backend remove x --drop-strays", "backend remove x --delete-orphans"),
+                         ("member raise-rules", "member raise-version")):
+            done, expected = (run(QUORATE, *line.split(), "--admin", "127.0.0.1:1") for line in (old, new))
+            self.assertEqual(done.returncode, 4, done.stderr)  # parsed; no proxy has this address
+            self.assertIn(f"{old.split()[-1]} is deprecated; use {new.split()[-1]}\n", done.stderr)
+            self.assertTrue(done.stderr.endswith(expected.stderr), done.stderr)
 
 
 class Manual(Test):

@@ -1,5 +1,5 @@
 """memcached pools with replicas, on real servers: what a replica has, and what clients see when it
-takes the lead."""
+is promoted."""
 
 import base64
 import os
@@ -128,10 +128,10 @@ class MemcachedShards(ShardsTest):
             return not cold
         wait_until(is_warm, "the replica to be warm", 60)
 
-    def wait_for_lead(self, members, server):
+    def wait_for_primary(self, members, server):
         for member in members:
             wait_until(lambda: server.address in [one["primary"] for one in self.shards(member)],
-                       "the lead to move")
+                       "the promotion")
 
     def wait_for_same(self, proxy, primary, replica, key):
         """Waits until the replica has the primary's item, with no longer a life."""
@@ -202,7 +202,7 @@ class MemcachedShards(ShardsTest):
         servers[0].kill()
         for writer in writers:
             writer.end()
-        self.wait_for_lead(members, servers[1])
+        self.wait_for_primary(members, servers[1])
         for writer in writers:
             for key, value in proxy.get(writer.keys).items():
                 self.assertGreaterEqual(int(value), writer.acknowledged[key])
@@ -224,7 +224,7 @@ class MemcachedShards(ShardsTest):
         self.warm(self.cache(member), self.cache(servers[1]), {b"k": b"1"})
         servers[0].kill()
         servers[0].start()
-        self.wait_for_lead([member], servers[1])
+        self.wait_for_primary([member], servers[1])
         proxy = self.cache(member)
         wait_until(lambda: proxy.get([b"k"]) == {b"k": b"1"}, "the hit")
         self.wait_for_copies(member, [servers])
@@ -255,7 +255,7 @@ class MemcachedShards(ShardsTest):
         writers = [Writer(self, one, [b"%s%d" % (one.name.encode(), i) for i in range(20)])
                    for one in members]
         self.ok(members[0].cli("backend", "drain", servers[0].address, "-p", "p", "--yes"))
-        self.wait_for_lead(members, servers[1])
+        self.wait_for_primary(members, servers[1])
         wait_until(lambda: not self.shards(members[0])[0]["replicas"], "the old primary to leave")
         for writer in writers:
             writer.go_on()
@@ -325,7 +325,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"new") == [(0, b"")], "the write")
         wait_until(lambda: replica.binary(GET, b"k")[0][0] == 1, "the replica to forget the key")
         servers[0].kill()
-        self.wait_for_lead([member], servers[1])
+        self.wait_for_primary([member], servers[1])
         wait_until(lambda: proxy.binary(SET, b"k", bytes(8), b"3") == [(0, b"")], "the next write")
         self.assertEqual(replica.binary(GET, b"k"), [(0, b"3")])
 

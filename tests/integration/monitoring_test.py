@@ -1,4 +1,4 @@
-"""The dashboard, the alert rules and the runbook in conf/, against a real Prometheus and real proxies."""
+"""The dashboard, the alert rules, the runbook and the list of metrics, against a real Prometheus and real proxies."""
 
 import glob
 import json
@@ -17,6 +17,7 @@ from harness import HERE, HOST, TIME_FACTOR, QUORATE, Test, connect, free_port, 
 CONF = os.path.join(HERE, "..", "..", "conf")
 ALERTS = os.path.join(CONF, "prometheus", "alerts.yml")
 ALERT_TESTS = os.path.join(HERE, "alerts_test.yml")
+REFERENCE = os.path.join(HERE, "..", "..", "docs", "reference", "metrics.md")
 PAGES = glob.glob(os.path.join(CONF, "runbook", "*.md"))
 
 
@@ -25,7 +26,7 @@ def read(*path):
         return file.read()
 
 
-RULES = [rule for group in yaml.safe_load(read(ALERTS))["groups"] for rule in group["cluster_version"]]
+RULES = [rule for group in yaml.safe_load(read(ALERTS))["groups"] for rule in group["rules"]]
 ALERT_RULES = {rule["alert"]: rule for rule in RULES if "alert" in rule}
 
 
@@ -59,6 +60,43 @@ class Files(Test):
             self.assertRegex(text, rf"Usage: quorate {verbs}\b")
             for option in re.findall(r"--[a-z-]+", command):
                 self.assertRegex(text, rf"{option}\b", command)
+
+
+class Names(ClusterTest):
+    def proxy_with_all_metrics(self):
+        addresses = [self.redis().address for _ in range(5)]
+        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]]}}
+        self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
+        voter, = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
+        wait_until(lambda: all(name in voter.get("/metrics")[1]
+                               for name in ("quorate_replication_slots", "quorate_shard_view")), "both pools")
+        return voter
+
+    def test_the_reference_lists_each_metric_with_its_type_and_labels(self):
+        page = self.proxy_with_all_metrics().get("/metrics")[1]
+        current, deprecated = read(REFERENCE).split("## Deprecated names")
+        listed = {name: (kind, set(re.findall(r"\w+", labels)))
+                  for name, kind, labels in re.findall(r"^\| `(\w+)` \| (\w+) \|([^|]*)\|", current, re.M)}
+        listed |= {old: listed[new] for old, new in re.findall(r"^\| `(\w+)` \| `(\w+)` \|", deprecated, re.M)}
+        types = dict(re.findall(r"^# TYPE (\w+) (\w+)", page, re.M))
+        self.assertEqual(types, {name: kind for name, (kind, _) in listed.items()})
+        for name, labels in re.findall(r"^(\w+?)(?:_sum)?(\{.*\})? ", page, re.M):
+            if name in types:
+                self.assertEqual(set(re.findall(r'[{,](\w+)="', labels)), listed[name][1], name)
+
+    def test_the_names_of_release_0_2_0_still_have_the_values_of_the_new_names(self):
+        voter = self.proxy_with_all_metrics()
+        metrics = voter.proxy.metrics()
+        self.assertEqual(metrics["quorate_group_in_touch"], metrics["quorate_cluster_has_leader"])
+        self.assertEqual(metrics['quorate_replication_first_touches_total{pool="p"}'],
+                         metrics['quorate_replication_owner_reads_total{pool="p"}'])
+        status = voter.proxy.status()
+        pool, = (one for one in status["pools"] if one["name"] == "p")
+        for fields, old, new in [(status["cluster"], "in_touch", "has_leader"), (status["cluster"], "leads", "is_leader"),
+                                 (status["cluster"], "rules", "cluster_version"), (pool, "rules", "settings"),
+                                 (pool["replication"]["counts"], "depositions", "ownership_lost"),
+                                 (voter.members()["a"], "known_rules", "known_cluster_version")]:
+            self.assertEqual(fields[old], fields[new], old)
 
 
 class Scraped(ClusterTest):
@@ -127,7 +165,7 @@ class Scraped(ClusterTest):
         expected = {("QuoratePoolDown", "cache"), ("QuorateCommandsFail", "cache"), ("QuorateBackendErrorReplies", "cache"),
                     ("QuorateBackendDown", "p"), ("QuorateCopiesMissing", "p")}
         wait_until(lambda: active() >= expected, "the alerts of a full and of a dead server", 40)
-        self.assertEqual({rule["health"] for group in self.ask("rules")["groups"] for rule in group["cluster_version"]}, {"ok"})
+        self.assertEqual({rule["health"] for group in self.ask("rules")["groups"] for rule in group["rules"]}, {"ok"})
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@ reports them in plans and deletes them on request, so that old values do not com
 
 import base64
 import json
+import urllib.request
 
 import cluster
 import harness
@@ -76,7 +77,23 @@ class Orphans(cluster.ClusterTest):
         self.assertEqual(kind.count(proxy.address(), b"last"), len(KEYS) - moved)
         self.assertEqual(self.orphans(proxy), 0)
 
-    def test_dropping_says_that_a_joining_backend_will_leave_more_orphans(self):
+    def test_the_admin_port_keeps_the_path_and_the_fields_of_release_0_2_0(self):
+        proxy, servers = self.redis_pool(2, **LONG_TIMEOUTS)
+        for server in servers:
+            Redis.write(server.address, b"old")
+
+        def post(**body):
+            request = urllib.request.Request(f"http://{proxy.admin}/api/v1/strays", json.dumps(body).encode(),
+                                             {"Authorization": f"Bearer {proxy.token()}"})
+            with urllib.request.urlopen(request) as page:
+                return json.load(page)
+
+        sweep = post(drop=True)["id"]
+        wait_until(lambda: post(id=sweep)["done"], "the sweep to end")
+        rows = post(id=sweep)["servers"]
+        self.assertEqual([sum(row[name] for row in rows) for name in ("strays", "deleted")], [len(KEYS)] * 2)
+
+    def test_deleting_says_that_a_joining_backend_will_leave_more_orphans(self):
         proxy, _ = self.redis_pool(1, readmit_after=100)
         self.backend(proxy, "add", self.redis().address, "--yes")
         self.assertIn("still joining", self.backend(proxy, "orphans", "--delete", code=1))

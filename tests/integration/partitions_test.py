@@ -35,7 +35,7 @@ class All(CutTest):
         replica.start()
         self.heal()
 
-    def test_a_replica_that_the_leader_cannot_reach_stays_and_an_empty_primary_does_not_lead(self):
+    def test_a_replica_that_the_leader_cannot_reach_stays_and_an_empty_primary_is_replaced(self):
         primary, replica = self.start_all()
         a, b, c = self.members
         self.cut((a, replica))
@@ -133,7 +133,7 @@ class All(CutTest):
             member.proxy.freeze()
             self.addCleanup(member.proxy.thaw)
         self.members = [c]
-        self.wait_for(lambda: "has no majority" in headline(c), "the loss of the quorum")
+        self.wait_for(lambda: "has no majority" in headline(c), "the loss of the majority")
         self.cut((primary, replica))
         self.wait_for(lambda: not serves(c, 5) and not is_ready(c), "c to be unready")
         with Resp(replica.address) as client:
@@ -209,7 +209,7 @@ class Quorum(CutTest):
         self.cut((a, b))
         self.wait_until_served(self.members, "the cut")
         c.kill()
-        self.wait_for(lambda: all("has no majority" in headline(one) for one in (a, b)), "the loss of the quorum")
+        self.wait_for(lambda: all("has no majority" in headline(one) for one in (a, b)), "the loss of the majority")
         self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
 
     def test_a_voter_stays_ready_if_two_lose_their_link_after_the_third_has_died(self):
@@ -219,7 +219,7 @@ class Quorum(CutTest):
         self.wait_until_served([a, b], "the death")
         self.wait_for(lambda: "member c is down" in headline(b), "the slots to move")
         self.cut((a, b))
-        self.wait_for(lambda: all("has no majority" in headline(one) for one in (a, b)), "the loss of the quorum")
+        self.wait_for(lambda: all("has no majority" in headline(one) for one in (a, b)), "the loss of the majority")
         self.keeps(lambda: is_ready(a) or is_ready(b), "a proxy is ready")
 
     def cut_two_proxies(self, both_ways):

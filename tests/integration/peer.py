@@ -25,7 +25,7 @@ def frame(kind, payload):
 
 class Peer:
     """A connection to a peer port. Raises PermissionError if the handshake is refused. With
-    `restricted`, `secret` is the observer_secret. `program` is (rules, release), or None for the
+    `restricted`, `secret` is the observer_secret. `program` is (cluster version, release), or None for the
     hello of release 0.1.0. A `drill_link` carries only notes about drills. `tls` is an ssl
     context."""
 

@@ -1,5 +1,5 @@
 """A bank (bank.py) in a quorum pool, while servers and proxies are killed, frozen and cut off. Most
-faults hit the home: the proxy that runs all commands of several keys.
+faults hit the transaction coordinator: the proxy that runs all commands of several keys.
 
 QUORATE_SECONDS (45) is the least time with faults; each kind of fault comes at least once.
 `make soak` runs this test for ten minutes, with more servers and a heavier load."""
@@ -27,8 +27,9 @@ class BankUnderFaults(MovesTest, NetworkTest):
     def test_the_total_never_differs_and_transfers_go_on(self):
         self.open_bank()
         self.delays = []
-        faults = [self.home_dies, self.server_freezes, self.home_freezes, self.server_dies,
-                  self.home_loses_its_peers, self.server_is_cut_off, self.home_is_cut_off,
+        faults = [self.coordinator_dies, self.server_freezes, self.coordinator_freezes,
+                  self.server_dies, self.coordinator_loses_its_peers, self.server_is_cut_off,
+                  self.coordinator_is_cut_off,
                   self.other_proxy_dies]
         end = time.monotonic() + SECONDS
         for count in itertools.count():
@@ -123,29 +124,30 @@ class BankUnderFaults(MovesTest, NetworkTest):
         self.go_on_without(member)
         member.start()
 
-    def home_dies(self):
-        self.proxy_dies(self.home(self.members))
+    def coordinator_dies(self):
+        self.proxy_dies(self.transaction_coordinator(self.members))
 
     def other_proxy_dies(self):
-        home = self.home(self.members)
-        self.proxy_dies(self.draw.choice([one for one in self.members if one is not home]))
+        coordinator = self.transaction_coordinator(self.members)
+        self.proxy_dies(self.draw.choice([one for one in self.members if one is not coordinator]))
 
-    def home_freezes(self):
-        home = self.home(self.members)
-        home.proxy.freeze()
-        self.go_on_without(home)
-        home.proxy.thaw()
+    def coordinator_freezes(self):
+        coordinator = self.transaction_coordinator(self.members)
+        coordinator.proxy.freeze()
+        self.go_on_without(coordinator)
+        coordinator.proxy.thaw()
 
-    def home_loses_its_peers(self):
-        home = self.home(self.members)
-        self.links.isolate(home.name, [one.name for one in self.members if one is not home])
-        self.go_on_without(home)
+    def coordinator_loses_its_peers(self):
+        coordinator = self.transaction_coordinator(self.members)
+        self.links.isolate(coordinator.name,
+                           [one.name for one in self.members if one is not coordinator])
+        self.go_on_without(coordinator)
         self.links.heal()
 
-    def home_is_cut_off(self):
-        home = self.home(self.members)
-        self.cut_off(home)
-        self.go_on_without(home)
+    def coordinator_is_cut_off(self):
+        coordinator = self.transaction_coordinator(self.members)
+        self.cut_off(coordinator)
+        self.go_on_without(coordinator)
         self.links.heal()
 
     def server_dies(self):

@@ -122,17 +122,17 @@ class Owners(OwnersTest):
         wait_until(are_back, "the recorded owner to have its slots again", 40)
         self.wait_for_owners(members)
 
-    def test_commands_at_a_frozen_home_end_with_its_session_and_not_at_their_timeout(self):
+    def test_commands_at_a_frozen_coordinator_end_with_its_session_and_not_at_their_timeout(self):
         members, _ = self.quorum(busy_timeout="10m", request_timeout="10m")
         self.wait_for_transactions(members)
-        home = self.home(members)
-        other = next(one for one in members if one is not home)
+        coordinator = self.transaction_coordinator(members)
+        other = next(one for one in members if one is not coordinator)
         with Resp(other.proxy.address(), 60) as client:
-            home.proxy.freeze()
+            coordinator.proxy.freeze()
             reply = client.ask("MSET", "a", 1, "b", 1)
             self.assertRegex(reply, b"^(OK|INDETERMINATE)")
-            wait_until(lambda: client.ask("MSET", "a", 2, "b", 2) == b"OK", "the next home", 30)
-            home.proxy.thaw()
+            wait_until(lambda: client.ask("MSET", "a", 2, "b", 2) == b"OK", "the next coordinator", 30)
+            coordinator.proxy.thaw()
             self.assertEqual(client.ask("MGET", "a", "b"), [b"2", b"2"])
 
     def test_a_slot_without_an_owner_is_reported(self):
@@ -181,7 +181,7 @@ class OneBadServer(OwnersTest):
         self.bad.ask("FLUSHALL")
         wait_until(lambda: not self.named(), "it to be admitted again")
 
-    def test_its_floor_deletes_no_value_while_another_server_is_slow(self):
+    def test_its_watermark_deletes_no_value_while_another_server_is_slow(self):
         slot, term = self.write_key(self.client, self.servers[0], "k")
         self.bad.ask("DEL", "k", "~q:m:k")
         self.bad.ask("HSET", FENCE, f"g{slot}", f"{term}:999999999")
@@ -198,7 +198,7 @@ class OneBadServer(OwnersTest):
 
 
 class SlowTiebreaker(OwnersTest):
-    def test_a_false_floor_deletes_no_value_while_a_slow_server_is_passed_over(self):
+    def test_a_false_watermark_deletes_no_value_while_a_slow_server_is_passed_over(self):
         (member,), (bad, _, slow) = self.quorum(proxies="a", busy_timeout="120s")
         with Resp(member.proxy.address()) as client:
             self.wait_for_owners([member])

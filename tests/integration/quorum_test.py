@@ -46,12 +46,12 @@ class QuorumTest(ClusterTest):
             words = client.ask("QUORATE", "ROUTE", key)
         return dict(zip(words[::2], words[1::2]))
 
-    def home(self, members):
+    def transaction_coordinator(self, members):
         """Returns the member that runs the commands of several keys, once all agree on it."""
         def agreed():
             names = {self.route(one, "~q:t:0")[b"owner"].decode() for one in members}
             return next((one for one in members if names == {one.name}), None)
-        return wait_until(agreed, "one home that all know")
+        return wait_until(agreed, "one transaction coordinator that all know")
 
     def record(self, members, **options):
         record = Record([one.proxy.address() for one in members], **options)
@@ -188,7 +188,7 @@ class Faults(QuorumTest):
         (member,), servers = self.quorum(proxies="a")
         servers[0].kill()
         wait_until(lambda: self.serves(member), "the pool to serve")
-        channels = [b"c%d" % i for i in range(20)]  # each server is the home of some
+        channels = [b"c%d" % i for i in range(20)]  # some hash to each server
         address = member.proxy.address()
         with Resp(address) as named, Resp(address) as matching, Resp(address) as publisher:
             self.assertEqual(matching.ask("PSUBSCRIBE", "c*"), [b"psubscribe", b"c*", 1])

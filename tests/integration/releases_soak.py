@@ -3,7 +3,7 @@ program of the last release. QUORATE_SECONDS (600) is the duration of the mixed 
 
 A cluster of the last release serves a quorum pool under load. Its proxies are then upgraded and
 downgraded at random, between the faults of quorum_soak.py. At last all proxies are upgraded, the
-rules rise, and a proxy that is too old for them is refused. Every history must be linearizable, all
+cluster version rises, and a proxy that is too old for it is refused. Every history must be linearizable, all
 replicas must end up equal, and no proxy may stop or get a message that it cannot read."""
 
 import os
@@ -92,7 +92,7 @@ class Soak(Faults):
             self.assertIn("because of observer o", self.all[0].cli("member", "list").stderr)
         self.change_release(self.observer, QUORATE)
         wait_until(lambda: all(one.member_status()["cluster_version"] == new_version for one in everybody),
-                   "the rules to rise", 60)
+                   "the version to rise", 60)
         wait_until(lambda: {row["release"] for row in self.all[0].members().values()} ==
                    {release_of(QUORATE)}, "each proxy's release")
         for proxy in self.proxies:

@@ -1,5 +1,5 @@
 """Tests upgrades: this program starts from the files of recorded releases (record_release.py), and
-a cluster raises its rules when all its proxies know them. Here max_cluster_version stands for an older
+a cluster raises its version when all its proxies know the new one. Here max_cluster_version stands for an older
 release; releases_soak.py runs the older program itself."""
 
 import json
@@ -88,7 +88,7 @@ for one in sorted(os.listdir(RELEASES)):
             lambda self, release=one: self.start_from(release))
 
 
-class Rules(QuorumTest):
+class ClusterVersions(QuorumTest):
     def restart(self, member, max_cluster_version):
         member.end()
         member.cluster["max_cluster_version"] = max_cluster_version
@@ -105,7 +105,7 @@ class Rules(QuorumTest):
         wait_until(lambda: TOO_OLD in member.proxy.log(), "the line in the log")
         self.assertEqual(member.proxy.metric("quorate_member_outdated"), 1)
 
-    def test_the_rules_wait_for_members_and_observers_and_then_refuse_who_is_too_old(self):
+    def test_the_version_waits_for_members_and_observers_and_then_refuses_who_is_too_old(self):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
                 "replicas": 3}
         members = a, b, c = self.found("abc", pool, max_cluster_version=1)
@@ -113,7 +113,7 @@ class Rules(QuorumTest):
         release = run(QUORATE, "--version").stdout.split()[1]
         self.restart(a, None)
         newest = self.restart(b, None).member_status()["known_cluster_version"]
-        self.wait_for_note(a, f"stays at rules 1 because of member c (release {release} with cluster version 1)")
+        self.wait_for_note(a, f"stays at version 1 because of member c (release {release} with cluster version 1)")
         refused = observer.cli("member", "raise-version", "--yes")
         self.assertIn(f"every member must know cluster version {newest} first", refused.stderr)
         self.assertEqual(refused.returncode, 1)
@@ -135,7 +135,7 @@ class Rules(QuorumTest):
         self.ok(a.cli("member", "raise-version", "--yes"))
         for member in members:
             wait_until(lambda member=member: member.proxy.metric("quorate_cluster_version") ==
-                       newest, "the newest rules")
+                       newest, "the newest version")
         self.wait_until_too_old(observer)
         with Resp(observer.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
@@ -146,7 +146,7 @@ class Rules(QuorumTest):
         self.restart(observer, None)
         wait_until(lambda: self.serves(observer), "the upgraded observer to serve", 30)
 
-    def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_rules(self):
+    def test_a_pool_with_a_new_setting_says_that_it_waits_for_the_version(self):
         a, b = self.found("ab", {"backends": [self.redis().address]}, max_cluster_version=1)
         a.pools["p2"] = {**a.pools["p"], "listen": f"{harness.HOST}:{harness.free_port()}",
                          "distribution": "libmemcached-consistent"}
@@ -177,7 +177,7 @@ class Rules(QuorumTest):
         wait_until(lambda: self.serves(c), "the upgraded voter to serve", 30)
         self.assertEqual(c.proxy.status()["pools"][0]["settings"]["min_up"], 2)
 
-    def test_a_recovery_keeps_the_rules_and_they_rise_by_themselves_after_the_upgrade(self):
+    def test_a_recovery_keeps_the_version_and_it_rises_by_itself_after_the_upgrade(self):
         a, = self.found("a", {"backends": [self.redis().address]}, max_cluster_version=1)
 
         def rules_after_recovery():

@@ -60,13 +60,13 @@ class ReplicaSoftware(FaultsTest):
         self.assertEqual(ask(primary, "MODULE", "LOAD", MODULE[1]), b"OK")
         self.assert_is_told(member, replica, "lacks its primary's module probe")
         self.assertEqual(ask(replica, "MODULE", "LOAD", MODULE[1]), b"OK")
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
 
     def found_with_a_trap(self):
         """Returns member, primary and replica. The replica cannot apply a HSET of "acct"."""
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         with Resp(replica.address) as client:
             client.ask_all([("CONFIG", "SET", "replica-read-only", "no"), ("SET", "acct", "a string"),
                             ("CONFIG", "SET", "replica-read-only", "yes")])
@@ -77,7 +77,7 @@ class ReplicaSoftware(FaultsTest):
         self.through(member, "HSET", "acct", "balance", 150)
         self.assert_is_told(member, replica, "unexpected_error_replies")
         ask(replica, "CONFIG", "RESETSTAT")
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assertEqual(ask(replica, "HGET", "acct", "balance"), b"150")
 
     def test_a_command_that_was_skipped_just_before_the_failover_is_not_told_as_nothing_lost(self):
@@ -98,13 +98,13 @@ class ReplicaSoftware(FaultsTest):
         member, = self.found_with_shards(shards)
         adder = self.adder(member)
         self.upgrade(member, second, "8.8")
-        self.wait_until_follows(member, second, first)
+        self.wait_until_replicates(member, second, first)
         self.upgrade(member, first, "8.8")
-        self.wait_until_follows(member, first, second)
+        self.wait_until_replicates(member, first, second)
         for _ in range(50):
             self.through(member, "HINCRBYFLOAT", "acct", "balance", 1)
         self.assertEqual(adder.errors, [])
-        self.wait_until_follows(member, first, second)
+        self.wait_until_replicates(member, first, second)
         second.kill()
         self.assertEqual(self.through(member, "HGET", "acct", "balance"), b"50")
         self.assert_nothing_lost(member, adder)

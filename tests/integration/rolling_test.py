@@ -1,4 +1,4 @@
-"""Planned changes of a member's process. At SIGTERM it hands over the lead and its slots before it
+"""Planned changes of a member's process. At SIGTERM it hands over the leadership and its slots before it
 closes its clients. In an upgrade it hands over its data_dir too, and no client gets an error."""
 
 import os
@@ -55,7 +55,7 @@ class Restarts(RollingTest):
             (line,) = member.proxy.events("handed over")
             self.assertIn("slots=yes", line)
             if member is first and led:
-                self.assertIn("lead=yes", line)
+                self.assertIn("leadership=yes", line)
             log = member.proxy.log()
             self.assertLess(log.index(line), log.index("event=stopping"))
             member.start().proxy.wait_until_ready()
@@ -114,7 +114,7 @@ class Upgrades(RollingTest):
             wait_until(lambda: b"blpop" in client.ask("CLIENT", "LIST"), "the client to block")
             oldest = self.upgrade(member)
             load.goes_on()
-            self.upgrade(member)  # the oldest process now follows a third one
+            self.upgrade(member)  # the oldest process now subscribes beside a third one
             self.assertIsNone(oldest.poll())
             self.assertEqual(client.ask("RPUSH", "jobs", "job"), 1)
             self.assertEqual(blocked.read(), [b"jobs", b"job"])

@@ -79,14 +79,14 @@ class Shards(IdentityTest):
         member, = self.found_with_shards(shards)
         self.write_keys(member)
         ask(a, "MSET", *range(400))
-        time.sleep(1.5)  # for a look at the sizes
+        time.sleep(1.5)  # for a poll of the sizes
         stop(a, b, c, d)
         exchange_files(a, c)
         for server in (a, b, c, d):
             server.start()
         for server in (a, c):
             self.wait_for_refusal(member, server, "has the data of")
-        time.sleep(1.5)  # for a look at the other shard's sizes
+        time.sleep(1.5)  # for a poll of the other shard's sizes
         self.adopt(member)
         self.assert_serves_keys(member)
         losses = lambda: member.proxy.status()["pools"][0]["failovers"]["newest"]
@@ -175,7 +175,7 @@ class Shards(IdentityTest):
         restart_empty(replica)
         primary.start()
         member.proxy.thaw()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         primary.kill()
         os.rename(self.path("kept"), os.path.join(primary.folder, "dump.rdb"))
         primary.start()
@@ -221,7 +221,7 @@ class Shards(IdentityTest):
                 self.assert_serves_keys(member)
                 self.lose_cluster(member)
 
-    def test_keys_without_a_mark_do_not_lead_while_a_replica_is_away(self):
+    def test_keys_without_a_mark_are_not_promoted_while_a_replica_is_away(self):
         member, primary, replica = self.found_with_a_stale_replica()
         other = self.shard_server()
         ask(other, "SET", "of another pool", 1)
@@ -250,7 +250,7 @@ class Shards(IdentityTest):
         member, = self.found_with_shards(shards)
         self.through(member, "EVAL", "return redis.call('FLUSHALL')", 1, "k")
         self.write_keys(member)
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assertEqual(ask(primary, "DEL", VIEW), 1)
         primary.kill()
         self.assert_serves_keys(member)
@@ -266,7 +266,7 @@ class FirstStart(IdentityTest):
         empty, full = self.empty_and_full()
         member, = self.found_with_shards([[empty, full]], wait=False)
         self.assert_serves_keys(member)
-        self.wait_until_follows(member, empty, full)
+        self.wait_until_replicates(member, empty, full)
 
     def test_neither_if_the_server_with_keys_starts_later(self):
         empty, full = self.empty_and_full()
@@ -274,7 +274,7 @@ class FirstStart(IdentityTest):
         member, = self.found_with_shards([[empty, full]], wait=False)
         self.through(member, "DBSIZE")
         full.start()
-        self.wait_until_follows(member, empty, full)
+        self.wait_until_replicates(member, empty, full)
         self.assert_serves_keys(member)
 
     def test_a_late_server_does_not_bring_old_keys_into_a_shard_that_has_served(self):

@@ -139,10 +139,10 @@ class Differences(SettingsTest):
         self.fill(member)
         for primary, successor in ((0, 3), (3, 2)):
             for replica in (one for one in servers if one.child.runs() and one is not servers[primary]):
-                self.wait_until_follows(member, replica, servers[primary])
+                self.wait_until_replicates(member, replica, servers[primary])
             servers[primary].kill()
             self.wait_for_stage(member, servers[successor], "primary")
-        self.wait_until_follows(member, servers[1], servers[2])
+        self.wait_until_replicates(member, servers[1], servers[2])
         wait_until(lambda: "replica-priority 0" in member.cli("status").stdout, "a warning")
         servers[2].kill()
         wait_until(lambda: "no replica has been promoted" in member.cli("status").stdout, "the incident")

@@ -149,15 +149,15 @@ class FaultsTest(ShardsTest):
         wait_until(lambda: self.stage(member, server) in stages,
                    f"{server.address} to be one of {stages}", 40)
 
-    def wait_until_follows(self, member, replica, primary):
+    def wait_until_replicates(self, member, replica, primary):
         """Waits until the map and the server agree that `replica` has a copy of `primary`."""
-        def follows():
+        def replicates():
             seen = info(replica)
             return (seen.get("master_link_status") == "up"
                     and seen["master_replid"] == info(primary)["master_replid"]
                     and self.stage(member, replica) == "in-sync"
                     and self.stage(member, primary) == "primary")
-        wait_until(follows, f"{replica.address} to follow {primary.address}", 40)
+        wait_until(replicates, f"{replica.address} to replicate from {primary.address}", 40)
 
     def refusal(self, member, server):
         return next((one.get("refusal", "") for pool in member.proxy.status()["pools"]

@@ -82,7 +82,7 @@ class LossesTest(FaultsTest):
             one, = self.shards(member)[0]["replicas"]
             return one if one.get("lag_bytes", 0) >= least and one["lag_ms"] > after_ms else None
         first = [wait_until(lambda: replica(member, -1), "the lag") for member in self.members]
-        return [wait_until(lambda: replica(member, seen["lag_ms"] + 500), "a later look")
+        return [wait_until(lambda: replica(member, seen["lag_ms"] + 500), "a later poll")
                 for member, seen in zip(self.members, first)][-1]
 
     def fail_over(self, fault):
@@ -125,7 +125,7 @@ class ReadBack(LossesTest):
         self.assertEqual(members_of(empty), set(range(100, 303)))
         self.assertEqual(ask(empty, "DBSIZE"), 1)
         self.replay(loss, self.replica.port)
-        self.wait_until_follows(self.members[0], self.primary, self.replica)
+        self.wait_until_replicates(self.members[0], self.primary, self.replica)
         wait_until(lambda: members_of(self.primary) == set(range(303)), "the replayed writes")
         wait_until(lambda: setting(self.primary, "min-replicas-to-write") == "0", "writes again")
         return loss
@@ -242,17 +242,17 @@ class Estimates(LossesTest):
         loss = self.failover(self.members[0], "counted", "estimated")
         self.assertRegex(loss["lost"], "^about .* backlog is too small")
         self.assertAlmostEqual(loss["writes"], 500, delta=100)
-        self.wait_until_follows(self.members[0], self.primary, self.replica)
+        self.wait_until_replicates(self.members[0], self.primary, self.replica)
 
     def test_a_lone_primary_that_restarts_has_lost_its_keys(self):
         (server,), = shards = self.shard_servers(copies=1)
         member, = self.found_with_shards(shards, "all")
         self.fill(member, 100)
-        # The member has the answer to its first look when it sends the second.
+        # The member has the answer to its first poll when it sends the second.
         with Resp(server.address) as monitor:
             monitor.ask("MONITOR")
             for _ in range(2):
-                wait_until(lambda: b"commandstats" in monitor.read(), "a look")
+                wait_until(lambda: b"commandstats" in monitor.read(), "a poll")
         restart_empty(server)
         loss = self.failover(member, "estimated")
         self.assertEqual(loss["cause"], "restart")
@@ -308,7 +308,7 @@ class Watching(LossesTest):
         wait_until(lambda: member.proxy.events("only one copy"), "news in the new log")
         self.assertEqual(member.proxy.events("failover"), [])
 
-    def test_a_memcached_pool_shows_its_failover_and_why_a_server_cannot_follow(self):
+    def test_a_memcached_pool_shows_its_failover_and_why_a_server_cannot_join(self):
         primary, replica = servers = [self.memcached(), self.memcached()]
         member, = self.found_with_shards([servers], "async", protocol="memcached")
         primary.kill()
@@ -326,7 +326,7 @@ class Watching(LossesTest):
         observer = self.join("o", [member], pool, role="observer")
         self.wait_for_refusal(observer, replica, "keys")
         self.assertEqual(observer.proxy.metric("quorate_shard_join_refused", backend=replica.address), 1)
-        wait_until(lambda: observer.proxy.events("server cannot follow"), "the reason in the log")
+        wait_until(lambda: observer.proxy.events("server cannot join"), "the reason in the log")
         ask(replica, "FLUSHALL")
         wait_until(lambda: self.refusal(observer, replica) == "" and any(
             "lag_bytes" in one for one in self.shards(observer)[0]["replicas"]), "the lag", 40)

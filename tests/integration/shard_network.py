@@ -73,7 +73,7 @@ class Fronted:
 class NetworkTest(ShardsTest):
     def found_behind_links(self, count, copies=2, options=(), **pool):
         """Sets `links`, `groups` (the servers of each of `count` shards), `servers` and `members`.
-        All replicas count on return."""
+        All replicas are in sync on return."""
         self.addCleanup(sys.setswitchinterval, sys.getswitchinterval())
         sys.setswitchinterval(0.0002)  # a busy thread of the test must not delay the relay
         self.links = Links()
@@ -107,16 +107,16 @@ class NetworkTest(ShardsTest):
         server.start()
 
     def wait_until_healthy(self):
-        """Waits until every member knows that every server leads or counts, and the servers agree."""
+        """Waits until every member knows that every server is primary or in sync, and the servers agree."""
         wanted = {server.address for server in self.servers}
 
-        def whole():
+        def is_healthy():
             time.sleep(0.05)  # status pages cost CPU that the load needs
             self.readmit(self.members[0], self.servers)
             return (all(self.counting(member) >= wanted for member in self.members)
                     and all(self.are_linked(servers) for servers in self.groups))
         try:
-            wait_until(whole, "every replica to be in sync", 90)
+            wait_until(is_healthy, "every replica to be in sync", 90)
         except AssertionError as error:
             raise AssertionError(f"{error}\n" + "\n".join(
                 f"{one.name}: {self.shards(one)}\n{one.proxy.log()[-3000:]}"

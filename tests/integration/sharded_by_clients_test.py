@@ -82,7 +82,7 @@ class ShardedByClients(ClusterTest):
             member.write_config()
             member.start()
             if member is first:
-                wait_until(lambda: re.search("pool new: .* rules 2", first.proxy.log()), "the refusal")
+                wait_until(lambda: re.search("pool new: .* cluster version 2", first.proxy.log()), "the refusal")
                 self.assertFalse(first.epoch("new"))
         wait_until(lambda: first.cli("member", "raise-version", "--yes").returncode == 0, "the raise")
         wait_until(lambda: first.epoch("new"), "the pool")

@@ -22,7 +22,7 @@ class ShardsTest(ClusterTest):
 
     def found_with_shards(self, shards, consistency="all", names="a", wait=True, **pool):
         """Returns the members of a new cluster with one member for each letter of `names`. `shards`
-        is a list of lists of servers. With `wait`, all replicas count on return."""
+        is a list of lists of servers. With `wait`, all replicas are in sync on return."""
         backends = [[server.address for server in servers] for servers in shards]
         members = self.found(list(names), {"consistency": consistency, "backends": backends, **pool})
         for member in members if wait else ():
@@ -56,6 +56,6 @@ class ShardsTest(ClusterTest):
                 member.change(**{"do": "backend ready", "name": server.address})
 
     def primary_of(self, member, servers, pool="p"):
-        """Returns the one of a shard's `servers` that leads."""
-        leading = {shard["primary"] for shard in self.shards(member, pool)}
-        return next(server for server in servers if server.address in leading)
+        """Returns the one of a shard's `servers` that is the primary."""
+        primaries = {shard["primary"] for shard in self.shards(member, pool)}
+        return next(server for server in servers if server.address in primaries)

@@ -43,12 +43,12 @@ class WithoutTheGroup(AllTest):
     def freeze_replicas(self):
         wanted = {server.address for servers in self.groups for server in servers}
 
-        def all_count_for_good():
+        def all_stay_in_sync():
             self.voter.proxy.thaw()
             self.wait_for_copies(self.observer, self.groups)
             self.voter.proxy.freeze()
             return self.counting(self.observer) >= wanted
-        wait_until(all_count_for_good, "a frozen group whose replicas count")
+        wait_until(all_stay_in_sync, "a frozen group whose replicas are in sync")
         self.replicas = [server for servers in self.groups for server in servers
                           if server is not self.primary_of(self.observer, servers)]
         for replica in self.replicas:
@@ -293,7 +293,7 @@ class WithTheGroup(AllTest):
         wait_until(lambda: len(acknowledged) >= 2000, "some writes")
         self.wait_for_copies(member, [servers])
         servers[0].kill()
-        wait_until(lambda: self.shards(member)[0]["primary"] == servers[1].address, "the replica to lead")
+        wait_until(lambda: self.shards(member)[0]["primary"] == servers[1].address, "the replica to be promoted")
         wanted = len(acknowledged) + 500
         wait_until(lambda: len(acknowledged) >= wanted, "more writes")
         stop.set()

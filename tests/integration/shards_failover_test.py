@@ -1,4 +1,4 @@
-"""A shard goes on when a server dies, hangs, is cut off or restarts, and keeps what it promised."""
+"""A shard goes on when a server dies, hangs, is cut off or restarts, and keeps its guarantees."""
 
 
 import harness
@@ -7,19 +7,19 @@ from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, restart_em
 
 
 class Failing(FaultsTest):
-    def test_the_replica_leads_when_the_primary_is_killed_and_the_old_primary_follows(self):
+    def test_the_replica_is_promoted_when_the_primary_is_killed_and_the_old_primary_rejoins(self):
         (first, second), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         adder = self.adder(member)
         for old, new in ((first, second), (second, first)):
-            self.wait_until_follows(member, new, old)
+            self.wait_until_replicates(member, new, old)
             view = self.shards(member)[0]["view"]
             old.kill()
             adder.goes_on()
             self.assertEqual(self.stage(member, new), "primary")
             self.assertGreater(view_at(new), view)
             old.start()
-        self.wait_until_follows(member, second, first)
+        self.wait_until_replicates(member, second, first)
         self.assert_nothing_lost(member, adder)
 
     def test_writes_go_on_when_the_replica_is_killed_and_it_is_filled_again(self):
@@ -31,20 +31,20 @@ class Failing(FaultsTest):
         self.assertIsNone(self.stage(member, replica))
         self.fill(member)
         replica.start()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
         self.assert_nothing_lost(member, adder)
 
-    def test_a_frozen_primary_is_replaced_and_follows_when_it_thaws(self):
+    def test_a_frozen_primary_is_replaced_and_rejoins_when_it_thaws(self):
         (old, new), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, busy_timeout="1s")
         adder = self.adder(member)
-        self.wait_until_follows(member, new, old)
+        self.wait_until_replicates(member, new, old)
         old.freeze()
         self.wait_for_stage(member, new, "primary")
         adder.goes_on()
         old.thaw()
-        self.wait_until_follows(member, old, new)
+        self.wait_until_replicates(member, old, new)
         self.assert_nothing_lost(member, adder)
 
     def test_a_frozen_replica_is_dropped_and_joins_when_it_thaws(self):
@@ -54,7 +54,7 @@ class Failing(FaultsTest):
         self.fill(member)
         self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
         replica.thaw()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
 
     def test_a_replica_that_is_cut_off_from_its_primary_is_dropped_until_the_link_heals(self):
@@ -65,7 +65,7 @@ class Failing(FaultsTest):
         self.fill(member)
         self.assertNotIn(self.stage(member, replica), ("awaited", "in-sync"))
         links.heal()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
 
     def test_two_replicas_survive_two_primaries(self):
@@ -76,7 +76,7 @@ class Failing(FaultsTest):
             primary = self.primary_of(member, servers)
             servers.remove(primary)
             for one in servers:
-                self.wait_until_follows(member, one, primary)
+                self.wait_until_replicates(member, one, primary)
             primary.kill()
             adder.goes_on()
         self.assert_nothing_lost(member, adder)
@@ -111,7 +111,7 @@ class Failing(FaultsTest):
         member.proxy.thaw()
         self.fill(member)
         replica.start()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         wait_until(lambda: setting(primary, "min-replicas-to-write") == "1", "the bound again")
         primary.kill()
         self.wait_for_stage(member, replica, "primary")
@@ -126,7 +126,7 @@ class Restarting(FaultsTest):
         old, new = servers
         member, = self.found_with_shards([servers])
         self.fill(member)
-        self.wait_until_follows(member, new, old)
+        self.wait_until_replicates(member, new, old)
         for one in servers:
             self.assertEqual(ask(one, "CONFIG", "REWRITE"), b"OK")
         member.proxy.freeze()  # nobody protects the replica now
@@ -134,22 +134,22 @@ class Restarting(FaultsTest):
         wait_until(lambda: ask(old, "ACL", "LOG"), "the replica to be refused")
         self.assert_filled(new)
         member.proxy.thaw()
-        self.wait_until_follows(member, old, new)
+        self.wait_until_replicates(member, old, new)
         self.assert_filled(old)
 
-    def test_a_primary_that_comes_back_with_an_old_file_does_not_lead(self):
+    def test_a_primary_that_comes_back_with_an_old_file_does_not_stay_primary(self):
         (old, new), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         self.through(member, "SET", "k", "old")
         self.assertEqual(ask(old, "SAVE"), b"OK")
         self.through(member, "SET", "k", "new")
-        self.wait_until_follows(member, new, old)
+        self.wait_until_replicates(member, new, old)
         member.proxy.freeze()
         old.kill()
         old.start()
         member.proxy.thaw()
         self.assertEqual(self.through(member, "GET", "k"), b"new")
-        self.wait_until_follows(member, old, new)
+        self.wait_until_replicates(member, old, new)
         self.assertEqual(ask(old, "GET", "k"), b"new")
 
     def test_a_replica_that_restarts_with_its_rewritten_file_joins_again(self):
@@ -159,14 +159,14 @@ class Restarting(FaultsTest):
         replica.kill()
         self.fill(member)
         replica.start()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
 
     def test_a_shard_serves_again_after_all_its_servers_have_restarted(self):
         servers, = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         self.fill(member)
-        self.wait_until_follows(member, servers[1], servers[0])
+        self.wait_until_replicates(member, servers[1], servers[0])
         member.proxy.freeze()
         for one in servers:
             self.assertEqual(ask(one, "SAVE"), b"OK")
@@ -175,7 +175,7 @@ class Restarting(FaultsTest):
         member.proxy.thaw()
         self.assertEqual(self.through(member, "GET", "k7"), b"7")
         primary = self.primary_of(member, servers)
-        self.wait_until_follows(member, next(one for one in servers if one is not primary), primary)
+        self.wait_until_replicates(member, next(one for one in servers if one is not primary), primary)
 
     def restart_one_by_one(self, member, primary, replica):
         """Kills both servers at once, and starts the replica when the primary serves again."""
@@ -219,7 +219,7 @@ class Restarting(FaultsTest):
                 self.wait_for_refusal(member, primary, "may have the shard's data")
                 replica.start()
                 self.assertEqual(self.through(member, "GET", "k7"), b"7")
-                self.wait_until_follows(member, primary, replica)
+                self.wait_until_replicates(member, primary, replica)
                 member.end()
 
     def test_a_replica_that_returns_with_an_older_file_than_its_primary_joins(self):
@@ -229,23 +229,23 @@ class Restarting(FaultsTest):
         for one in (replica, primary):
             self.assertEqual(ask(one, "SAVE"), b"OK")
         self.restart_one_by_one(member, primary, replica)
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
 
     def test_a_replica_that_returns_with_nothing_but_the_view_joins_an_empty_primary(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "async")
         self.assertEqual(ask(replica, "SAVE"), b"OK")
         self.restart_one_by_one(member, primary, replica)
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
 
 
 class Draining(FaultsTest):
     def test_a_drained_primary_hands_over_without_an_error_at_any_client(self):
         for consistency in ("async", "all"):
             with self.subTest(consistency):
-                self.hands_over(consistency)
+                self.switches_over(consistency)
 
-    def hands_over(self, consistency):
+    def switches_over(self, consistency):
         (old, new), = shards = self.shard_servers()
         names = [consistency + letter for letter in "abc"]
         members = self.found_with_shards(shards, consistency, names, request_timeout="30s")
@@ -256,7 +256,7 @@ class Draining(FaultsTest):
             self.assert_nothing_lost(member, adder)
             self.assertEqual(adder.errors, [])
         self.ok(members[0].cli("backend", "ready", old.address))
-        self.wait_until_follows(members[0], old, new)
+        self.wait_until_replicates(members[0], old, new)
         for member in members:
             member.end()
 
@@ -271,7 +271,7 @@ class LosingTheLeader(FaultsTest):
         leader = self.leader(members)
         leader.kill()
         other = next(one for one in members if one is not leader)
-        self.wait_until_follows(other, replica, primary)
+        self.wait_until_replicates(other, replica, primary)
         self.assert_filled(replica, 2)
         wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
 
@@ -281,8 +281,8 @@ class LosingTheLeader(FaultsTest):
         leader = self.leader(members)
         others = [one for one in members if one is not leader]
         adder = self.adder(others[0])
-        self.wait_until_follows(leader, new, old)
-        # The orders of a leader that dies before it commits.
+        self.wait_until_replicates(leader, new, old)
+        # The commands of a leader that dies before it commits.
         view = self.shards(leader)[0]["view"]
         for one in members:
             one.proxy.freeze()
@@ -301,18 +301,18 @@ class LosingTheLeader(FaultsTest):
         self.fill(survivor)
         survivor.kill()
         self.leader(members)
-        self.wait_until_follows(others[0], new, old)
+        self.wait_until_replicates(others[0], new, old)
         new.kill()
         self.wait_for_stage(others[0], new, None)
         new.start()
-        self.wait_until_follows(others[0], new, old)
+        self.wait_until_replicates(others[0], new, old)
         for one in others:
             one.kill()
         missed = view_at(old)
         self.ok(run(harness.QUORATE, "member", "recover", "--force", "--config", survivor.config))
         survivor.start()
         wait_until(lambda: view_at(new) > missed, "a higher view")
-        self.wait_until_follows(survivor, new, old)
+        self.wait_until_replicates(survivor, new, old)
         self.assertEqual(self.through(survivor, "GET", "k7"), b"7")
         self.through(survivor, "SET", "k", "v")
 

@@ -87,7 +87,7 @@ class Soak(Faults, NetworkTest):
         time.sleep(self.draw.uniform(0.02, 0.1))
         primary.kill()
         wait_until(lambda: all(one["primary"] != primary.address for one in self.shards(self.all[0])),
-                   "a replica to lead")
+                   "a replica to be promoted")
         self.links.heal()
         self.bring_back(primary)
 

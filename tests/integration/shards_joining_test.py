@@ -37,7 +37,7 @@ class Joining(FaultsTest):
         self.ok(member.cli("backend", "drain", old.address, "--yes"))
         self.wait_for_stage(member, new, "primary")
         self.ok(member.cli("backend", "ready", old.address))
-        self.wait_until_follows(member, old, new)
+        self.wait_until_replicates(member, old, new)
         new.kill()
         self.wait_for_stage(member, old, "primary")
         self.assert_filled(old)
@@ -51,13 +51,13 @@ class Joining(FaultsTest):
         wait_until(lambda: len(self.counting(member)) == 2, "the replica to be in sync")
         self.assert_filled(servers[1])
 
-    def test_a_full_noeviction_server_joins_and_leads_with_its_own_limit(self):
+    def test_a_full_noeviction_server_joins_and_is_promoted_with_its_own_limit(self):
         (old, new), = shards = self.shard_servers()
         ask(old, "SETRANGE", "large", 8 << 20, "x")
         for one in (old, new):
             ask(one, "CONFIG", "SET", "maxmemory", "4mb")
         member, = self.found_with_shards(shards)
-        self.wait_until_follows(member, new, old)
+        self.wait_until_replicates(member, new, old)
         old.kill()
         self.wait_for_stage(member, new, "primary")
         self.assertEqual(self.through(member, "STRLEN", "large"), (8 << 20) + 1)
@@ -77,7 +77,7 @@ class Joining(FaultsTest):
         (old, new), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
         self.fill(member)
-        self.wait_until_follows(member, new, old)
+        self.wait_until_replicates(member, new, old)
         self.break_disk(old)
         self.wait_for_stage(member, new, "primary")
         self.assertEqual(self.through(member, "GET", "k7"), b"7")
@@ -118,7 +118,7 @@ class LargeData(FaultsTest):
                 client.ask("SET", "large", b"x" * (1 << 20))
         self.wait_for_stage(member, replica, None)
         replica.thaw()
-        self.wait_until_follows(member, replica, primary)
+        self.wait_until_replicates(member, replica, primary)
         self.assertEqual(info(primary)["sync_full"], "1")
 
 
@@ -127,7 +127,7 @@ class Refusing(FaultsTest):
         member, = self.found_with_shards([[primary, other]], wait=False)
         self.wait_for_refusal(member, other, words)
         self.fill(member)
-        wait_until(lambda: words in "".join(member.proxy.events("server cannot follow")), "the log line")
+        wait_until(lambda: words in "".join(member.proxy.events("server cannot join")), "the log line")
         self.assertEqual(info(other)["role"], "master")
         return member
 
@@ -138,7 +138,7 @@ class Refusing(FaultsTest):
             client.ask_all([("SELECT", 5), ("SET", "precious", 1)])
             member = self.refused(primary, other, "keys")
             self.assertEqual(client.ask_all([("GET", "precious"), ("FLUSHALL",)]), [b"1", b"OK"])
-        self.wait_until_follows(member, other, primary)
+        self.wait_until_replicates(member, other, primary)
         wait_until(lambda: not self.refusal(member, other), "the refusal to end")
 
     def test_a_server_with_the_keys_of_another_shard_is_refused(self):
@@ -171,7 +171,7 @@ class Refusing(FaultsTest):
         wait_until(lambda: ask(other, "PUBSUB", "NUMSUB", "__sentinel__:hello")[1], "the Sentinel")
         member = self.refused(primary, other, "Sentinel")
         sentinel.kill()
-        self.wait_until_follows(member, other, primary)
+        self.wait_until_replicates(member, other, primary)
 
     def test_a_server_with_less_memory_is_refused(self):
         self.refused(self.shard_server("--maxmemory", "200mb"),
@@ -197,13 +197,13 @@ class Meddling(FaultsTest):
         (self.primary, self.replica), = shards = self.shard_servers(options=("--aclfile", acl))
         self.proxy, = self.found_with_shards(shards)
         self.fill(self.proxy)
-        self.wait_until_follows(self.proxy, self.replica, self.primary)
+        self.wait_until_replicates(self.proxy, self.replica, self.primary)
 
     def assert_repaired(self):
         """The shard takes writes, and survives its primary."""
         self.through(self.proxy, "SET", "later", 1)
         wait_until(lambda: ask(self.replica, "GET", "later") == b"1", "the replica to be filled", 40)
-        self.wait_until_follows(self.proxy, self.replica, self.primary)
+        self.wait_until_replicates(self.proxy, self.replica, self.primary)
         self.primary.kill()
         self.wait_for_stage(self.proxy, self.replica, "primary")
         self.assertEqual(self.through(self.proxy, "GET", "later"), b"1")
@@ -218,7 +218,7 @@ class Meddling(FaultsTest):
         self.assert_repaired()
         self.assert_filled(self.replica)
 
-    def test_a_replica_that_an_operator_has_given_another_primary_does_not_lead(self):
+    def test_a_replica_that_an_operator_has_given_another_primary_is_not_promoted(self):
         stranger = self.shard_server()
         ask(stranger, "SET", VIEW, ask(self.primary, "GET", VIEW))
         self.proxy.proxy.freeze()
@@ -265,7 +265,7 @@ class Meddling(FaultsTest):
         self.assertGreater(int(info(self.primary)["evicted_keys"]), 100)
         self.assert_repaired()
 
-    def test_a_replica_leads_although_the_view_was_evicted_just_before(self):
+    def test_a_replica_is_promoted_although_the_view_was_evicted_just_before(self):
         self.proxy.proxy.freeze()
         self.assertEqual(ask(self.primary, "DEL", VIEW), 1)
         wait_until(lambda: ask(self.replica, "GET", VIEW) is None, "the replica to lose the view")
@@ -282,12 +282,12 @@ class NewerServers(FaultsTest):
         self.ok(member.cli("backend", "drain", first.address, "--yes"))
         self.wait_for_stage(member, second, "primary")
         self.ok(member.cli("backend", "ready", first.address))
-        self.wait_until_follows(member, first, second)
+        self.wait_until_replicates(member, first, second)
         self.assertEqual(adder.errors, [])
         second.kill()
         adder.goes_on()
         second.start()
-        self.wait_until_follows(member, second, first)
+        self.wait_until_replicates(member, second, first)
         self.assert_nothing_lost(member, adder)
 
     def test_redis_7_4_joins_hands_over_and_fails_over(self):

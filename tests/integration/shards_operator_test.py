@@ -171,7 +171,7 @@ class Checking(ShardsTest):
         done = run(QUORATE, "check", "--online", member.config)
         return done.returncode, [line.split("\t")[-1] for line in done.stdout.splitlines()]
 
-    def test_a_replica_may_be_empty_or_follow_already(self):
+    def test_a_replica_may_be_empty_or_replicate_already(self):
         (primary, replica), = self.shard_servers()
         with Resp(primary.address) as client:
             client.ask("SET", "k", "v")

@@ -20,7 +20,7 @@ class Killing(FaultsTest):
         adder = self.adder(members[0])
         pauses = []
         for _ in range(KILLS):
-            self.wait_until_follows(members[0], new, old)
+            self.wait_until_replicates(members[0], new, old)
             killed = time.monotonic()
             old.kill()
             pauses.append(adder.goes_on() - killed)

@@ -106,7 +106,7 @@ class AnyPool:
               f"{sum(len(cache.told) for cache in load.caches)} invalidations")
 
 
-class Replicated(AnyPool, QuorumTest):
+class InQuorumPool(AnyPool, QuorumTest):
     workers = 2
 
     def redis(self, *options, **others):

@@ -83,7 +83,7 @@ class Observers(QuorumTest):
         self.pool = pool or {"backends": [self.redis().address]}
         return self.found("a", self.pool, observer_secret=OBSERVER_SECRET)[0]
 
-    def test_an_observer_follows_and_its_orders_are_refused(self):
+    def test_an_observer_subscribes_and_its_changes_are_refused(self):
         voter = self.voter()
         key = self.ok(run(QUORATE, "member", "voter-key", "--config", voter.config)).strip()
         observer = self.join("o", [voter], self.pool, voter_key=key, **RESTRICTED)
@@ -94,7 +94,7 @@ class Observers(QuorumTest):
         self.assertEqual(refused(voter, "order"), 1)
         self.assertIsNone(voter.state(new))
         self.ok(voter.cli("backend", "add", new, "--yes"))
-        wait_until(lambda: observer.state(new), "the observer to follow")
+        wait_until(lambda: observer.state(new), "the observer to get the change")
 
     def test_a_hostile_holder_gets_one_plain_session_and_nothing_else(self):
         voter = self.voter()
@@ -124,7 +124,7 @@ class Observers(QuorumTest):
             peer.wait_for_end()
         self.assertLess(voter.member_status()["term"], 1000)
 
-    def test_an_observer_does_not_follow_a_holder_that_poses_as_its_voter(self):
+    def test_an_observer_does_not_subscribe_to_a_holder_that_poses_as_its_voter(self):
         voter = self.voter()
         observer = self.join("o", [voter], self.pool, **RESTRICTED)
         observer.proxy.wait_until_ready()

@@ -284,7 +284,7 @@ class Settings(WithClients):
             keys += more
         self.assertEqual(sorted(map(int, keys)), list(range(200)))
         self.rewrite(proxy, f', "{kept.address}"', "")
-        self.assertIn("warning: the file has changed the backends or rules of pool p", self.upgrade_all(proxy).stderr)
+        self.assertIn("warning: the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
         self.assertEqual(states(), ["up", "up", None, None])
 
     def test_a_pool_from_dns_keeps_its_ejected_backend(self):
@@ -295,7 +295,7 @@ class Settings(WithClients):
         wait_until(lambda: proxy.backend_state(other.address) == "up", "the other backend")
         self.assertEqual(proxy.backend_state(server.address), "ejected")
         self.rewrite(proxy, '"localhost:1"', '"localhost:2"')
-        self.assertIn("the file has changed the backends or rules of pool p", self.upgrade_all(proxy).stderr)
+        self.assertIn("the file has changed the backends or settings of pool p", self.upgrade_all(proxy).stderr)
         wait_until(lambda: proxy.backend_state(server.address) == "up", "the file's pool")
 
     def test_a_ready_proxy_stays_ready_although_a_later_pool_has_no_servers_yet(self):

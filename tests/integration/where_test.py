@@ -83,7 +83,7 @@ class WhereTest(ShardsTest):
         self.assertEqual((answer["pool"], answer["by_rule_of"], addresses(answer)), ("q", "p", [other.address]))
         self.assertEqual(addresses(where(proxy, "r:1")), [own.address])
 
-    def test_the_replica_that_was_named_takes_the_lead(self):
+    def test_the_replica_that_was_named_is_promoted(self):
         shards = self.shard_servers(2)
         (member,) = self.found_with_shards(shards)
         primary, replica = where(member, "k")["holders"]
@@ -94,7 +94,7 @@ class WhereTest(ShardsTest):
         wait_until(lambda: addresses(where(member, "k"))[0] == replica["address"], "the failover")
         self.assertEqual(where(member, "k")["holders"][0]["if_dead"]["outcome"], "fails")
 
-    def test_a_replicated_key_survives_one_death_and_not_two(self):
+    def test_a_key_of_a_quorum_pool_survives_one_death_and_not_two(self):
         servers = {server.address: server for server in (self.redis() for _ in range(5))}
         (member,) = self.found(["a"], {"consistency": "quorum", "replicas": 3,
                                        "backends": list(servers)})

@@ -70,15 +70,15 @@ class QuorumTrial(Trial, MovesTest):
         self.wait_for(lambda: all(map(self.serves, others)), "the other proxies to serve")
         member.start()
 
-    def kill_home(self, _):
-        self.kill_proxy(self.home(self.members))
+    def kill_coordinator(self, _):
+        self.kill_proxy(self.transaction_coordinator(self.members))
 
     def kill_any_proxy(self, draw):
         self.kill_proxy(draw.choice(self.members))
 
     def suffer(self, kills):
         draw = random.Random(1)
-        faults = (self.kill_home, self.kill_server, self.kill_any_proxy)
+        faults = (self.kill_coordinator, self.kill_server, self.kill_any_proxy)
         self.all_go_on()
         for count in range(kills):
             time.sleep(draw.uniform(0, 0.1))

@@ -1,5 +1,5 @@
-// Acceptor: the requests and answers with which an unmodified Redis server stores versioned
-// registers.
+// Acceptor: the requests and answers with which an unmodified Redis server stores the keys of a
+// quorum pool, each as a Paxos register.
 //
 // Every request is one of our Lua scripts or a pipeline of plain reads, so the server needs no
 // module. Every write is conditional: it carries an incarnation, a term and a version, and the
@@ -8,7 +8,7 @@
 // The server stores one fence per pool. The fence is a hash with these fields (N is a slot):
 //   i    the incarnation
 //   N    "T:S|C": the installed term, and the highest counter accepted under that term
-//   gN   "T:S:C": the floor below which a blank key (a key without a meta) counts as deleted
+//   gN   "T:S:C": the GC watermark, at which a blank key (one without a meta) counts as deleted
 //   cN   "T:S:C": the copy in progress
 // Each key has its data, in the native type but without a native TTL, and a Meta. A large
 // value arrives in parts, which the slot's staging key collects. The set "~q:l:N" names the
@@ -95,7 +95,7 @@ inline constexpr std::string_view kAdmitAgain = "*1\r\n$4\r\nMORE\r\n";
 /// Raises the slot's fence to `term`.
 struct Install {
   Term term;
-  /// The configuration in which this backend joined the slot. An older floor is dropped.
+  /// The configuration in which this backend joined the slot. An older watermark is dropped.
   uint32_t joined = 0;
 };
 /// The encoding of a key's state.
@@ -229,16 +229,16 @@ struct Adopt {
   uint64_t elements = 0;
   bool is_dump = false;  ///< the staged value is a list of the pieces of a dump
 };
-/// Declares that blank means deleted, up to `counter` of this term. Only complete members get it.
+/// Declares that blank means deleted, up to `counter` of this term. Only complete replicas get it.
 struct RaiseWatermark {
   Term term;
   uint64_t counter = 0;
 };
-/// Forgets a tombstone at or below the floor, unless it is locked.
+/// Drops a tombstone at or below the watermark, unless it is locked.
 struct DropTombstone {
   Term term;
 };
-/// Drops the slot's floor from a removed member, and also the key if the target has a key.
+/// Drops the slot's watermark from a former replica, and also the key if the target has a key.
 struct Purge {
   Term term;
 };

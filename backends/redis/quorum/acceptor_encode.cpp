@@ -56,7 +56,7 @@ class VersionText {
   char* end_;
 };
 
-/// The name of the fence's field for a slot's floor, such as "g12".
+/// The name of the fence's field for a slot's watermark, such as "g12".
 class WatermarkField {
  public:
   explicit WatermarkField(uint16_t slot) {
@@ -159,7 +159,7 @@ class Encoder {
     add_rest_of_meta(it);
     add(it.payload);
   }
-  /// Begins a batch. One add_write() must follow for each place.
+  /// Begins a batch. One add_write() must follow for each write.
   void begin_batch(Writes::Kind kind, const Term& term, std::span<const Writes::Place> places) {
     begin(kind == Writes::Kind::kStrings ? Script::kPut : Script::kLocking, 1,
           4 + 7 * places.size());

@@ -1,8 +1,8 @@
 // ExecPlan: MULTI … EXEC over several keys. No queued command depends on another key, so each key
 // gets its own commands, in their order. MGET, MSET, DEL and their like are split by key.
 //
-// A key that is written runs its commands as one confirm. A key that is only read gets one look
-// for each command, and keeps its version.
+// A key that is written runs its commands as one confirm. A key that is only read gets one read
+// step for each command, and keeps its version.
 #pragma once
 
 #include <cstdint>

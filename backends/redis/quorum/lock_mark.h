@@ -14,7 +14,7 @@
 
 namespace quorate::redis {
 
-/// Names one attempt of a transaction: the term of its home, and a number within that term.
+/// Names one attempt of a transaction: the term of its coordinator, and a number within that term.
 using TransactionId = base::Version;
 
 struct Mark {

@@ -167,7 +167,7 @@ std::string_view name_of(acceptor::Type type) {
 }
 
 /// Returns the error if a quorum pool refuses this form of the command. Otherwise adjusts
-/// `replication` where one call differs from the command's line in the sheet.
+/// `quorum_class` where one call differs from the command's line in the table.
 std::optional<std::string> classify_call(const wire::CommandSpec& spec,
                                          std::span<const std::string_view> args,
                                          std::string_view pool, bool in_transaction,
@@ -441,7 +441,7 @@ struct QuorumCommand::Format {
   }
 
   static void fields(auto& io, base::Is<Step> auto& step) {
-    io.choice(step.kind, Step::Kind::kAsk);  // the later kinds never leave the home
+    io.choice(step.kind, Step::Kind::kAsk);  // the later kinds are never forwarded
     io(step.transaction, step.time_us);
     io.require(step.transaction.term.number <= base::kMaxTermNumber &&
                step.transaction.counter <= base::kMaxCounter);
@@ -487,7 +487,7 @@ bool QuorumCommand::decode(std::string_view bytes) {
     if (!take_bulk(bytes, bulk) || parts_.size() >= acceptor::kMaxArguments) return fail();
     add_part(bulk);
   }
-  if (has_several_keys_) {  // the home relies on the arguments, so they are always checked
+  if (has_several_keys_) {  // TransactionPlan relies on valid arguments
     if (kind_ == Kind::kTransaction) classify_reading();
     return is_allowed_to_clients() || fail();
   }

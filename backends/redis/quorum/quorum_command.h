@@ -1,6 +1,6 @@
-// QuorumCommand: a client's command in a quorum pool. It can be queued, forwarded to the
-// slot's owner, and turned into requests to the acceptors. A command of several keys goes to the
-// pool's home instead, which turns it into steps of one key each (step.h).
+// QuorumCommand: a client's command in a quorum pool. It can be queued, forwarded to the slot's
+// owner, and turned into requests to the acceptors. A command of several keys goes to the pool's
+// transaction coordinator instead, which turns it into steps of one key each (step.h).
 //
 //   assign()                     classifies and copies the command, or refuses it
 //   read_form(), finish_read()   give the request and the reply of a read
@@ -30,7 +30,7 @@ namespace quorate::redis {
 
 using wire::QuorumClass;
 
-/// Returns the class that the sheet gives the command, or kUnsupported for a learnt command.
+/// Returns the class in the command's traits, or kUnsupported for a learnt command.
 inline QuorumClass class_of(const wire::CommandSpec& spec) {
   return wire::traits_of(spec.id).quorum_class;
 }
@@ -79,7 +79,8 @@ struct BaseState {
   }
 };
 
-/// Appends the state in the reply of a look or a lock: the value's version, the type, the expiry.
+/// Appends the state in the reply of a read step or a lock: the value's version, the type, the
+/// expiry.
 void append_state(const acceptor::Meta& meta, std::string& out);
 /// Returns nullopt unless `reply` begins with a state. Otherwise removes the state from `reply`.
 std::optional<BaseState> take_state(std::string_view& reply);
@@ -166,7 +167,7 @@ class QuorumCommand {
   QuorumClass quorum_class() const { return class_; }
   bool is_read() const { return class_ == QuorumClass::kRead || reading_.is_read; }
   wire::RedisCommand id() const { return id_; }
-  /// Returns the key. If has_several_keys(), returns a name in the slot of the pool's home.
+  /// Returns the key. If has_several_keys(), returns a name in cluster::kTransactionSlot.
   std::string_view key() const;
   std::optional<Watched> watched() const { return watched_; }
   /// Returns the size of the arguments in bytes, for the limits of queues.
@@ -199,7 +200,7 @@ class QuorumCommand {
 
   // ---- Several keys (quorum_command_keys.cpp).
 
-  /// Returns true if the pool's home coordinates the command.
+  /// Returns true if the pool's transaction coordinator runs the command.
   bool has_several_keys() const { return has_several_keys_; }
   /// Returns each key once, without the keys that are only watched.
   std::vector<std::string_view> keys() const;
@@ -213,8 +214,8 @@ class QuorumCommand {
   static QuorumCommand make_step(const Step& step,
                                  std::initializer_list<std::string_view> arguments,
                                  std::optional<Watched> watched = std::nullopt);
-  /// Returns a look or a confirm that runs `words`, which are not checked. REQUIRES: `words` are a
-  /// known command of one key, and deterministic if they write.
+  /// Returns a read step or a confirm that runs `words`, which are not checked. REQUIRES: `words`
+  /// are a known command of one key, and deterministic if they write.
   static QuorumCommand make_step(Step::Kind kind, std::span<const std::string_view> words);
   /// Adds a command of another transaction to this one, which is a confirm from then on.
   void add_to_confirm(const Queued& queued);

@@ -12,7 +12,7 @@ namespace quorate::redis {
 
 bool QuorumCommand::is_allowed_to_clients() const {
   if (has_several_keys_) return is_allowed_with_several_keys();
-  // A proxy that is no home sends no other steps than the looks of a snapshot.
+  // Only the transaction coordinator sends other steps than the reads of a snapshot.
   if (is_coordinated() && (step_.kind != Step::Kind::kRead || !step_.transaction.is_zero())) {
     return false;
   }

@@ -1,4 +1,5 @@
-// Builds the commands of several keys, and the steps into which the home turns them.
+// Builds the commands of several keys, and the steps into which the transaction coordinator turns
+// them.
 #include <algorithm>
 #include <array>
 #include <unordered_map>

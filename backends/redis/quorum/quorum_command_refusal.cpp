@@ -6,7 +6,7 @@ namespace quorate::redis {
 
 namespace {
 
-/// Returns true for a known command with keys, of which no form can be queued or replicated.
+/// Returns true for a known command with keys, of which no form works in a quorum pool.
 bool is_refused_whole(const wire::CommandSpec& spec) {
   return spec.id != wire::RedisCommand::kUnknown && class_of(spec) == QuorumClass::kUnsupported &&
          wire::traits_of(spec.id).route.to == wire::RouteClass::kByKey;

@@ -10,7 +10,7 @@
 //   kAsk       record key, locked key      1 if the transaction is over, else 0
 //   kCommit    record key, record          OK
 //   kRelease   record key                  OK
-//   kRecover    record key                  the record, or nil
+//   kRecover   record key                  the record, or nil
 #pragma once
 
 #include <cstdint>
@@ -34,7 +34,7 @@ struct Step {
     kRecover,
   };
   Kind kind = Kind::kNone;
-  TransactionId transaction{};  ///< zero for the looks of a snapshot
+  TransactionId transaction{};  ///< zero for the reads of a snapshot
   uint64_t time_us = 0;         ///< kConfirm: the cluster's time at which the command counts as run
 
   bool ends_lock() const { return kind >= Kind::kConfirm && kind <= Kind::kUnlock; }
@@ -46,7 +46,8 @@ struct Step {
   bool passes_lock(const TransactionId& holder) const {
     return ends_lock() || (kind == Kind::kRead && transaction == holder);
   }
-  /// Returns true if the step runs only at the home, and only under the term of `transaction`.
+  /// Returns true if the step runs only at the transaction coordinator, and only under the term of
+  /// `transaction`.
   bool is_bound_to_term() const { return kind >= Kind::kCommit; }
 };
 

@@ -4,4 +4,4 @@ local slot = ARGV[1]
 local fence = redis.call('HMGET', KEYS[1], 'i', slot)
 if fence[1] ~= ARGV[2] then return {'NOFENCE'} end
 -- The installed term, "T:S", and the highest counter that was accepted under it.
-local floor, high = string.match(fence[2] or '0:0|0', '^([^|]*)|(.*)')
+local fence_term, high = string.match(fence[2] or '0:0|0', '^([^|]*)|(.*)')

@@ -3,8 +3,8 @@ local function write_at(i) return unpack(ARGV, 1 + count * 3 + i * 4, 4 + count 
 local function counter_at(i) return sub(ARGV[4 + count + i * 2], from) end
 -- Returns the refusal if write i may not replace `meta`, else nil and the current version.
 local function check(i, meta)
-  local floor, high = string.match(fence[i + 1] or '0:0|0', '^([^|]*)|(.*)')
-  if floor ~= term then return {'STALE', floor} end
+  local fence_term, high = string.match(fence[i + 1] or '0:0|0', '^([^|]*)|(.*)')
+  if fence_term ~= term then return {'STALE', fence_term} end
   return refusal(term, counter_at(i), meta, high)
 end
 -- Stores the given keys and values for write i. Returns the error, or nil.

@@ -2,7 +2,7 @@
 -- its pieces in the staging key; a copy with a higher number cancels them, as in stage.lua. The cursor
 -- is the number of pieces that are left. KEYS: …, staging. ARGV: …, the wanted version, the cursor,
 -- the size of a piece, T:S, the copy's number.
-if floor ~= ARGV[6] then return {'STALE', floor} end
+if fence_term ~= ARGV[6] then return {'STALE', fence_term} end
 local meta = redis.call('GET', KEYS[2])
 local current = meta and string.match(meta, '^a([%d:]+)|') or '0:0:0'
 if not meta or current ~= ARGV[3] then return {'NEED', current} end

@@ -1,7 +1,7 @@
 -- Collects the parts of a value until adopt runs. A slot has one copy at a time: a higher number
 -- cancels the previous copy. A call without elements only cancels. KEYS: fence, staging. ARGV: …,
 -- T:S, the copy's number, type, the list elements or string bytes already staged, elements…
-if floor ~= ARGV[3] then return {'STALE', floor} end
+if fence_term ~= ARGV[3] then return {'STALE', fence_term} end
 local copy = ARGV[3] .. ':' .. ARGV[4]
 local begun = redis.call('HGET', KEYS[1], 'c' .. slot)
 if begun ~= copy then

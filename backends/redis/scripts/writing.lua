@@ -1,7 +1,8 @@
 -- Prelude of full, delta, run and adopt. Checks that this version may be written. Every step that
 -- can fail comes before the first write, and the meta is written last. ARGV: …, T:S, C.
 local term = ARGV[3]
-if floor ~= term then return {'STALE', floor} end  -- equality: a higher term is installed first
+-- The terms must be equal: a higher term is installed first.
+if fence_term ~= term then return {'STALE', fence_term} end
 local version = term .. ':' .. ARGV[4]
 local meta = redis.call('GET', KEYS[2])
 local refused, current = refusal(term, ARGV[4], meta, high)

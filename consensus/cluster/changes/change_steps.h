@@ -178,8 +178,8 @@ bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backe
 /// Returns an error text if a pool with shards cannot have these settings.
 std::optional<std::string> shards_problem(const PoolRules& rules,
                                           const std::vector<BackendRules>& backends);
-/// Creates the shards that new backends name, led by the oldest of them. Forgets removed replicas,
-/// and shards whose primary is removed.
+/// Creates the shards that new backends name, with the oldest of them as the primary. Forgets
+/// removed replicas, and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);
 /// Begins to fence the proxies that do not know the pool as it is now. Does nothing unless the pool
 /// has Redis shards with replicas.

@@ -110,7 +110,7 @@ class Describer {
     return "recover the frozen slots of " + name_of(c.pool) + " from the copies that are left";
   }
   std::string operator()(const RaiseVersion& c) const {
-    return "raise the rules from version " + plain(map_.cluster_version) + " to " +
+    return "raise the cluster version from " + plain(map_.cluster_version) + " to " +
            plain(c.cluster_version);
   }
   std::string operator()(const NoteRelease& c) const {
@@ -123,7 +123,7 @@ class Describer {
   }
   std::string operator()(const SetShard& c) const {
     std::string text = "shard " + shown_shard_name(c.next.name) + " in view " + plain(c.next.view) +
-                       ": " + name_of(c.next.primary.backend) + " leads";
+                       ": " + name_of(c.next.primary.backend) + " is primary";
     for (const ShardReplica& replica : c.next.replicas) {
       text += ", " + name_of(replica.server.backend) + " (" + to_string(replica.stage) + ")";
     }
@@ -152,8 +152,8 @@ class Describer {
   }
   std::string operator()(const NoteJoinRefusal& c) const {
     return c.join_refusal.text.empty()
-               ? "nothing keeps " + name_of(c.backend) + " from following"
-               : name_of(c.backend) + " does not follow: " + c.join_refusal.text;
+               ? "nothing keeps " + name_of(c.backend) + " from being a replica"
+               : name_of(c.backend) + " is not a replica: " + c.join_refusal.text;
   }
 
  private:

@@ -1,6 +1,6 @@
-// The cluster version that each change needs (rules.h). A new kind of change does not compile until
-// it has a function here, and neither does a new value in a pool's settings. Something new needs
-// the rules of the first release that has it.
+// The cluster version that each change needs (cluster_version.h). A new kind of change does not
+// compile until it has a function here, and neither does a new value in a pool's settings.
+// Something new needs the version of the first release that has it.
 #include <algorithm>
 
 #include "consensus/cluster/cluster_change.h"
@@ -70,7 +70,7 @@ ClusterVersion version_needed(ring::Distribution distribution) {
 }
 
 /// Release 0.1.0 decodes all these modes, but serves only kNone and kQuorum. A release that serves
-/// kByzantine must give that mode its own rules.
+/// kByzantine must give that mode its own version.
 ClusterVersion version_needed(Consistency consistency) {
   switch (consistency) {
     case Consistency::kNone:
@@ -105,7 +105,7 @@ ClusterVersion version_needed(const DefinePool& change) {
   return needed;
 }
 
-/// A raise must be possible under all rules. The leader waits for the members
+/// A raise must be possible under every version. The leader waits for the members
 /// (group/version_tracker.h).
 ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion; }
 

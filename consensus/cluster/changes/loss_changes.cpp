@@ -1,5 +1,5 @@
 // Changes that tell the operator about shards: what a failover lost (NoteLoss), and why a server
-// does not follow (NoteJoinRefusal). None of them changes a ring.
+// cannot join (NoteJoinRefusal). None of them changes a ring.
 #include <algorithm>
 #include <utility>
 
@@ -57,7 +57,7 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   if (goes_on || before.primary.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
   // A memcached primary that drains needs no failover target, because no command waits for the
-  // hand-over.
+  // switchover.
   const bool is_planned =
       before.failover_target == next.primary.backend ||
       (pool.rules.protocol == Protocol::kMemcached &&

@@ -104,8 +104,8 @@ Verdict check(const ClusterMap& map, const RaiseVersion& change) {
     return refuse(RefusalKind::kConflict,
                   "the cluster uses version " + std::to_string(map.cluster_version) + " already");
   }
-  // Only a proposer gets this refusal: read_committed() stops at a raise to unknown rules.
-  if (change.cluster_version > kNewestClusterVersion) return no_such("version of the rules");
+  // Only a proposer gets this refusal: read_committed() stops at a raise to an unknown version.
+  if (change.cluster_version > kNewestClusterVersion) return no_such("cluster version");
   return std::nullopt;
 }
 

@@ -180,7 +180,7 @@ Verdict check_agreeing_voters(Cause cause, const std::vector<MemberId>& agreeing
   if (agreeing_voters.size() > kMaxAgreeingVoters)
     return refuse(RefusalKind::kInvalid, "too many agreeing voters");
   if (cause == Cause::kEvidence && agreeing_voters.empty()) {
-    return refuse(RefusalKind::kInvalid, "an automatic change needs a agreeing voter");
+    return refuse(RefusalKind::kInvalid, "an automatic change needs a voter that agrees");
   }
   const bool ascending =
       std::ranges::adjacent_find(agreeing_voters, std::greater_equal<>()) == agreeing_voters.end();
@@ -243,7 +243,7 @@ Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const D
     const auto named = std::ranges::find(change.backends, backend.rules.name, &BackendRules::name);
     if (named == change.backends.end()) {
       if (is_primary(map, backend))
-        return conflict(map, backend, "leads its shard: drain it first");
+        return conflict(map, backend, "is the primary of its shard: drain it first");
     } else if (named->address != backend.rules.address ||
                shard_name_of(*named) != shard_name_of(backend.rules)) {
       return conflict(map, backend, "belongs to a shard: replace it with a new backend");
@@ -356,7 +356,7 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
   const bool is_stronger =
       change.rules.consistency > before.consistency || change.rules.prefixes != before.prefixes;
   for (auto& [other, holder] : map.pools) {
-    // A proxy with the old rules writes to the servers of the pools that they name.
+    // A proxy with the old prefix rules writes to the servers of the pools that they name.
     if (change.rules.prefixes != before.prefixes &&
         std::ranges::count(before.prefixes, holder.rules.name, &PrefixRule::pool) > 0) {
       raise_fences(holder);
@@ -553,10 +553,11 @@ Verdict check(const ClusterMap& map, const DrainBackend& change) {
     if (backend->state == BackendState::kUp && has_failover_target(map, *shard_of(map, *backend))) {
       return std::nullopt;
     }
-    return conflict(map, *backend,
-                    backend->state == BackendState::kUp
-                        ? "leads its shard, and no replica is in sync"
-                        : std::string("leads its shard, and is ") + to_string(backend->state));
+    return conflict(
+        map, *backend,
+        backend->state == BackendState::kUp
+            ? "is the primary of its shard, and no replica is in sync"
+            : std::string("is the primary of its shard, and is ") + to_string(backend->state));
   }
   if (change.force) return std::nullopt;
   if (Verdict refusal = check_replicas(map, *backend)) return refusal;
@@ -579,7 +580,8 @@ Verdict check(const ClusterMap& map, const RemoveBackend& change) {
   if (backend->state == BackendState::kUp) {
     return conflict(map, *backend, "is up: drain or eject it first");
   }
-  if (is_primary(map, *backend)) return conflict(map, *backend, "still leads its shard");
+  if (is_primary(map, *backend))
+    return conflict(map, *backend, "is still the primary of its shard");
   if (const uint32_t slots = slots_with(map.pools.at(backend->pool), change.backend); slots > 0) {
     return conflict(map, *backend,
                     "holds replicas of " + std::to_string(slots) + " slots: drain it first");

@@ -1,4 +1,4 @@
-// Changes of shards: who leads and who follows (SetShard), and which shards a pool has.
+// Changes of shards: which server has which role (SetShard), and which shards a pool has.
 #include <algorithm>
 #include <set>
 #include <utility>
@@ -75,7 +75,7 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
   }
   if (shard.failover_target != BackendSerial{} &&
       shard.find_replica(shard.failover_target) == nullptr) {
-    return "only a replica can take over the lead";
+    return "only a replica can be the failover target";
   }
   const auto is_short = [](const ManagedServer& one) {
     return fits(one.server.run_id) && fits(one.address) && fits(one.removed_shard);
@@ -95,7 +95,7 @@ bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backe
 
 std::optional<std::string> shards_problem(const PoolRules& rules,
                                           const std::vector<BackendRules>& backends) {
-  if (rules.is_quorum()) return "a pool with a quorum has no shards";
+  if (rules.is_quorum()) return "a quorum pool has no shards";
   if (rules.on_eject == OnEject::kSpare ||
       std::ranges::any_of(backends, std::identity(), &BackendRules::spare)) {
     return "a pool with shards has no spares: a replica takes the place of its primary";

@@ -35,11 +35,11 @@ function conditionOf(backend, slowness, incident) {
 /** Returns what the page says about each backend of the pool. */
 export function describeBackends(pool, incidents) {
   const slownessOf = slownessIn(pool);
-  const by_address = new Map(
+  const byAddress = new Map(
     incidents.filter(one => one.pool === pool.name && one.backend).map(one => [one.backend, one]));
   return pool.backends.map(backend => {
     const slowness = slownessOf(backend);
-    const incident = by_address.get(backend.address);
+    const incident = byAddress.get(backend.address);
     const [level, word] = conditionOf(backend, slowness, incident);
     const why = word === 'slow' ? `${count(slowness)} times as slow as the others`
       : backend.reason || incident?.why;

@@ -22,10 +22,10 @@ function standing(cluster) {
   }
   if (cluster.outdated) return state('degraded', cluster.outdated);
   if (!cluster.has_leader) {
-    return state('down', 'The quorum is lost, or this proxy is cut off. ' +
+    return state('down', 'The cluster has no majority, or this proxy is cut off. ' +
       'It serves with the last agreed map.');
   }
-  return [cluster.leader ? [h('b', cluster.leader), ' leads'] : `This proxy follows ${cluster.voter}`,
+  return [cluster.leader ? [h('b', cluster.leader), ' leads'] : `This proxy subscribes to ${cluster.voter}`,
     cluster.term && ` in term ${cluster.term}`, '. ',
     h('span.soft', `This is ${cluster.role} ${cluster.member}, at epoch ${cluster.epoch}.`)];
 }

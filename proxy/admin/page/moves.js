@@ -45,8 +45,8 @@ function shardMoves(pool) {
       text: one.stage === 'joining' ? `is being filled from ${shard.primary}`
         : `catches up with ${shard.primary}`})),
     ...shard.failover_target ? [{
-      key: `${pool.name} lead ${shard.name}`, title: h('b', pool.name),
-      text: `the lead of shard ${shard.name} moves to ${shard.failover_target}`}] : []]);
+      key: `${pool.name} switchover ${shard.name}`, title: h('b', pool.name),
+      text: `the primary role of shard ${shard.name} moves to ${shard.failover_target}`}] : []]);
 }
 
 export function showMoves({pools}, heardMs) {

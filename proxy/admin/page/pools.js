@@ -44,11 +44,11 @@ function conditionOf(pool, incidents) {
   return pool.healthy ? ['well', 'well'] : ['idle', 'not healthy yet'];
 }
 
-function kindOf({rules, shards}) {
-  if (!rules) return 'discovery';
-  if (rules.consistency === 'none') return 'no copies';
-  return `${rules.consistency}, ` +
-    (shards ? counted(shards.length, 'shard') : `${rules.replicas} copies`);
+function kindOf({settings, shards}) {
+  if (!settings) return 'discovery';
+  if (settings.consistency === 'none') return 'no copies';
+  return `${settings.consistency}, ` +
+    (shards ? counted(shards.length, 'shard') : `${settings.replicas} copies`);
 }
 
 /** Returns the minutes that the curves span: fewer than ten while the proxy is young. */

@@ -4,7 +4,7 @@ import {Limit, mark, note} from './pieces.js';
 import {ask} from './proxy.js';
 import {time} from './words.js';
 
-const MOST_EVENTS = 1000;
+const MAX_EVENTS = 1000;
 const OVERLAP_MS = 30_000;  // the proxy may add an event with a time in the recent past
 const LEVELS = {error: 'down', warn: 'degraded', info: 'idle'};
 const GOOD_NEWS = new Set(['in_use', 'member_up', 'incident_ended']);
@@ -15,7 +15,7 @@ export async function askTimeline(last) {
   const since = last ? last.now_ms - OVERLAP_MS : 0;
   const {now_ms, events} = await ask(`timeline?since_ms=${since}`);
   const older = last?.events.filter(one => one.time_ms < since) ?? [];
-  return {now_ms, events: older.concat(events).slice(-MOST_EVENTS)};
+  return {now_ms, events: older.concat(events).slice(-MAX_EVENTS)};
 }
 
 export function showTimeline(timeline) {

@@ -74,7 +74,7 @@ void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int&
                   "those that the server lacks");
   redis->add_flag("--once", options->is_once, "end after the copy, without waiting for Enter");
   redis->add_flag("--no-compare", options->skips_comparison,
-                  "do not compare every key at the end; the switch is shorter");
+                  "do not compare every key at the end; the cutover is shorter");
   redis
       ->add_option_function<std::string>(
           "--backlog",
@@ -95,7 +95,7 @@ void add_backup_commands(CLI::App& app, int& result) {
   const auto options = std::make_shared<backup::Options>();
   auto* backup = add_backup_verb(app, "backup", "save every key of a pool, while clients go on",
                                  backup::run_backup, options, result);
-  backup->add_option("file", options->file, "the file to write; replaced only by a whole backup")
+  backup->add_option("file", options->file, "the file to write; replaced only by a complete backup")
       ->required();
   backup->footer("Each key is saved at a moment of its own. conf/backup.md has the details.");
 

@@ -1,4 +1,4 @@
-// The command lines of `quorate backup`, `restore` and `import redis`. The commands are in moving/.
+// The command lines of `quorate backup`, `restore` and `import redis`. commands.h has the commands.
 #pragma once
 
 #include <CLI/CLI.hpp>

@@ -20,7 +20,7 @@ class Error : public std::runtime_error {
   int exit_code_;
 };
 
-/// A error that may pass, such as a failover. RetryPolicy repeats the step.
+/// An error that may pass, such as a failover. RetryPolicy repeats the step.
 class TransientError : public Error {
  public:
   using Error::Error;

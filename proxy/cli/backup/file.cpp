@@ -63,7 +63,7 @@ void File::append(std::string_view bytes) {
 void File::publish() {
   if (::fsync(descriptor_) != 0 || std::rename(temporary_.c_str(), path_.c_str()) != 0) fail();
   temporary_.clear();
-  // The file is whole in any case, and some file systems cannot sync a folder.
+  // The file is complete in any case, and some file systems cannot sync a folder.
   const std::string folder = path_.substr(0, path_.rfind('/') + 1) + ".";
   if (const int above = ::open(folder.c_str(), O_RDONLY | O_CLOEXEC); above >= 0) {
     ::fsync(above);

@@ -1,5 +1,5 @@
 // File: a regular file. A new file has mode 0600 and a temporary name, and is removed unless it is
-// published. Errors throw a Error.
+// published. Errors throw an Error.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +23,7 @@ class File {
 
   const std::string& path() const { return path_; }
   uint64_t size() const { return size_; }
-  /// Returns up to `most` bytes; fewer only at the end of the file.
+  /// Returns up to `max` bytes; fewer only at the end of the file.
   std::string read(uint64_t offset, size_t max) const;
   void append(std::string_view bytes);
   void truncate() { size_ = 0; }

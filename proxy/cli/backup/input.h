@@ -1,6 +1,6 @@
 // Input: lines, blocks and RESP2 values from a socket or a file. It holds one piece at a time, and
-// allocates only for bytes that have arrived. Bytes of another form throw a Error, and so does a
-// value above most_value_bytes(): a small compressed file can unpack to any size.
+// allocates only for bytes that have arrived. Bytes of another form throw an Error, and so does a
+// value above max_value_bytes(): a small compressed file can unpack to any size.
 #pragma once
 
 #include <cstddef>
@@ -51,7 +51,7 @@ class Input {
   /// Returns `size` bytes, and takes the CR LF behind them.
   std::string block(size_t size);
   Reply reply();
-  /// Returns the words of a command: an array of at most `most_words` strings.
+  /// Returns the words of a command: an array of at most `max_words` strings.
   std::vector<std::string> command(size_t max_words);
 
  private:

@@ -1,5 +1,5 @@
 // ItemStore: lists, reads and writes the items of a memcached pool. Each function repeats its
-// commands while a error may pass.
+// commands after a transient error.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Keyspace: lists, looks for and writes the keys of a Redis pool or server. KeyReader reads them.
-// Each function repeats its commands while a error may pass.
+// Each function repeats its commands after a transient error.
 #pragma once
 
 #include <cstdint>

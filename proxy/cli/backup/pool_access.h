@@ -1,5 +1,6 @@
 // PoolAccess: what a proxy's status says about a pool: where a client reaches it, and which keys
-// there are its own. A pool without `listen` is reached through the pool whose rules name it.
+// there are its own. A pool without `listen` is reached through the pool whose prefix rules name
+// it.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // Checks that keep a command from reporting success although it has used the wrong server, or has
-// missed keys. Each throws a Error.
+// missed keys. Each throws an Error.
 #pragma once
 
 #include "proxy/cli/backup/commands.h"

@@ -50,7 +50,7 @@ class Restore {
     } else {
       examine_records(input);
     }
-    return fmt::format("{} is whole: {} of pool {}, saved {}\n", options_.file, keys_text(total_),
+    return fmt::format("{} is intact: {} of pool {}, saved {}\n", options_.file, keys_text(total_),
                        printable(label.pool), utc_text(label.began_ms));
   }
 

@@ -1,4 +1,4 @@
-// RetryPolicy: repeats a step while its error may pass, and ends the work on a signal.
+// RetryPolicy: repeats a step after a transient error, and ends the work on a signal.
 #pragma once
 
 #include <functional>

@@ -46,7 +46,7 @@ class Server {
   void send(const std::vector<Words>& commands);
   /// Returns the input, from which the caller must take exactly one reply.
   Input& next_reply();
-  /// Returns the next Redis reply, which may be an error that does not pass.
+  /// Returns the next Redis reply, which may be a permanent error.
   Reply receive();
   Reply ask(const Words& command);
   /// Returns `reply`, or throws if it is an error. `subject` names the command or the key.

@@ -1,5 +1,5 @@
 // Which proxies know a change, and the wait for a change that no proxy may miss: a stronger
-// consistency, a rule by prefix, or another ring of shards.
+// consistency, a prefix rule, or another ring of shards.
 #pragma once
 
 #include <cstdint>

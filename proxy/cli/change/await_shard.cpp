@@ -22,7 +22,7 @@ using Json = nlohmann::ordered_json;
 struct Outstanding {
   std::string text;         ///< empty if the wait is over
   std::string refusal;      ///< why the cluster does not use the server
-  bool is_copying = false;  ///< a replica is being filled, which may take any time
+  bool is_copying = false;  ///< a replica is syncing, which may take any time
 };
 
 /// Returns "primary", the stage of a replica, or "" if the server has no part in a shard.
@@ -46,7 +46,7 @@ Json backend_at(const Json& pool, const std::string& address) {
 Outstanding outstanding_in(const Json& pool, const Json& awaits) {
   const std::string former = awaits.value("demoted", "");
   if (!former.empty() && part_in_shard(pool, former) == "primary") {
-    return {.text = former + " still leads"};
+    return {.text = former + " is still the primary"};
   }
   for (const Json& entry : awaits.value("in_sync", Json::array())) {
     const std::string address = entry.get<std::string>();
@@ -64,11 +64,11 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
     }
     for (const Json& shard : pool.value("shards", Json::array())) {
       if (at(shard, "name") != at(backend, "shard") || !lacks_primary(pool, shard)) continue;
-      return {.text = fmt::format("{} cannot follow while {} does not answer; backend remove "
+      return {.text = fmt::format("{} cannot replicate while {} does not answer; backend remove "
                                   "--force gives that primary up",
                                   address, at(shard, "primary"))};
     }
-    return {.text = address + (part.empty() ? " does not follow yet" : " is being filled"),
+    return {.text = address + (part.empty() ? " does not replicate yet" : " is syncing"),
             .refusal = backend.value("refusal", ""),
             .is_copying = !part.empty()};
   }

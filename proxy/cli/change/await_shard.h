@@ -1,5 +1,5 @@
-// Waits until the servers of a shard have done what a command asked for: a new server counts, or a
-// drained primary has handed over the lead. Interrupting the command stops neither.
+// Waits until the servers of a shard have done what a command asked for: a new server is in sync,
+// or a drained primary has switched over. Interrupting the command stops neither.
 #pragma once
 
 #include <iosfwd>
@@ -10,7 +10,7 @@
 namespace quorate::cli {
 
 /// Returns the exit code. `done` is the proxy's reply to the change, with "pool", "index" and
-/// "awaits". Gives up if the cluster refuses a server, or the lead does not move for a minute.
+/// "awaits". Gives up if the cluster refuses a server, or no switchover happens within a minute.
 int await_shard(const std::string& admin, const nlohmann::ordered_json& done, std::ostream& err);
 
 }  // namespace quorate::cli

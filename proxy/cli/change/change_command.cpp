@@ -91,7 +91,7 @@ void show_plan(const Json& plan, std::ostream& out) {
 
 /// Returns kExitOk unless a member is too old or does not answer. Adds the old observers to the
 /// plan of `member raise-version`. Only the leader knows these proxies.
-int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
+int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream& err) {
   if (options.what != "member raise-version") return kExitOk;
   const AdminAnswer answer = admin_get(options.admin, "/api/v1/members", err);
   int result = problem_with(answer, options.admin, err);
@@ -101,7 +101,7 @@ int complete_rules_plan(const ChangeOptions& options, Json& plan, std::ostream& 
     if (proxy.starts_with("observer ")) {
       plan["consequences"].push_back("cut off: " + proxy);
     } else {
-      err << "quorate: the rules cannot rise because of " << proxy << "\n";
+      err << "quorate: the cluster version cannot rise because of " << proxy << "\n";
       result = kExitFailed;
     }
   }
@@ -134,7 +134,7 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
   Json question = body_of(options, true);
   if (options.over) question["do"] = kRampAction;
   int problem = ask(options, question, plan, out, err);
-  if (problem == kExitOk) problem = complete_rules_plan(options, plan, err);
+  if (problem == kExitOk) problem = complete_version_plan(options, plan, err);
   if (problem != kExitOk) return problem;
   const bool hides_keys = plan.value("hides_keys", false);
   const KeysInPlan keys =

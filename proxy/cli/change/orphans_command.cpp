@@ -125,7 +125,7 @@ KeysInPlan keys_in_plan(const ChangeOptions& options, const Json& change, bool h
     if (count != 0)
       lines.push_back(fmt::format("{}{} {}", is_partial ? "at least " : "", count, what));
   };
-  tell("orphans", "keys are orphans: they are on a server that does not own them");
+  tell("orphans", "keys are orphaned: they are on a server that does not own them");
   if (!options.delete_orphans)
     tell("returning", "orphans are served again: their old values come back");
   tell("leaving", hides_keys ? "keys would not be found: their old owner keeps them"
@@ -165,7 +165,7 @@ int delete_orphans_after(const ChangeOptions& options, const Json& done, std::os
     std::this_thread::sleep_for(kBetweenLooks);
   }
   err << "quorate: the change is not on the ring yet. Afterwards, run: quorate backend orphans "
-         "--drop\n";
+         "--delete\n";
   return kExitFailed;
 }
 

@@ -1,4 +1,4 @@
-// `quorate backend orphans`, and the handling of orphans (proxy/control/changes/orphans.h) in
+// `quorate backend orphans`, and the handling of orphaned keys (proxy/control/changes/orphans.h) in
 // commands that change a ring. The proxy does the work; this file sends the request and prints the
 // counts.
 #pragma once
@@ -18,7 +18,7 @@ namespace quorate::cli {
 int run_orphans(const ChangeOptions& options, std::ostream& out, std::ostream& err);
 
 struct KeysInPlan {
-  std::vector<std::string> lines;  ///< about orphans, and about keys that would not be found
+  std::vector<std::string> lines;  ///< about orphaned keys, and about keys that would not be found
   bool may_have_keys = true;       ///< false if every server was searched, and has no key
 };
 
@@ -27,11 +27,11 @@ struct KeysInPlan {
 KeysInPlan keys_in_plan(const ChangeOptions& options, const nlohmann::ordered_json& change,
                         bool hides_keys);
 
-/// Deletes the orphans that are there before `change` is made. Returns the exit code.
+/// Deletes the orphaned keys that are there before `change` is made. Returns the exit code.
 int delete_orphans_before(const ChangeOptions& options, const nlohmann::ordered_json& change,
                           std::ostream& err);
-/// Returns the exit code. Waits until the ring has the change, then deletes the new orphans. `done`
-/// is the proxy's reply to the change.
+/// Returns the exit code. Waits until the ring has the change, then deletes the newly orphaned
+/// keys. `done` is the proxy's reply to the change.
 int delete_orphans_after(const ChangeOptions& options, const nlohmann::ordered_json& done,
                          std::ostream& err);
 

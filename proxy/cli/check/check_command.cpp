@@ -75,7 +75,7 @@ struct BackendCheck {
   Inspection found;
 };
 
-/// Adds a check to each address of the entry, or one check that has already failed.
+/// Adds a check for each address of the entry, or one check that has already failed.
 void add_addresses(const config::PoolSettings& pool, const config::BackendSettings& entry,
                    std::vector<BackendCheck>& checks) {
   control::NameHistory history;

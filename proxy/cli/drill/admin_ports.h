@@ -47,7 +47,8 @@ class AdminPorts {
                          base::Duration timeout = kLongTimeout);
   /// Like get(). The answer names keys and clients if this user has the proxy's token.
   DrillResult<Json> get_with_client_data(const std::string& path);
-  /// Sends an order to the desk. Repeats it for a few seconds while the cluster has no leader.
+  /// Sends a request to POST /api/v1/drill. Repeats it for a few seconds while the cluster has no
+  /// leader.
   DrillResult<Json> post_drill(const Json& body);
 
  private:

@@ -67,13 +67,13 @@ CanaryOptions canary_options(CanaryOptions options, const std::string& pool,
   if (!known->discovery.empty() || ring == fleet_info.rings.end() || ring->holders("key").empty()) {
     return options;
   }
-  // A member that is off the ring gets no key, so only the others are numbered.
+  // A node that is off the ring gets no key, so only the others are numbered.
   std::vector<uint32_t> numbers;
-  options.members = 0;
-  for (const ring::RingNode& member : ring->members) {
-    numbers.push_back(member.on_ring ? options.members++ : 0);
+  options.node_count = 0;
+  for (const ring::RingNode& node : ring->members) {
+    numbers.push_back(node.on_ring ? options.node_count++ : 0);
   }
-  options.member_of = [&placed = *ring, numbers = std::move(numbers)](const std::string& key) {
+  options.node_of = [&placed = *ring, numbers = std::move(numbers)](const std::string& key) {
     const std::vector<uint32_t> holders = placed.holders(key);
     return holders.empty() ? 0 : numbers[holders.front()];
   };

@@ -32,7 +32,7 @@ class CanarySet {
 
 /// Returns the options that the canaries of all pools share. The drill lasts at most `length`.
 CanaryOptions common_canary_options(const drill::Scenario& scenario, base::Duration length);
-/// Returns `options` with what a pool of the fleet needs. `survey` must outlive the canaries.
+/// Returns `options` with what a pool of the fleet needs. `fleet_info` must outlive the canaries.
 /// REQUIRES: the pool has a listener.
 CanaryOptions canary_options(CanaryOptions options, const std::string& pool,
                              const FleetInfo& fleet_info);

@@ -198,7 +198,7 @@ class DrillCall {
     std::ostream& stream = is_json ? err_ : out_;
     if (!files.empty()) stream << fmt::format("  full report: {}\n", fmt::join(files, "  "));
     if (!options_.endpoint)
-      stream << "  the same again: quorate drill repeat " << outcome.number << "\n";
+      stream << "  to repeat it: quorate drill repeat " << outcome.number << "\n";
     out_ << std::flush;
     return outcome.exit_code == kExitOk && !is_written ? kExitFailed : outcome.exit_code;
   }

@@ -32,7 +32,7 @@ class DrillEnvironment {
   virtual DrillResult<drill::FaultWindow> inject(const control::Fault& fault) = 0;
   /// Ends the injected fault early. Returns why that failed, or an empty string.
   virtual std::string lift() = 0;
-  /// Never waits. The last_poll tells whether all is healthy only with `watches_recovery`.
+  /// Never waits. The result says whether all is healthy only with `watches_recovery`.
   virtual PollResult last_poll(bool watches_recovery, const CanarySet& canary_set) = 0;
   /// Ends the drill, and returns its report. Sets `warning` if the report was not kept.
   virtual std::string end(drill::DrillRecord record, std::string& warning) = 0;

@@ -11,7 +11,7 @@ namespace {
 
 constexpr const char* kDrillFooter =
     "Exit codes: 0 the drill passed, 1 it was refused, stopped or inconclusive, 2 usage,\n"
-    "3 an error in the drill file, 4 unreachable, 5 no quorum, 6 the hypothesis did not hold\n"
+    "3 an error in the drill file, 4 unreachable, 5 no leader, 6 the hypothesis did not hold\n"
     "or --abort-if ended the drill. conf/drills.md explains drills.";
 
 using SharedDrillOptions = std::shared_ptr<DrillOptions>;
@@ -49,7 +49,7 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
   command.add_flag("--dry-run", options.dry_run, "show the plan and do nothing");
   command.add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command.add_flag("--allow-outage", options.allows_outage,
-                   "proceed even if a pool or the cluster does not survive");
+                   "proceed even if a pool or the cluster would become unavailable");
   const char* group = "Options";
   const auto add = [&](const char* name, const char* shape, auto& value, const char* what) {
     add_drill_value(command, name, shape, value, what)->group(group);
@@ -62,7 +62,7 @@ void add_drill_conduct(CLI::App& command, DrillOptions& options) {
       "longest wait until all is healthy again (default: --healthy-within)");
   add("--rate", "N", options.rate, "canary commands per second and pool (default: 200)");
   add_drill_json(command, options);
-  group = "Hypothesis (default: what each pool promises)";
+  group = "Hypothesis (default: what each pool guarantees)";
   add("--max-lost", "N", options.max_lost, "acknowledged writes that may be lost");
   add("--max-pause", "TIME", options.max_pause, "the longest pause, such as 500ms");
   add("--max-errors", "SHARE", options.max_errors, "failed commands, such as 0.1%");
@@ -110,7 +110,7 @@ void add_drill_commands(CLI::App& app, int& result) {
   zone->add_option("zone", options->targets, "the zone's name")->required()->expected(1);
   auto* proxy = add("proxy", "let proxies fail for their clients and for the cluster");
   proxy->add_option("name", options->targets, "names of members")->required();
-  auto* leader = add("leader", "let the proxy fail that leads the cluster");
+  auto* leader = add("leader", "let the leader of the cluster fail");
   auto* cut = add("cut", "cut the network between two groups of proxies");
   cut->add_option("sides", options->targets, "two lists of members, such as a,b c")
       ->required()

@@ -1,4 +1,4 @@
-// The command line of `quorate drill`. The commands themselves are in drill/.
+// The command line of `quorate drill`. The commands themselves are in drill_command.h.
 #pragma once
 
 #include <CLI/CLI.hpp>

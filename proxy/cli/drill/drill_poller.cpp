@@ -11,7 +11,7 @@ namespace quorate::cli {
 
 namespace {
 
-/// The desk ends a drill after this time without a heartbeat.
+/// A proxy ends a drill after this time without a heartbeat.
 constexpr base::Duration kHeartbeatTimeout = std::chrono::seconds(10);
 
 }  // namespace
@@ -85,7 +85,7 @@ void DrillPoller::poll_fleet() {
   std::string missing =
       fleet.ok() ? drill::still_missing(before_, fleet.value()) : fleet.error().text;
   const std::scoped_lock lock(mutex_);
-  last_poll_.looked = common::monotonic_now();
+  last_poll_.polled_at = common::monotonic_now();
   last_poll_.missing = std::move(missing);
 }
 

@@ -1,6 +1,6 @@
-// DrillPoller: keeps a drill alive at the desk, and watches the fleet and its real clients. Each of
-// the three has a thread, so that a proxy that hangs delays neither the others nor the end of a
-// fault.
+// DrillPoller: sends a drill's heartbeats, polls the fleet's health, and polls the stats of the
+// real clients. Each of the three tasks has a thread, so that a proxy that hangs delays neither the
+// others nor the end of a fault.
 #pragma once
 
 #include <atomic>
@@ -21,19 +21,19 @@ namespace quorate::cli {
 
 struct PollResult {
   std::string stopped;       ///< why the drill does not run any more; or empty
-  std::string out_of_reach;  ///< why no desk has answered for so long that it ends the drill
+  std::string out_of_reach;  ///< why no proxy has answered within the heartbeat timeout
   std::map<std::string, drill::TrafficReading> clients;  ///< by pool
-  std::optional<base::Instant> looked;                   ///< when the last look at the fleet ended
-  std::string missing;                                   ///< what was not whole at that look
+  std::optional<base::Instant> polled_at;                ///< when the last poll of the fleet ended
+  std::string missing;                                   ///< what was not healthy at that poll
 };
 
 class DrillPoller {
  public:
-  /// `before` is the fleet that counts as whole. `ports` must outlive this object.
+  /// `before` is the fleet that counts as healthy. `ports` must outlive this object.
   DrillPoller(AdminPorts& ports, uint64_t number, drill::FleetSnapshot before);
   ~DrillPoller();
 
-  /// A look at a large fleet costs the proxy much, so the looks are off until they are needed.
+  /// A poll of a large fleet costs the proxy much, so the polls are off until they are needed.
   void watch_fleet(bool on) { watches_fleet_ = on; }
   PollResult last_poll() const;
 

@@ -176,7 +176,7 @@ void DrillRun::observe() {
     stop(Stop::kRequest,
          "no proxy answers, so the drill ends by itself: " + last_poll.out_of_reach);
   }
-  if (last_poll.looked) runner_.on_health_poll(last_poll.missing.empty(), *last_poll.looked);
+  if (last_poll.polled_at) runner_.on_health_poll(last_poll.missing.empty(), *last_poll.polled_at);
   drill::TrafficReading canaries;
   for (const auto& [pool, reading] : canary_set_.readings()) {
     evaluate("the canaries of " + pool, reading);

@@ -1,6 +1,5 @@
-// DrillRun: one drill from its begin to its report. It carries out the orders of drill::Runner
-// at a DrillEnvironment, and tells the runner what the canaries, the environment and the signals
-// say.
+// DrillRun: one drill from its start to its report. It carries out the actions of drill::Runner in
+// a DrillEnvironment, and tells the runner what the canaries, the environment and the signals say.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
 // The environment of a drill against a service that is not quorate. Only the canaries see that
-// service, so it counts as whole while their commands succeed.
+// service, so it counts as healthy while their commands succeed.
 #include <chrono>
 #include <utility>
 
@@ -50,7 +50,7 @@ class EndpointEnvironment final : public DrillEnvironment {
     // At a low rate an interval may have no command.
     if (now - last_look_ >= kEndpointLookInterval && reading.commands > last_.commands) {
       const bool fails = reading.errors + reading.unknown > last_.errors + last_.unknown;
-      last_poll_ = {.looked = now, .missing = fails ? "the canaries get errors" : ""};
+      last_poll_ = {.polled_at = now, .missing = fails ? "the canaries get errors" : ""};
       last_ = reading;
       last_look_ = now;
     }

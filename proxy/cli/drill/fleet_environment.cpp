@@ -1,4 +1,4 @@
-// The environment of a drill against quorate: the desk of a proxy starts and ends the drill's
+// The environment of a drill against quorate: a proxy's DrillApi starts and ends the drill's
 // leases.
 #include <fmt/format.h>
 
@@ -16,7 +16,7 @@ namespace quorate::cli {
 
 namespace {
 
-/// With this text the desk knows a repeated "begin".
+/// By this id the proxy recognizes a repeated "begin".
 std::string random_drill_id() {
   std::random_device device;
   return fmt::format("{:08x}{:08x}", device(), device());
@@ -99,7 +99,7 @@ class FleetEnvironment final : public DrillEnvironment {
     const auto kept = ports_.post("/api/v1/drills", report);
     if (!kept.ok()) warning = "no proxy has kept the report: " + kept.error().text;
     poller_.reset();
-    // Without this order the desk ends the drill a few seconds later.
+    // Without this request the proxy ends the drill a few seconds later.
     static_cast<void>(ports_.post_drill({{"do", "end"}, {"number", number_}}));
     return report;
   }

@@ -20,7 +20,7 @@ namespace {
 
 using Reply = nlohmann::ordered_json;
 
-/// A member that the leader has not heard for so many seconds does not count.
+/// A member that the leader has not heard for so many seconds is taken as unreachable.
 constexpr double kUnreachableSeconds = 2;
 constexpr size_t kSampledKeys = 50'000;
 
@@ -42,15 +42,15 @@ drill::FleetBackend backend_of(const Reply& json) {
 }
 
 drill::FleetPool pool_of(const Reply& json) {
-  const Reply& rules = part(json, "settings");
+  const Reply& settings = part(json, "settings");
   const Reply& timeouts = part(json, "timeouts");
   drill::FleetPool pool{.name = field<std::string>(json, "name"),
                         .memcached = field<std::string>(json, "protocol") == "memcached",
-                        .consistency = field<std::string>(rules, "consistency", "none"),
-                        .on_eject = field<std::string>(rules, "on_eject", "keep"),
+                        .consistency = field<std::string>(settings, "consistency", "none"),
+                        .on_eject = field<std::string>(settings, "on_eject", "keep"),
                         .discovery = field<std::string>(part(json, "discovery"), "kind"),
-                        .replicas = field<uint32_t>(rules, "replicas", 1),
-                        .min_up = field<uint32_t>(rules, "min_up", 1),
+                        .replicas = field<uint32_t>(settings, "replicas", 1),
+                        .min_up = field<uint32_t>(settings, "min_up", 1),
                         .ejects = !part(timeouts, "eject_ms").is_null(),
                         .healthy = field<bool>(json, "healthy", true)};
   pool.linearizable =
@@ -109,7 +109,7 @@ DrillResult<drill::FleetSnapshot> first_fleet(const AdminPorts& ports, base::Dur
   return base::Failure{std::move(problem)};
 }
 
-/// Returns the share of the keys that each set of ring members holds.
+/// Returns the share of the keys that each set of ring nodes holds.
 std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
   std::map<std::vector<uint32_t>, double> shares;
   for (const SlotHolders& slot : ring.slots) {
@@ -176,15 +176,14 @@ void add_listeners(FleetInfo& fleet_info, const std::string& admin, const Reply&
   }
 }
 
-/// Returns why the cluster's rules are too old for drills, or an empty string.
+/// Returns why the cluster version is too old for drills, or an empty string.
 std::string lack_of_version(const Reply& status) {
   const uint64_t needed = cluster::version_needed_by(cluster::BeginDrill{});
   const auto used = field<uint64_t>(part(status, "cluster"), "cluster_version", needed);
   if (used >= needed) return {};
   return fmt::format(
-      "drills need cluster version {}, and the cluster uses version {}; they rise 10 s after every "
-      "proxy "
-      "knows them, and `quorate member list` shows the releases",
+      "drills need cluster version {}, and the cluster uses version {}; it rises 10 s after "
+      "every proxy supports the new one, and `quorate member list` shows the releases",
       needed, used);
 }
 
@@ -200,7 +199,7 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
   Reply status;
   auto fleet = first_fleet(ports, kLongTimeout, source, status);
   const base::Instant deadline = common::monotonic_now() + kElectionTimeout;
-  // A new cluster raises its rules a moment after its first election.
+  // A new cluster raises its version a moment after its first election.
   while (
       (fleet.ok() ? !lack_of_version(status).empty() : fleet.error().exit_code == kExitNoLeader) &&
       common::monotonic_now() < deadline) {

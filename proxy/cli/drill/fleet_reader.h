@@ -22,7 +22,7 @@ struct FleetInfo {
 };
 
 /// Returns the fleet as the first proxy sees it that hears the cluster's leader. Waits a few
-/// seconds for an election, and for rules that allow drills.
+/// seconds for an election, and for a cluster version that allows drills.
 DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports);
 /// Returns only the states of proxies and backends, without the keys. That is much cheaper.
 DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports);

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <sstream>
 #include <string_view>
+#include <vector>
 
+#include "proxy/cli/manual/examples.h"
 #include "proxy/version.h"
 
 namespace quorate::cli {
@@ -96,11 +98,19 @@ std::string roff_parameters(const CommandTree& command) {
   return text;
 }
 
-/// Keeps the line breaks of the footer, which may hold examples.
+/// Keeps the line breaks of the footer, which may hold a table.
 std::string roff_footer(const std::string& footer) {
   std::string text;
   std::istringstream lines(footer);
   for (std::string line; std::getline(lines, line);) text += roff_text(line) + "\n.br\n";
+  return text;
+}
+
+std::string roff_examples(const std::vector<Example>& examples) {
+  std::string text = ".SH EXAMPLES\n";
+  for (const Example& example : examples) {
+    text += ".TP\n" + roff_bold(example.line) + "\n" + roff_text(example.explanation) + "\n";
+  }
   return text;
 }
 
@@ -132,6 +142,7 @@ std::string page_of_command(const CommandTree& program, const CommandTree& comma
   const std::string parameters = roff_parameters(command);
   if (!parameters.empty()) text += ".SH OPTIONS\n" + parameters;
   if (!command.commands.empty()) text += ".SH COMMANDS\n" + roff_subcommands(words, command);
+  text += roff_examples(examples_below(words));
   return text + ".SH NOTES\n" + roff_footer(command.footer) + ".SH SEE ALSO\n.BR quorate (1)\n";
 }
 
@@ -146,6 +157,7 @@ std::map<std::string, std::string> man_pages(const CommandTree& program) {
     pages[page + ".1"] = page_of_command(program, command);
     text += ".TP\n" + roff_bold(page) + "(1)\n" + roff_text(command.description) + "\n";
   }
+  text += roff_examples(examples_for_help(program.name, program));
   text.append(kManSurroundings).append(".SH NOTES\n").append(roff_footer(program.footer));
   pages[program.name + ".1"] = text;
   return pages;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "proxy/cli/manual/completion.h"
+#include "proxy/cli/manual/examples.h"
 #include "proxy/cli/manual/man_pages.h"
 #include "proxy/exit_code.h"
 
@@ -72,6 +73,23 @@ CommandTree tree_of(const CLI::App& app) {
   return tree;
 }
 
+class HelpWithExamples final : public CLI::Formatter {
+ public:
+  std::string make_footer(const CLI::App* app) const override {
+    std::string words = app->get_name();
+    for (const CLI::App* above = app->get_parent(); above != nullptr; above = above->get_parent()) {
+      words.insert(0, above->get_name() + " ");
+    }
+    std::ostringstream text;
+    text << "Examples:\n";
+    for (const Example& example : examples_for_help(words, tree_of(*app))) {
+      text << "  " << example.line << "\n      " << example.explanation << "\n";
+    }
+    text << "\n" << CLI::Formatter::make_footer(app);
+    return text.str();
+  }
+};
+
 int write_man_pages(const CLI::App& app, const std::filesystem::path& folder) {
   std::error_code shown_below;
   std::filesystem::create_directories(folder, shown_below);
@@ -85,6 +103,8 @@ int write_man_pages(const CLI::App& app, const std::filesystem::path& folder) {
 }
 
 }  // namespace
+
+void add_examples_to_help(CLI::App& app) { app.formatter(std::make_shared<HelpWithExamples>()); }
 
 void add_manual_commands(CLI::App& app, int& result) {
   const auto word = std::make_shared<std::string>();

@@ -5,6 +5,10 @@
 
 namespace quorate::cli {
 
+/// Makes each --help show the examples of examples.h. REQUIRES: `app` has no commands yet, because
+/// a command inherits this when it is added.
+void add_examples_to_help(CLI::App& app);
+
 void add_manual_commands(CLI::App& app, int& result);
 
 /// Returns false unless the line comes from a completion script. Otherwise prints the candidates.

@@ -14,7 +14,7 @@ namespace quorate::cli::playground {
 std::vector<Hint> hints_for(const LocalCluster& local_cluster, size_t zone,
                             const std::string& program);
 
-/// REQUIRES: the fleet has started.
+/// REQUIRES: the local cluster has started.
 std::string addresses_json(const LocalCluster& local_cluster);
 
 }  // namespace quorate::cli::playground

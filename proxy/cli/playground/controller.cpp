@@ -55,7 +55,7 @@ void Controller::press(char key) {
   if (std::string_view("kpznr").find(key) == std::string_view::npos) return;
   look();
   if (key == 'r') {
-    say(bring_all_back() ? "r: all come back; killed servers start empty" : "r: nothing is away");
+    say(bring_all_back() ? "r: all come back; killed servers start empty" : "r: nothing is down");
     return;
   }
   const Disruption disruption = choose_disruption(key, scene_, disruptions_);

@@ -1,4 +1,5 @@
-// Controller: the running playground. It carries the keys out, and keeps the scene and its story.
+// Controller: the running playground. It handles key presses, and keeps the scene and the event
+// log.
 //
 // The keys k, p and z kill real processes. The key n runs `quorate drill cut`, because a real cut
 // needs root.
@@ -20,7 +21,7 @@ namespace quorate::cli::playground {
 
 class Controller {
  public:
-  /// All arguments must outlive the controller. REQUIRES: the fleet is ready.
+  /// All arguments must outlive the controller. REQUIRES: the local cluster is ready.
   Controller(LocalCluster& local_cluster, StatusPoller& poller, const Canaries& load);
 
   /// Ignores a key that has no meaning.
@@ -29,13 +30,13 @@ class Controller {
   void look();
 
   const Scene& scene() const { return scene_; }
-  /// Returns the new lines of the story, each with its time of day.
+  /// Returns the new lines of the event log, each with its time of day.
   std::vector<std::string> take_event_log();
 
  private:
   void say(const std::string& text);
   void cut_off(size_t index);
-  /// Starts every process that has ended, and stops a drill. Returns false if nothing was away.
+  /// Starts every process that has ended, and stops a drill. Returns false if nothing was down.
   bool bring_all_back();
 
   LocalCluster& local_cluster_;

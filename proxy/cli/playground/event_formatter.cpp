@@ -40,7 +40,7 @@ std::string EventFormatter::tell(const PolledEvent& event) {
     return fmt::format("{}: proxies {} saw it fail", text, fmt::join(event.seen_by, " and "));
   }
   if (event.kind == "leader" && is_news("leader", event.member, event.time_ms)) {
-    return fmt::format("proxy {} leads{}", event.member, after(event.time_ms));
+    return fmt::format("proxy {} is the leader{}", event.member, after(event.time_ms));
   }
   const bool is_drill = event.kind == "drill_began" || event.kind == "fault_began" ||
                         event.kind == "fault_ended" || event.kind == "drill_ended";

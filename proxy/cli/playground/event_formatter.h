@@ -1,4 +1,4 @@
-// EventFormatter: tells what the proxies did after a key was pressed, in the playground's short
+// EventFormatter: describes what the proxies did after a key was pressed, in the playground's short
 // names. Pure.
 //
 // The events come from the timeline of any proxy that runs, so an event may come several times.
@@ -23,12 +23,12 @@ struct PolledEvent {
 
 class EventFormatter {
  public:
-  /// `servers` has the name of each server by its address. Events before `now_ms` are not told.
+  /// `servers` has the name of each server by its address. Events before `now_ms` are left out.
   EventFormatter(std::map<std::string, std::string> servers, int64_t now_ms);
 
-  /// Notes that a key has changed something. Later events are told with the time since then.
+  /// Notes that a key has changed something. Later events are shown with the time since then.
   void on_key(int64_t now_ms) { key_ms_ = now_ms; }
-  /// Returns a sentence, or "" if the event is no news.
+  /// Returns a sentence, or "" if the event repeats an earlier one.
   std::string tell(const PolledEvent& event);
   /// Returns `text` with "server 3" in place of each server's address.
   std::string with_names(std::string text) const;
@@ -45,7 +45,7 @@ class EventFormatter {
   std::map<std::string, std::string> servers_;
   int64_t began_ms_;
   int64_t key_ms_ = 0;
-  std::map<std::string, Told> told_;  ///< the last news about each subject
+  std::map<std::string, Told> told_;  ///< the last event of each subject
 };
 
 }  // namespace quorate::cli::playground

@@ -8,7 +8,7 @@ namespace {
 
 Disruption refuse(const std::string& why) { return {.text = "not now: " + why}; }
 
-/// Returns an instance of that kind that is away and is outside `zone`, or nullptr.
+/// Returns an instance of that kind that is down and is outside `zone`, or nullptr.
 const Instance* away_outside(const Scene& scene, bool is_proxy, size_t zone) {
   const auto found = std::ranges::find_if(scene.instances, [&](const Instance& instance) {
     return instance.is_proxy == is_proxy && instance.zone != zone && !instance.is_well();
@@ -18,7 +18,7 @@ const Instance* away_outside(const Scene& scene, bool is_proxy, size_t zone) {
 
 Disruption refuse_for(const Instance& away) {
   const bool returns = away.runs && !away.is_cut_off;
-  return refuse(away.title() + (returns ? " is not back yet" : " is away") +
+  return refuse(away.title() + (returns ? " is not back yet" : " is down") +
                 ", and a majority must stay" + (returns ? "" : "; press r first"));
 }
 
@@ -67,7 +67,7 @@ Disruption hit_leader(const Scene& scene, bool kills) {
   const auto leader = std::ranges::find_if(scene.instances, [](const Instance& instance) {
     return instance.is_leader && instance.is_well();
   });
-  if (leader == scene.instances.end()) return refuse("no proxy leads");
+  if (leader == scene.instances.end()) return refuse("the cluster has no leader");
   if (const Instance* away = away_outside(scene, true, leader->zone)) return refuse_for(*away);
   const auto index = static_cast<size_t>(leader - scene.instances.begin());
   if (kills) return {.kills = {index}, .text = "kill -9 " + leader->title() + ", the leader"};

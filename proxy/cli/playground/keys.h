@@ -1,7 +1,7 @@
 // The keys of the playground: which processes a key kills or cuts off. Pure.
 //
-// The servers keep their data only in memory. So a key is refused if the quorum pool or the
-// cluster would lose its majority: at most one zone of servers, and one proxy, may be away.
+// The servers keep their data only in memory. So a key is refused if the quorum pool or the cluster
+// would lose its majority: at most one zone of servers, and one proxy, may be down.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// LocalCluster: the processes of the playground, on loopback. All end with the fleet, or with its
-// process.
+// LocalCluster: the processes of the playground, on loopback. All end with this object, or with
+// this process.
 //
 //   zone    z1    z2    z3
 //   proxy   a     b     c

@@ -51,7 +51,8 @@ std::string wait_until_ready(LocalCluster& local_cluster, StatusPoller& poller) 
   return {};
 }
 
-/// The page and the commands use proxy a. So a should not lead, or the key p kills it first.
+/// The page and the commands use proxy a. So a should not be the leader, or the key p kills it
+/// first.
 void spare_first_proxy(StatusPoller& poller) {
   if (!poller.look({}).instances[LocalCluster::kServers].is_leader) return;
   std::ostringstream ignored;
@@ -67,7 +68,7 @@ CanaryOptions load_for(const LocalCluster& local_cluster) {
   return load;
 }
 
-/// Shows the controller on a terminal's screen, or as plain lines.
+/// Shows the playground on a terminal's screen, or as plain lines.
 class Display {
  public:
   Display(const PlaygroundOptions& options, const LocalCluster& local_cluster, Terminal& terminal,
@@ -115,7 +116,7 @@ class Display {
   base::Instant next_score_{};
 };
 
-/// Returns an error message, or "" when the user or the time has ended the controller.
+/// Returns an error message, or "" when the user or the time has ended the playground.
 std::string play(const PlaygroundOptions& options, const LocalCluster& local_cluster,
                  const StatusPoller& poller, Controller& controller, std::ostream& lines) {
   Terminal terminal(lines, !options.json);

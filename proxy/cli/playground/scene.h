@@ -19,7 +19,7 @@ struct Instance {
   std::string name;  ///< "a", or "3"
   size_t zone = 0;   ///< below kZones
   bool runs = true;
-  bool is_in_service = true;  ///< a server is in use; a proxy is in touch with the cluster
+  bool is_in_service = true;  ///< a server is in use; a proxy has a leader
   bool is_leader = false;
   bool is_cut_off = false;
 

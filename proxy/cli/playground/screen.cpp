@@ -55,11 +55,11 @@ std::pair<std::string, std::string> two_lines(const std::string& text) {
 std::string_view word_for(const Instance& instance) {
   if (!instance.runs) return "dead";
   if (instance.is_cut_off) return "cut off";
-  if (!instance.is_in_service) return instance.is_proxy ? "joins" : "out";
-  return instance.is_leader ? "leads" : "up";
+  if (!instance.is_in_service) return instance.is_proxy ? "joining" : "out";
+  return instance.is_leader ? "leader" : "up";
 }
 
-std::string actors_line(const Scene& scene, bool proxies, const Pen& pen) {
+std::string instances_line(const Scene& scene, bool proxies, const Pen& pen) {
   std::string line = proxies ? "proxies   " : "servers   ";
   for (size_t zone = 0; zone < kZones; ++zone) {
     size_t width = 0;
@@ -107,8 +107,8 @@ std::vector<std::string> render_screen(const ScreenText& text, size_t rows, bool
       failures_text(scene.load),
       "",
       pen(kFaint, zones),
-      actors_line(scene, true, pen),
-      actors_line(scene, false, pen),
+      instances_line(scene, true, pen),
+      instances_line(scene, false, pen),
       pen(mood, headline),
       pen(mood, rest),
       pen(kBold, kKeysLine),

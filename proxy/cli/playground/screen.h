@@ -17,7 +17,7 @@ struct Hint {
 };
 
 inline constexpr const char* kKeysLine =
-    "k kill a server   p kill the leading proxy   z kill a zone   n cut the network";
+    "k kill a server   p kill the leader proxy   z kill a zone   n cut the network";
 inline constexpr const char* kOtherKeysLine = "r bring all back  q quit";
 
 /// Returns "writes acknowledged 18,204   lost 0   longest pause 41 ms   errors 0   …".

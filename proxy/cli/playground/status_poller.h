@@ -18,7 +18,7 @@ namespace quorate::cli::playground {
 
 class StatusPoller {
  public:
-  /// `fleet` must outlive the poller.
+  /// `local_cluster` must outlive the poller.
   explicit StatusPoller(LocalCluster& local_cluster) : local_cluster_(local_cluster) {}
 
   /// Returns the scene without its load. `cut_off` is the proxy that the playground's drill hits.

@@ -1,6 +1,7 @@
 // Tour: presses the playground's keys in turn, for `--tour`. Pure.
 //
-// Each disruption comes when all is well, and is undone a few seconds later. A cut ends by itself.
+// Each disruption comes when all is healthy, and is undone a few seconds later. A cut ends by
+// itself.
 #pragma once
 
 #include <algorithm>

@@ -35,15 +35,16 @@ void write_replica_warnings(const Json& status, std::ostream& err) {
   }
 }
 
-/// Names the proxies that keep the rules from rising. Only the leader knows them.
+/// Names the proxies that keep the cluster version from rising. Only the leader knows them.
 void write_version_note(const Json& from_leader, std::ostream& err) {
   const Json proxies = from_leader.value("version_waits_for", Json::array());
   for (const Json& proxy : proxies) {
-    err << "note: the cluster stays at rules " << at(from_leader, "cluster_version")
+    err << "note: the cluster stays at version " << at(from_leader, "cluster_version")
         << " because of " << shown(proxy) << "\n";
   }
   if (!proxies.empty())
-    err << "note: an old release or max_cluster_version gives a proxy older rules\n";
+    err << "note: an old release or max_cluster_version keeps a proxy at an older cluster "
+           "version\n";
 }
 
 void write_differences(const Json& status, std::ostream& err) {
@@ -71,7 +72,7 @@ void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
   out << "\n";
   totals.write(form, out);
   if (memory.at("largest_clients").empty()) return;
-  Table clients({"POOL", "CLIENT", "ID", "NAME", "USER", "HOLDS", "MOSTLY"});
+  Table clients({"POOL", "CLIENT", "ID", "NAME", "USER", "MEMORY", "MOSTLY-FOR"});
   for (const Json& client : memory.at("largest_clients")) {
     const Json& kinds = client.at("by_kind");
     clients.add({at(client, "pool"), at(client, "address"), at(client, "id"), at(client, "name"),
@@ -84,8 +85,8 @@ void write_memory(const Json& memory, OutputForm form, std::ostream& out) {
 
 /// Prints the slot counts of the quorum pools, if there are any.
 void write_replication(const admin::StatusReply& status, OutputForm form, std::ostream& out) {
-  Table table({"POOL", "REPLICAS", "IN-PLACE", "MOVING", "WAITING", "HELD", "FROZEN", "UNSERVED",
-               "OWNED-HERE", "UNOWNED"});
+  Table table({"POOL", "REPLICAS", "SLOTS-STABLE", "MOVING", "QUEUED", "BLOCKED", "QUORUM-LOST",
+               "UNAVAILABLE", "OWNED-BY-THIS-PROXY", "NO-OWNER"});
   bool some = false;
   for (const admin::PoolReply& pool : status.pools) {
     if (!pool.replication) continue;
@@ -105,7 +106,7 @@ void write_replication(const admin::StatusReply& status, OutputForm form, std::o
   table.write(form, out);
 }
 
-/// Returns kExitNoLeader and prints the reason if the proxy has lost contact with its group.
+/// Returns kExitNoLeader and prints the reason if the proxy has no leader.
 int check_leader(const Json& status, std::ostream& err) {
   const Json& cluster = status.at("cluster");
   if (at(cluster, "role") == "alone" || cluster.value("has_leader", false)) return kExitOk;
@@ -162,7 +163,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   // The status is for people, also in a pipe.
   constexpr OutputForm kForm = OutputForm::kTable;
   Table table({"CLUSTER", "MEMBER", "ROLE", "LEADER", "TERM", "APPLIED", "LAG", "EPOCH", "RELEASE",
-               "RULES"});
+               "CLUSTER-VERSION"});
   table.add({at(cluster, "name"), at(cluster, "member"), at(cluster, "role"),
              cluster.value("is_leader", false) ? "this one" : at(cluster, "leader"),
              at(cluster, "term"), at(cluster, "applied"), at(cluster, "behind"),
@@ -211,28 +212,28 @@ int run_pool_list(const ClusterOptions& options, std::ostream& out, std::ostream
     return problem;
   }
   Table table({"POOL", "PROTOCOL", "CONSISTENCY", "REPLICAS", "UP", "MIN-UP", "ON-EJECT",
-               "PROBE-EVERY", "TIMEOUT", "FAILURES", "READMIT", "EPOCH"});
+               "PROBE-INTERVAL", "TIMEOUT", "EJECT-AFTER", "READMIT-AFTER", "EPOCH"});
   Json rows = Json::array();
   for (const Json& pool : answer.body.at("pools")) {
     const Json& backends = pool.at("backends");
     const auto up = std::ranges::count_if(
         backends, [](const Json& backend) { return at(backend, "state") == "up"; });
-    const Json rules = pool.value("settings", Json::object());
+    const Json settings = pool.value("settings", Json::object());
     const auto time = [&](const char* key) {
-      return rules.contains(key) ? at(rules, key) + "ms" : "-";
+      return settings.contains(key) ? at(settings, key) + "ms" : "-";
     };
     Json row = {{"name", pool.at("name")}, {"protocol", pool.at("protocol")}};
-    row.update(rules);
+    row.update(settings);
     row["up"] = up;
     row["backends"] = backends.size();
     row["epoch"] = pool.at("epoch");
     if (pool.contains("prefixes")) row["prefixes"] = pool.at("prefixes");
     const std::string replicas =
-        pool.contains("shards") ? add_copies(pool, row) : at(rules, "replicas");
-    table.add({at(pool, "name"), at(pool, "protocol"), at(rules, "consistency"), replicas,
-               fmt::format("{}/{}", up, backends.size()), at(rules, "min_up"),
-               at(rules, "on_eject"), time("probe_interval_ms"), time("probe_timeout_ms"),
-               at(rules, "probe_failures"), at(rules, "readmit_after"), at(pool, "epoch")});
+        pool.contains("shards") ? add_copies(pool, row) : at(settings, "replicas");
+    table.add({at(pool, "name"), at(pool, "protocol"), at(settings, "consistency"), replicas,
+               fmt::format("{}/{}", up, backends.size()), at(settings, "min_up"),
+               at(settings, "on_eject"), time("probe_interval_ms"), time("probe_timeout_ms"),
+               at(settings, "probe_failures"), at(settings, "readmit_after"), at(pool, "epoch")});
     rows.push_back(std::move(row));
   }
   write(table, rows, options.form, out);
@@ -262,8 +263,8 @@ int run_member_list(const ClusterOptions& options, std::ostream& out, std::ostre
     err << "quorate: no leader answers\n";
     return kExitNoLeader;
   }
-  Table table({"NAME", "ID", "ADDR", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT", "RELEASE",
-               "KNOWS-VERSION", "ZONE"});
+  Table table({"NAME", "ID", "ADDRESS", "STATE", "TERM", "APPLIED", "LAG", "LAST-CONTACT",
+               "RELEASE", "MAX-CLUSTER-VERSION", "ZONE"});
   for (const Json& row : rows) {
     const Json& contact = row.at("last_contact");
     table.add({at(row, "name"), at(row, "id"), at(row, "address"), member_state(row),

@@ -1,5 +1,5 @@
-// The incident list of what is wrong, as `quorate status` begins with it. The argument `incidents`
-// is that part of the status page.
+// The active incidents, with which `quorate status` begins. The argument `incidents` is that part
+// of the status page.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The rules by prefix in the output of `quorate pool list`.
+// The prefix rules in the output of `quorate pool list`.
 #pragma once
 
 #include <iosfwd>

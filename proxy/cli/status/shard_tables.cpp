@@ -27,7 +27,7 @@ std::string replicas_text(const admin::ShardReply& shard) {
 }
 
 std::string shard_note(const admin::ShardReply& shard) {
-  if (!shard.failover_target.empty()) return shard.failover_target + " takes over";
+  if (!shard.failover_target.empty()) return shard.failover_target + " is being promoted";
   if (shard.copies == 0) return "does not serve";
   if (shard.only_one_copy) return "only one copy";
   return shard.fencing ? "fences proxies with an old map" : "-";

@@ -106,7 +106,7 @@ void check_shards(const PoolSettings& pool, const TableFindings& table, bool is_
   }
   if (pool.discovery != Discovery::kNone) {
     refuse("discovery", "discovery " + toml_of(pool.discovery) +
-                            " with shards; either quorate or the servers decide who leads");
+                            " with shards; either quorate or the servers choose the primary");
   }
   if (!table.are_valid({"backends"})) return;
   check_own_servers(pool, table);

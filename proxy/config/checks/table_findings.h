@@ -1,5 +1,5 @@
 // TableFindings: the view that a cross-check has of one table of the file, such as [cluster] or one
-// backend. The view knows which keys are set and valid, and reports at the place of a key.
+// backend. The view knows which keys are set and valid, and reports at the location of a key.
 #pragma once
 
 #include <algorithm>
@@ -15,7 +15,7 @@ namespace quorate::config {
 
 class TableFindings {
  public:
-  /// `path` names the table in `places`: "cluster", "pool.cache".
+  /// `path` names the table in `locations`: "cluster", "pool.cache".
   TableFindings(std::string path, const Locations& locations, Findings& findings)
       : path_(std::move(path)), locations_(locations), findings_(findings) {}
 

@@ -94,7 +94,7 @@ void Findings::add(Severity severity, const Location& location, std::string_view
   diagnostic.file = file_name_;
   diagnostic.message = printable(message);
   if (location.line > 0) {
-    // A place that spans several lines is underlined to the end of its first line.
+    // A location that spans several lines is underlined to the end of its first line.
     const uint32_t end = location.end_line > location.line ? UINT32_MAX : location.end_column;
     const Excerpt excerpt = make_excerpt(line(location.line), location.column, end);
     diagnostic.line = location.line;

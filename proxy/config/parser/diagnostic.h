@@ -1,4 +1,4 @@
-// Diagnostic: an error or a warning about a configuration file, with its place:
+// Diagnostic: an error or a warning about a configuration file, with its location:
 //
 //   quorate.toml:12:3: error: unknown key "consistncy" in [pool.sessions]; did you mean …
 //      12 |   consistncy = "none"
@@ -58,7 +58,7 @@ class Findings {
   void warning(const Location& location, std::string_view message);
   bool has_errors() const { return has_errors_; }
 
-  /// Returns all diagnostics, sorted by place. Diagnostics without a place come first.
+  /// Returns all diagnostics, sorted by location. Diagnostics without a location come first.
   std::vector<Diagnostic> take();
 
  private:

@@ -141,7 +141,7 @@ base::Result<Document, std::vector<SyntaxError>> parse_document(std::string_view
       return Document{std::move(table), std::move(errors)};
     }
     const auto& begin = result.error().source().begin;
-    // A second error at the same place means that the wrong text was renamed.
+    // A second error at the same location means that the wrong text was renamed.
     const std::pair<uint32_t, uint32_t> here(begin.line, begin.column);
     if (std::exchange(last, here) == here) return base::Failure{std::move(errors)};
     errors.push_back(

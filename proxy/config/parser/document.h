@@ -1,5 +1,6 @@
-// TOML as an ordered tree with places. Only document.cpp includes toml++. The parsed tree is copied
-// into plain values in file order (toml++ sorts by name), so messages come in file order too.
+// TOML as an ordered tree with locations. Only document.cpp includes toml++. The parsed tree is
+// copied into plain values in file order (toml++ sorts by name), so messages come in file order
+// too.
 //
 // This layer does not know which keys exist. load.cpp calls it.
 #pragma once
@@ -43,7 +44,7 @@ struct Value {
 
 struct Entry {
   std::string key;
-  Location key_location;  ///< the place of the key; for [a.b], of "b" in the header
+  Location key_location;  ///< for [a.b], that of "b" in the header
   Value value;
 };
 

@@ -21,7 +21,8 @@ class Locations {
 
   bool is_set(const std::string& path) const { return locations_.contains(path); }
   bool is_valid(const std::string& path) const { return !invalid_.contains(path); }
-  /// Returns the place of `path`, or of `otherwise` (usually its table) if the file omits the key.
+  /// Returns the location of `path`, or of `otherwise` (usually its table) if the file omits the
+  /// key.
   Location of(const std::string& path, const std::string& otherwise) const {
     for (const std::string& wanted : {path, otherwise}) {
       if (const auto found = locations_.find(wanted); found != locations_.end())

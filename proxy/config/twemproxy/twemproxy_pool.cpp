@@ -109,7 +109,7 @@ class PoolReader {
     return std::move(pool_);
   }
 
-  /// Returns the place of `key`, or of the pool's name if the key is not set.
+  /// Returns the location of `key`, or of the pool's name if the key is not set.
   const YamlText& location_of(std::string_view key) const {
     const auto found = first_.find(key);
     return found == first_.end() ? yaml_.name : found->second->key;

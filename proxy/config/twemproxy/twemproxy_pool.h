@@ -43,7 +43,7 @@ struct TwemproxyPool {
   std::vector<TwemproxyServer> servers;
 
   ring::PlacementRules rules() const;
-  /// Returns one ring member for each of `servers`, in the same order.
+  /// Returns one ring node for each of `servers`, in the same order.
   std::vector<ring::RingNode> members() const;
 };
 

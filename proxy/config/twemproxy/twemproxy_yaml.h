@@ -1,5 +1,5 @@
 // Parses the structure of twemproxy's configuration: pools, keys, and a value or list for each key.
-// Values stay text and keep their places; twemproxy_pool.h interprets them.
+// Values stay text and keep their locations; twemproxy_pool.h interprets them.
 //
 // Like twemproxy, the parser accepts a subset of YAML: block style, no tags, one document. Unlike
 // twemproxy, it accepts "---" and aliases, which are harmless.

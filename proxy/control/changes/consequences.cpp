@@ -132,7 +132,8 @@ std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
                                               cluster::Consistency next) {
   if (next == pool.rules.consistency) return {};
   if (!has_shard_replicas(next)) {
-    return {"the primaries keep their data and go on; no server follows, and no shard fails over"};
+    return {
+        "the primaries keep their data and go on; no server replicates, and no shard fails over"};
   }
   std::vector<std::string> lines = {
       next == cluster::Consistency::kAll

@@ -242,7 +242,7 @@ class Planner {
     return problem;
   }
 
-  /// Recovers slots that lost their quorum from the copies that are left.
+  /// Recovers slots that lost their majority from the copies that are left.
   std::string recover() {
     const auto named = pool_named(map_, request_.pool);
     if (!named.ok()) return named.error();
@@ -250,7 +250,7 @@ class Planner {
     const cluster::PoolRules& rules = named.value()->rules;
     if (has_shard_replicas(rules.consistency)) {
       return "pool " + rules.name +
-             " has no quorum to recover: start a dead primary again, or give it up with quorate "
+             " is no quorum pool: start a dead primary again, or give it up with quorate "
              "backend remove --force";
     }
     if (!rules.is_quorum()) return "pool " + rules.name + " has no replicas";
@@ -293,7 +293,7 @@ class Planner {
     return {};
   }
 
-  /// Changes the pool's consistency, and its rules for health checks and ejection.
+  /// Changes the pool's consistency, and its settings for health checks and ejection.
   std::string set_rules() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
@@ -353,7 +353,7 @@ class Planner {
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
       if (wanted == known.end() || rules.is_quorum()) {
-        return R"(a pool changes only between "none", "async" and "all": a quorum needs a new pool)";
+        return R"(a pool changes only between "none", "async" and "all": "quorum" needs a new pool)";
       }
       rules.consistency = *wanted;
     }
@@ -391,7 +391,8 @@ class Planner {
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {
-    if (verb == "raise-version") return raise_version();
+    // The command line of release 0.2.0 sends "raise-rules".
+    if (verb == "raise-version" || verb == "raise-rules") return raise_version();
     if (verb == "add") {
       const auto address = config::parse_address(request_.address);
       if (!address.ok()) return address.error();
@@ -425,10 +426,11 @@ class Planner {
       command_.text = fmt::format("the cluster already uses version {}", map_.cluster_version);
       return {};
     }
-    command_.consequences.emplace_back("no proxy can return to a release with older rules");
     command_.consequences.emplace_back(
-        "observers with older rules are cut off until they are upgraded: they keep their last map, "
-        "and cannot write to quorum pools");
+        "no proxy can return to a release with an older cluster version");
+    command_.consequences.emplace_back(
+        "observers with an older cluster version are cut off until they are upgraded: they keep "
+        "their last map, and cannot write to quorum pools");
     return add_step(cluster::RaiseVersion{cluster::kNewestClusterVersion});
   }
 

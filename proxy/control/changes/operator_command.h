@@ -24,8 +24,8 @@ struct OperatorCommand {
   std::string moves_slots_of;         ///< the quorum pool whose slots will move, or empty
   /// What the operator waits for in a shard after the last step. Servers are named by address.
   struct Awaits {
-    std::vector<std::string> in_sync;  ///< servers that are to lead or to count
-    std::string demoted;               ///< a primary that is to hand over the lead, or empty
+    std::vector<std::string> in_sync;  ///< servers that are to be primary or in sync
+    std::string demoted;               ///< a primary that is to become a replica, or empty
     /// The pool in which an old map would do harm, or empty. Every proxy is to apply the change, or
     /// to be fenced at the servers of this pool.
     std::string fenced_pool;

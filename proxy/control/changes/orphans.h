@@ -1,10 +1,10 @@
-// Orphans: keys that lie on a server which does not own them, in a pool without a quorum.
+// Orphaned keys ("orphans"): keys on a server that does not own them. Quorum pools have none.
 //
 // A change of the ring moves no data, so the old owner keeps its copy of each key that moves. If a
 // later change gives the key back to that server, clients read the old value again.
 //
 // This file decides which servers are searched and which keys are orphans. It is pure:
-// proxy/process/orphan_sweep lists the keys and deletes them.
+// io/orphan_sweep.h lists the keys and deletes them.
 #pragma once
 
 #include <cstdint>
@@ -47,7 +47,7 @@ class OrphanFinder {
  public:
   using Plan = std::shared_ptr<const relay::ServingPlan>;
 
-  /// Returns false if the pool has a quorum or discovery, or places keys at random.
+  /// Returns false for a quorum pool, and if the pool has discovery or places keys at random.
   static bool applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map);
   /// Returns a finder for each server that the pool has in `after`, which may be `now`. Of a
   /// shard, only the servers that must be searched to count its keys, or else to delete them.
@@ -66,7 +66,7 @@ class OrphanFinder {
   bool count(std::string_view key, OrphanCount& counts) const;
 
  private:
-  /// A ring, with a flag for each member that is this server.
+  /// A ring, with a flag for each node that is this server.
   struct Share {
     std::shared_ptr<const relay::PoolPlan> pool;
     std::vector<bool> is_own;

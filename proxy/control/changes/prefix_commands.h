@@ -1,4 +1,4 @@
-// Plans `pool rule add` and `pool rule remove`, which change the rules by prefix of a pool. Pure.
+// Plans `pool rule add` and `pool rule remove`, which change the prefix rules of a pool. Pure.
 #pragma once
 
 #include "proxy/control/changes/operator_plan.h"

@@ -72,7 +72,7 @@ class ShardPlanner {
   }
 
   void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
-  bool follows() const { return has_shard_replicas(pool_.rules.consistency); }
+  bool replicates() const { return has_shard_replicas(pool_.rules.consistency); }
   std::string name_of(const Backend& server) const {
     return pool_.rules.name + "/" + server.rules.name;
   }
@@ -83,27 +83,27 @@ class ShardPlanner {
   std::string how_it_joins() const {
     return pool_.rules.protocol == cluster::Protocol::kMemcached
                ? "the new server is emptied, and gets only items that are written or read later"
-               : "the new server must be empty; it counts when it has the data of the primary";
+               : "the new server must be empty; it is in sync when it has the data of the primary";
   }
 
   void note_moved_keys() {
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool_.serial);
     if (!line) return;
     tell(*line + " to other shards, without their data");
-    command_.hides_keys = follows();
-    if (follows() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+    command_.hides_keys = replicates();
+    if (replicates() && pool_.rules.protocol == cluster::Protocol::kRedis) {
       command_.awaits.fenced_pool = pool_.rules.name;
     }
   }
 
   void note_copies_without(const Shard& shard, const Backend& server) {
-    const auto counts = [&](const cluster::ShardReplica& replica) {
+    const auto is_in_sync = [&](const cluster::ShardReplica& replica) {
       return replica.stage == cluster::ReplicaStage::kInSync;
     };
     const cluster::ShardReplica* replica = shard.find_replica(server.serial);
     const bool is_copy =
-        server.serial == shard.primary.backend || (replica != nullptr && counts(*replica));
-    if (is_copy && std::ranges::count_if(shard.replicas, counts) == 1) {
+        server.serial == shard.primary.backend || (replica != nullptr && is_in_sync(*replica));
+    if (is_copy && std::ranges::count_if(shard.replicas, is_in_sync) == 1) {
       tell("shard " + cluster::shown_shard_name(shard.name) +
            " then has only one copy of its keys, and cannot fail over");
     }
@@ -150,7 +150,7 @@ class ShardPlanner {
                                   .replicate_from = request_.replicate_from};
       if (std::string problem = add_server(address, rules); !problem.empty()) return problem;
       if (shard.empty()) shard = rules.name;
-      if (follows()) command_.awaits.in_sync.push_back(rules.address);
+      if (replicates()) command_.awaits.in_sync.push_back(rules.address);
     }
     return {};
   }
@@ -168,7 +168,7 @@ class ShardPlanner {
     command_.text =
         fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.rules.name);
     tell("the shard joins the ring when " + request_.address + " passes its health checks");
-    if (request_.shard_replicas.empty() && follows()) {
+    if (request_.shard_replicas.empty() && replicates()) {
       tell(
           "the shard has one server, and so one copy of its keys. To add a replica to an "
           "existing shard instead, give --shard");
@@ -192,7 +192,7 @@ class ShardPlanner {
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
                                 request_.shard_replicas.empty() ? "" : " and the others",
                                 cluster::shown_shard_name(name), pool_.rules.name);
-    tell(follows() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
+    tell(replicates() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
     return {};
   }
 
@@ -231,8 +231,8 @@ class ShardPlanner {
     if (server.serial != shard.primary.backend) return problem;
     if (cluster::has_failover_target(map_, shard)) {
       tell(
-          "a replica takes the lead as after a failure: writes in flight may be lost or end "
-          "-INDETERMINATE. `backend drain` moves the lead without errors");
+          "a replica is promoted as after a failure: writes in flight may be lost or end "
+          "-INDETERMINATE. `backend drain` switches over without errors");
     } else if (pool_.rules.on_eject == cluster::OnEject::kKeep) {
       tell("its keys get errors until it is back: no replica can be promoted");
     }
@@ -243,7 +243,7 @@ class ShardPlanner {
     command_.text = "drain " + name_of(server);
     note_copies_without(shard, server);
     if (server.serial == shard.primary.backend) {
-      tell("a replica takes the lead of shard " + cluster::shown_shard_name(shard.name) +
+      tell("a replica becomes the primary of shard " + cluster::shown_shard_name(shard.name) +
            "; clients see no error");
       command_.awaits.demoted = server.rules.address;
       if (server.state == BackendState::kDraining) return {};
@@ -271,7 +271,7 @@ class ShardPlanner {
     return problem;
   }
 
-  /// Removes a primary that no replica can replace. Another server leads with whatever it has.
+  /// Removes a primary that no replica can replace. Another server is promoted with its data.
   std::string give_up(const Shard& shard, const Backend& primary) {
     const auto servers = cluster::servers_of(after_, after_.pools.at(pool_.serial), shard);
     const auto failover_target = std::ranges::find_if(servers, [&](const Backend* one) {
@@ -281,14 +281,14 @@ class ShardPlanner {
              (one->state == BackendState::kUp || one->state == BackendState::kJoining);
     });
     if (!request_.force || failover_target == servers.end()) {
-      return name_of(primary) + " leads its shard, and no replica is in sync. " +
+      return name_of(primary) + " is the primary of its shard, and no replica is in sync. " +
              (failover_target == servers.end()
                   ? "Add a server with --shard " + cluster::shown_shard_name(shard.name) + " first"
                   : "Wait for a replica, or give up the shard's data with --force") +
              "; --whole-shard removes the shard";
     }
     command_.text =
-        "give up " + name_of(primary) + ", and let " + (*failover_target)->rules.name + " lead";
+        "give up " + name_of(primary) + ", and promote " + (*failover_target)->rules.name;
     tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
          " are lost, except for those that " + (*failover_target)->rules.name +
          " has. Stop the old server first, or a proxy that is cut off may "
@@ -305,9 +305,9 @@ class ShardPlanner {
     return problem.empty() ? then_do(cluster::RemoveBackend{primary.serial}) : problem;
   }
 
-  /// The new server follows first, so that the shard never has fewer copies than before.
+  /// The new server is a replica first, so that the shard never has fewer copies than before.
   std::string replace(const Shard& shard, const Backend& old) {
-    if (!follows() && old.serial == shard.primary.backend && !request_.force) {
+    if (!replicates() && old.serial == shard.primary.backend && !request_.force) {
       return "the data of " + name_of(old) + " moves only with replicas: run " +
              how_to_get_replicas() + " first, or give up the data with --force";
     }
@@ -329,8 +329,8 @@ class ShardPlanner {
              cluster::shown_shard_name(shard.name) +
              ": start it again, or give up its data with --force";
     }
-    if (follows()) tell(how_it_joins());
-    if (follows()) command_.awaits.in_sync.push_back(rules.address);
+    if (replicates()) tell(how_it_joins());
+    if (replicates()) command_.awaits.in_sync.push_back(rules.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
         return name_of(old) + " may have the only copy of shard " +
@@ -342,7 +342,7 @@ class ShardPlanner {
       command_.text += ", and add " + rules.address;
       return problem;
     }
-    command_.text = fmt::format("add {} to shard {}, and remove {} when the new server counts",
+    command_.text = fmt::format("add {} to shard {}, and remove {} when the new server is in sync",
                                 rules.address, cluster::shown_shard_name(shard.name), name_of(old));
     tell("no key moves, and clients see no error");
     remove_afterwards(command_, map_, old);

@@ -1,6 +1,6 @@
 // CanaryAccess: decides how long the workers treat a drill as running, for its canaries.
 //
-// The pass lasts kLastChecks longer than the drill's lease. So a drill that was stopped can still
+// The access lasts kLastChecks longer than the drill's lease. So a drill that was stopped can still
 // look for its writes, and can delete its keys. Pure.
 #pragma once
 

@@ -63,7 +63,7 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
 void assess_locks(const Situation& situation, const relay::PoolPlan& pool,
                   std::vector<Finding>& findings) {
   const auto locked = situation.locked_keys.find(pool.name);
-  // A pool without a quorum or with full servers says so already.
+  // A pool without a majority or with full servers says so already.
   if (locked == situation.locked_keys.end() || refusal_of(findings, pool.name) != nullptr) return;
   findings.push_back(
       {{.kind = IncidentKind::kKeyLocked,
@@ -213,7 +213,7 @@ Finding lost_quorum(const Situation& situation) {
   return {std::move(incident), Certainty::kPassing};
 }
 
-Finding out_of_touch(const Situation& situation) {
+Finding leader_loss(const Situation& situation) {
   const ClusterCondition& condition = situation.cluster;
   const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
     return Finding{{.kind = kind,
@@ -298,7 +298,7 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
       .details = {"only the other voters check these servers and own slots"}};
   if (voter.name == situation.cluster.leader) {
     incident.details.emplace_back(
-        "while it leads, no server of the pool is admitted, and no replica is promoted");
+        "while it is the leader, no server of the pool is admitted, and no replica is promoted");
     if (keeps_from_starting) incident.severity = Severity::kDown;
   }
   findings.push_back({std::move(incident), Certainty::kPassing});
@@ -317,7 +317,7 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
   std::vector<Finding> findings;
   if (condition.is_alone) return findings;
   if (!condition.has_leader || condition.is_removed || !condition.stopped.empty())
-    findings.push_back(out_of_touch(situation));
+    findings.push_back(leader_loss(situation));
   if (condition.is_disk_stalled) findings.push_back(stalled_disk());
   // The leader ends the session of a member that it does not hear.
   std::set<cluster::MemberId> heard;
@@ -340,11 +340,12 @@ std::vector<Finding> assess_cluster(const Situation& situation) {
 }
 
 Finding overload() {
-  return {{.kind = IncidentKind::kOverloaded,
-           .what = "runs late",
-           .why = "this host is overloaded",
-           .advice = "move other work away from this host, or give the proxy more CPU",
-           .details = {"a slow proxy waits longer before it accuses a server or a member"}}};
+  return {
+      {.kind = IncidentKind::kOverloaded,
+       .what = "runs late",
+       .why = "this host is overloaded",
+       .advice = "move other work away from this host, or give the proxy more CPU",
+       .details = {"a slow proxy waits longer before it reports a server or a member as down"}}};
 }
 
 Finding descriptor_shortage() {

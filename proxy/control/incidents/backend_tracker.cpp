@@ -314,10 +314,10 @@ void BackendTracker::settle(Entry& entry, uint64_t now_ms, EventBatch& batch) {
                              !entry.agreed_run_id.starts_with(entry.run_id);
   if (!std::exchange(entry.was_unusable, condition.is_unusable()))
     condition.unusable_since_ms = now_ms;
-  const bool may_be_stranger =
+  const bool may_have_restarted =
       condition.is_in_outage && entry.needs_same_process && entry.answers < kAnswersForIdentity;
   const bool is_fit =
-      !condition.is_unusable() && condition.reach != Reachability::kSilent && !may_be_stranger;
+      !condition.is_unusable() && condition.reach != Reachability::kSilent && !may_have_restarted;
   condition.in_use = is_fit && condition.assignment == Assignment::kServing;
   const bool is_back = is_fit && (condition.assignment == Assignment::kSpare ||
                                   condition.assignment == Assignment::kIdle);

@@ -1,10 +1,9 @@
 // BackendTracker: what this proxy knows about each backend that it serves: whether the server
-// answers, whether it is in use, why not, and since when. The tracker also tells the story of an
-// outage:
+// answers, whether it is in use, why not, and since when. It also reports each step of an outage:
 //
 //   down ─► connected ─► resyncing ─► in use
 //
-// A *connected* server answers this proxy. A server *in use* also serves keys, or counts as a copy.
+// A *connected* server answers this proxy. A server *in use* also serves keys, or is in sync.
 // Invariant: an outage has one line of each step, however many workers and probes see it. Pure.
 #pragma once
 
@@ -24,7 +23,7 @@ namespace quorate::control {
 
 /// What the map expects of a backend.
 enum class Assignment : uint8_t {
-  kServing,            ///< it has keys, or counts as a copy
+  kServing,            ///< it has keys, or is a replica in sync
   kEjected,            ///< it is out of service
   kAwaitingAdmission,  ///< it has not been admitted yet
   kResyncing,          ///< it receives its data
@@ -87,7 +86,7 @@ bool is_drained(const cluster::ClusterMap& map, const cluster::Backend& backend)
 
 class BackendTracker {
  public:
-  /// Adopts a new plan. Without `is_live` the plan is history, and tells no story.
+  /// Adopts a new plan. Without `is_live` the plan is history, and causes no events.
   void on_plan(const cluster::ClusterMap& map, const relay::ServingPlan& plan, bool is_live,
                uint64_t now_ms, EventBatch& batch);
   void on_check(cluster::BackendId id, const CheckResult& check, uint64_t now_ms,

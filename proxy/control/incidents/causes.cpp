@@ -22,7 +22,7 @@ constexpr uint64_t kEjectionMs = 3000;
 
 bool is_gone(const Cause& cause) { return cause.backend->reach == Reachability::kFails; }
 
-/// Returns "down 14 s". The tracker does not know since when a server that is in use has a trouble.
+/// Returns "down 14 s". The tracker does not know since when a server that is in use has a problem.
 std::string state_text(const BackendCondition& backend, uint64_t now_ms) {
   if (backend.in_use) return "in use";
   const char* word = backend.reach == Reachability::kFails    ? "down"

@@ -92,17 +92,18 @@ void ErrorRateMonitor::blame(Streak& streak, const relay::ServingPlan& plan, clu
     const auto* backend = id < plan.backends.size() ? plan.backends[id].get() : nullptr;
     if (backend == nullptr || backend->pool != pool || backend->is_placeholder()) continue;
     const BackendSums& before = backends_[id];
-    std::string deed;
-    if (now.unavailable > before.unavailable) deed = "does not take some commands";
-    if (now.unanswered > before.unanswered) deed = "answers commands too late, or not at all";
+    std::string failure_text;
+    if (now.unavailable > before.unavailable) failure_text = "does not take some commands";
+    if (now.unanswered > before.unanswered)
+      failure_text = "answers commands too late, or not at all";
     for (size_t i = 0; i < now.error_replies.size(); ++i) {
       if (now.error_replies[i] > before.error_replies[i] &&
           is_servers_fault(static_cast<link::ErrorCode>(i))) {
-        deed = "answers with " + std::string(link::kErrorCodeNames[i]);
+        failure_text = "answers with " + std::string(link::kErrorCodeNames[i]);
       }
     }
-    if (deed.empty()) continue;
-    streak.backends[id] = std::move(deed);
+    if (failure_text.empty()) continue;
+    streak.backends[id] = std::move(failure_text);
     are_injected = are_injected && (injected.backends.contains(backend->label) ||
                                     injected.partly.contains(backend->label));
   }

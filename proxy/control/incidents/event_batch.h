@@ -1,5 +1,4 @@
-// EventBatch: what the pure classes of the incident list want written to the log and to the
-// timeline.
+// EventBatch: the log lines and timeline events that the pure classes of this folder have produced.
 #pragma once
 
 #include <string>

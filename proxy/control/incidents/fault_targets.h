@@ -1,5 +1,4 @@
-// FaultTargets: the targets of the faults that a drill injects now. The incident list marks what
-// they cause.
+// FaultTargets: the targets of the faults that a drill injects now. Their incidents name the drill.
 #pragma once
 
 #include <cstdint>

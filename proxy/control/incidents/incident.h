@@ -1,9 +1,8 @@
 // IncidentList: the one statement of what is wrong. `quorate status`, /readyz, the metrics, the
-// log, the page and a drill's report all speak from it.
+// log, the page and a drill's report all show this list.
 //
-//   probes, workers ─► BackendTracker ─┐
-//   map, plan, standing ────────────┴─► assess() ── findings ──► IncidentDebouncer ─► IncidentList,
-//   log, Timeline
+//   probes, workers ─► BackendTracker ─┐                                   ┌─► IncidentList
+//   map, plan, member status ──────────┴─► assess() ─► IncidentDebouncer ──┴─► log, Timeline
 //
 // Invariant: a pool has at most one incident of each kind, however many backends it concerns.
 #pragma once
@@ -22,7 +21,7 @@ enum class IncidentKind : uint8_t {
   kUnavailable,       ///< some or all keys have no server, or no majority of their servers
   kNotServed,         ///< this proxy does not know the pool's servers
   kWritesRefused,     ///< servers answer writes with OOM, READONLY and the like
-  kPrefixRefused,     ///< a rule by prefix leads to a pool that refuses commands
+  kPrefixRefused,     ///< a prefix rule names a pool that refuses commands
   kDiscovery,         ///< the seeds do not tell where the servers are
   kOneCopy,           ///< shards would not survive the loss of a server
   kFewerCopies,       ///< slots have fewer copies than the pool's `replicas`

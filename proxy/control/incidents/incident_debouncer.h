@@ -1,10 +1,12 @@
-// IncidentDebouncer: follows the findings through time. It knows since when each lasts, and decides
+// IncidentDebouncer: turns the findings into incidents. It knows since when each lasts, and decides
 // when one goes into the log and the timeline. Pure.
 //
 // The incident list shows a finding at once. The log waits a moment for one that may pass, and
-// longer while a proxy or a pool starts. An end is logged when the finding has stayed away for a
-// moment. Invariant: an incident has either no line, or one at its beginning and one at its end.
-// One that begins as degraded has one more line when it first is down.
+// longer while a proxy or a pool starts. An end is logged when the finding has been absent for a
+// moment.
+//
+// Invariant: an incident has either no line, or one at its beginning and one at its end. One that
+// begins as degraded has one more line when it first is down.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// KeyShares: the share of a pool's keys that each member of its ring has, from a sample of keys. A
+// KeyShares: the share of a pool's keys that each node of its ring has, from a sample of keys. A
 // ring is sampled only when it is asked for, and once. Pure.
 #pragma once
 

@@ -38,7 +38,7 @@ void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
          .pool = pool.rules.name,
          .backend = address,
          .epoch = pool.epoch,
-         .text = fmt::format("{} now leads shard {} of {}", address,
+         .text = fmt::format("{} is now the primary of shard {} of {}", address,
                              cluster::shown_shard_name(shard.name), pool.rules.name)});
   }
 }

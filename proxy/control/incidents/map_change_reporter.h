@@ -1,6 +1,6 @@
-// MapChangeReporter: tells what a new map and a new plan have changed, for the log and the
-// timeline: ejected and restarted backends, rings, primaries and lost writes. BackendTracker tells
-// the rest. Pure.
+// MapChangeReporter: reports what a new map and a new plan have changed, for the log and the
+// timeline: ejected and restarted backends, rings, primaries and lost writes. BackendTracker
+// reports the rest. Pure.
 #pragma once
 
 #include <cstdint>
@@ -26,7 +26,7 @@ class MapChangeReporter {
 
   /// Notes who has seen the backend fail. Call it before the map with the ejection.
   void on_seen_by(cluster::BackendSerial backend, std::vector<cluster::MemberId> members);
-  /// `plan` was built from `map`. Without `is_live`, both only replace what the story knows.
+  /// `plan` was built from `map`. Without `is_live`, both are history, and cause no events.
   void on_plan(std::shared_ptr<const cluster::ClusterMap> map, const relay::ServingPlan& plan,
                bool is_live, uint64_t now_ms, EventBatch& batch);
 

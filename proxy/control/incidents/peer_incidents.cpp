@@ -263,7 +263,7 @@ group::HealthSummary summary_for_peers(const IncidentList& incidents,
     }
   }
   std::ranges::sort(summary.pools);
-  // A member without its vote follows as an observer, and voters pass on only its first incident.
+  // A member without its vote runs as an observer, and voters pass on only its first incident.
   std::vector<Incident> worst_first = incidents.active;
   std::stable_partition(worst_first.begin(), worst_first.end(),
                         [](const Incident& one) { return one.kind == IncidentKind::kStopped; });

@@ -88,7 +88,7 @@ bool PoolAssessment::is_served() {
     incident.advice = "give the pool to a voter's file, and upgrade old members; to see them";
     incident.command = "quorate member list" + situation_.admin_option;
   } else {
-    incident.advice = "bring this proxy in touch with its cluster";
+    incident.advice = "connect this proxy to the leader of its cluster";
   }
   return has_servers;
 }
@@ -117,7 +117,7 @@ bool PoolAssessment::can_fail_over(size_t member) const {
          std::ranges::any_of(pool_.replicas[member], is_able);
 }
 
-/// Returns the backends that keep a member of the ring from serving; none if it serves.
+/// Returns the backends that keep a node of the ring from serving; none if it serves.
 PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
   const cluster::BackendId server = pool_.nodes[member];
   const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
@@ -377,8 +377,8 @@ void PoolAssessment::assess_failed_commands() {
   }
   if (streak == nullptr) return;
   Causes causes;
-  for (const auto& [id, deed] : streak->backends) {
-    if (backends_.contains(id)) causes.push_back({backends_.at(id), deed});
+  for (const auto& [id, failure_text] : streak->backends) {
+    if (backends_.contains(id)) causes.push_back({backends_.at(id), failure_text});
   }
   const double share = streak->failures / streak->commands;
   Finding& finding =

@@ -29,7 +29,7 @@ struct ClusterCondition {
   std::string leader{};
   std::string stopped{};
   std::string outdated{};
-  std::string problem{};  ///< why an observer follows no voter
+  std::string problem{};  ///< why an observer is subscribed to no voter
   std::map<std::string, std::string> voter_problems{};
   /// The members to which this proxy has no connection, by name, with the reason.
   std::map<std::string, std::string> unreached{};

@@ -168,7 +168,7 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
                        : !condition.unreached.contains(name)) {
       continue;
     }
-    // Voters take a slot over at once if its owner refuses them (quorum/ownership/router.cpp).
+    // Voters take a slot over at once if its owner refuses them.
     const auto why = condition.unreached.find(name);
     if (own != nullptr && condition.has_leader && why != condition.unreached.end() &&
         why->second.find(cluster::kDiskFailed) != std::string::npos) {

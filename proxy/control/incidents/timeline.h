@@ -19,7 +19,7 @@ enum class EventKind : uint8_t {
   kRingChanged,     ///< this proxy has handed the pool's new ring, `epoch`, to its workers
   kConnected,       ///< a backend answers this proxy again; it may not be in use yet
   kFilling,         ///< a backend has begun to receive its data
-  kInUse,           ///< a backend serves again, or counts as a copy
+  kInUse,           ///< a backend serves again, or is a replica in sync
   kPrimaryChanged,  ///< `backend` is the new primary of its shard
   kWritesLost,      ///< a failover has lost writes; a later event with the same `number` knows more
   kLeader,          ///< `member` leads the cluster

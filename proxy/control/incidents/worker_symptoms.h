@@ -1,4 +1,4 @@
-// WorkerSymptoms: the troubles that only the workers see, because the health checks pass: refused
+// WorkerSymptoms: the problems that only the workers see, because the health checks pass: refused
 // writes, refused connections, damaged data and slots without an owner. Pure.
 //
 // The workers report about once a second. A refusal shows only while clients send commands, so it

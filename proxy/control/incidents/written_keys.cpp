@@ -24,7 +24,7 @@ std::optional<size_t> take_number(std::string_view& bytes, char mark) {
   return number;
 }
 
-/// Returns the words of the first command, and removes it. Returns none if it is not whole.
+/// Returns the words of the first command, and removes it. Returns none if it is cut off.
 std::vector<std::string_view> take_command(std::string_view& bytes) {
   std::vector<std::string_view> words;
   for (size_t left = take_number(bytes, '*').value_or(0); left > 0; --left) {

@@ -186,8 +186,8 @@ void render_group(Page& page, const GroupReport& group) {
     page.sample({}, value);
   };
   gauge("quorate_raft_term", "Current Raft term.", group.term);
-  gauge("quorate_raft_is_leader", "1 if this member leads.", group.leads ? 1 : 0);
-  gauge("quorate_cluster_has_leader", "1 if the leader, or the followed voter, responds.",
+  gauge("quorate_raft_is_leader", "1 if this member is the leader.", group.leads ? 1 : 0);
+  gauge("quorate_cluster_has_leader", "1 if the leader, or an observer's voter, responds.",
         group.has_leader ? 1 : 0);
   gauge("quorate_member_stopped", "1 if the member has stopped; the pools are still served.",
         group.stopped ? 1 : 0);
@@ -199,14 +199,15 @@ void render_group(Page& page, const GroupReport& group) {
   gauge("quorate_member_known_cluster_version", "Newest cluster version that this proxy knows.",
         group.known_cluster_version);
   gauge("quorate_cluster_version_held",
-        "1 on the leader while a proxy keeps the rules from rising.", group.version_held ? 1 : 0);
-  gauge("quorate_member_outdated", "1 if this proxy is too old for the rules of its cluster.",
+        "1 on the leader while a proxy holds the cluster version back.",
+        group.version_held ? 1 : 0);
+  gauge("quorate_member_outdated", "1 if this proxy is too old for its cluster version.",
         group.outdated ? 1 : 0);
 }
 
 using Motions = std::map<cluster::PoolSerial, cluster::RebalanceStatus>;
 
-/// Returns nullptr if the pool is not replicated.
+/// Returns nullptr unless the pool is a quorum pool.
 const cluster::RebalanceStatus* find_motion(const Motions& motions, const relay::PoolPlan& pool) {
   if (pool.replica_table == nullptr) return nullptr;
   const auto found = motions.find(pool.replica_table->pool());
@@ -361,7 +362,7 @@ void render_backends(Page& page, const std::vector<BackendSum>& backends) {
   for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
 }
 
-/// Writes nothing if no pool is replicated.
+/// Writes nothing if there is no quorum pool.
 void render_replication(Page& page, const std::vector<PoolSum>& pools,
                         const std::vector<BackendSum>& backends) {
   const auto is_quorum_pool = [](const PoolSum& pool) { return pool.motion != nullptr; };

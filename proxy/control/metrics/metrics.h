@@ -57,7 +57,7 @@ inline constexpr QuorumCounter kQuorumCounters[] = {
     {"takeovers", "Slots that this proxy took over with a new term.", &quorum::Counters::takeovers},
     {"emergency_takeovers", "Slots taken without waiting for the group.",
      &quorum::Counters::emergencies},
-    {"term_bumps", "Terms raised to give up a write that could not be finished.",
+    {"term_bumps", "Slot terms raised to give up a write that could not be finished.",
      &quorum::Counters::term_bumps},
     {"ownership_lost", "Slots lost to a higher term.", &quorum::Counters::ownership_lost},
     {"owner_reads", "States of keys read from a majority by the owner.",
@@ -90,15 +90,15 @@ inline constexpr QuorumCounter kQuorumCounters[] = {
      &quorum::Counters::keys_repaired},
     {"failed_copies", "Backend errors while copying a key to a replica.",
      &quorum::Counters::failed_copies},
-    {"lost_keys", "Keys lost because no backend had a whole copy of the newest value.",
+    {"lost_keys", "Keys lost because no backend had a complete copy of the newest value.",
      &quorum::Counters::lost_keys},
     {"tombstones_dropped", "Tombstones removed from a backend.",
      &quorum::Counters::tombstones_dropped},
     {"purged_keys", "Keys dropped from backends where they do not belong any more.",
      &quorum::Counters::purged},
-    {"unknown_outcomes", "Commands with an unknown outcome.", &quorum::Counters::unknown_ends},
+    {"unknown_outcomes", "Commands with an unknown outcome.", &quorum::Counters::unknown_outcomes},
     {"failed_outcomes", "Commands that certainly had no effect, now or later.",
-     &quorum::Counters::failed_ends},
+     &quorum::Counters::failed_outcomes},
 };
 
 /// Returns the metrics of refusals on the admin port and the peer port, by reason.

@@ -1,5 +1,4 @@
-// What the operator learns about TLS: the metrics, the expired certificates of the incident list,
-// and the log of failed handshakes. Pure.
+// What the operator learns about TLS: metrics, expired certificates and failed handshakes. Pure.
 #pragma once
 
 #include <array>

@@ -1,7 +1,7 @@
 // Top: adds up the workers' samples by command and by key. Pure.
 //
 // Time is cut into periods of five seconds. The keys come from the periods of the last minute, and
-// the commands from the newest three periods. A period keeps at most kMostKeys keys of all pools
+// the commands from the newest three periods. A period keeps at most kMaxKeys keys of all pools
 // together: a full table drops the half that is neither hot nor large. So a key's count may be too
 // low, but the table never raises it.
 #pragma once

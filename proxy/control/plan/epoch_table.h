@@ -1,5 +1,5 @@
 // EpochTable: the epoch of the cluster map at each recent index of the log. The leader knows which
-// index each member has reached, and the book turns that index into an epoch. Pure.
+// index each member has reached, and the table turns that index into an epoch. Pure.
 //
 // Invariant: the spans ascend and do not overlap. Several entries may reach this proxy as one map,
 // so the epoch between two spans is not known.
@@ -16,7 +16,7 @@ class EpochTable {
  public:
   static constexpr size_t kMaxSpans = 1024;
 
-  /// A lower index, or another generation, begins the book again.
+  /// A lower index, or another generation, empties the table.
   void on_map(uint32_t generation, uint64_t index, uint64_t epoch) {
     if (generation != generation_ || (!spans_.empty() && index < spans_.back().last))
       spans_.clear();

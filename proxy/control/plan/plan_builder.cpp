@@ -141,7 +141,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   if (agreed.rules.is_quorum()) {
     pool.replicas_per_key = agreed.rules.replicas;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
-    // A replicated command needs a deadline, because replicas may never reply.
+    // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
@@ -287,7 +287,7 @@ void PlanBuilder::find_holders(relay::ServingPlan& plan, relay::PoolPlan& pool) 
              !other->routes_keys;
     });
     if (holder != plan.pools.end()) {
-      rule.holder = (*holder)->id;
+      rule.target_pool = (*holder)->id;
       continue;
     }
     relay::BackendPlan refuser;
@@ -374,7 +374,7 @@ std::shared_ptr<relay::PoolPlan> PlanBuilder::plan_for_peers(relay::ServingPlan&
   auto pool = local_part(entry.settings);
   pool->id = id;
   place(plan, *pool, entry.settings, map, map.pools.at(entry.serial));
-  // Only clients follow rules by prefix, and the last clients keep the rules that they had.
+  // Only clients use prefix rules, and the last clients keep the rules that they had.
   pool->prefixes = entry.plan != nullptr ? entry.plan->prefixes : std::vector<relay::PrefixPlan>();
   pool->routes_keys = entry.plan != nullptr && entry.plan->routes_keys;
   return pool;

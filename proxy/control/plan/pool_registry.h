@@ -32,7 +32,7 @@ class PoolRegistry {
     uint64_t exit = 0;  ///< PoolPlan::exit
     uint32_t finished_workers = 0;
     cluster::PoolSerial serial{};  ///< the last one that the cluster had for the pool, or 0
-    bool has_replicas = false;     ///< the pool with that serial is replicated
+    bool has_replicas = false;     ///< the pool with that serial is a quorum pool
     /// The pool in the last plan. A pool that leaves is served from these copies.
     std::shared_ptr<const relay::PoolPlan> plan{};
     std::vector<std::shared_ptr<const relay::BackendPlan>> backends{};

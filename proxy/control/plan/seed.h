@@ -9,13 +9,13 @@ namespace quorate::control {
 
 cluster::BackendRules rules_of(const config::BackendSettings& backend);
 
-/// Returns the pool's seed. The probe rules from `cluster` apply only in a cluster (see health.h).
+/// Returns the pool's seed. The probe settings of `cluster` apply only in a cluster (see health.h).
 /// The seed lacks the entries that stand for the addresses of a DNS name
 /// (control/discovery/dns_changes.h).
 cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster);
 
-/// Returns why the cluster cannot adopt the file's pool `name` under its rules, or an empty text.
+/// Returns why the cluster cannot adopt the file's pool `name` at its cluster version, or "".
 std::string wait_for_version(const config::Settings& settings, std::string_view name,
                              const cluster::ClusterMap& map);
 

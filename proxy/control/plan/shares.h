@@ -1,4 +1,4 @@
-// Shares: the part of a pool's keys that each member of its ring holds. Pure.
+// Shares: the part of a pool's keys that each node of its ring holds. Pure.
 //
 // Slots are counted exactly. Any other ring is sampled with the keys of `quorate ring show`. The
 // counts of the last ring of each pool are kept, because sampling takes some milliseconds.
@@ -28,7 +28,7 @@ class Shares {
     std::vector<double> shares;
   };
 
-  /// Returns the share of each of the pool's members.
+  /// Returns the share of each of the pool's nodes.
   const std::vector<double>& sample(const cluster::ClusterMap& map, const relay::PoolPlan& pool);
 
   std::map<cluster::PoolId, Sampled> sampled_;

@@ -115,7 +115,7 @@ class KeyPlace {
     }
     if (candidates.empty() || !pool_.has_shard_replicas()) return without_copy(primary);
     return fate("served",
-                fmt::format("{} takes the lead. {}", fmt::join(candidates, " or "),
+                fmt::format("{} is promoted. {}", fmt::join(candidates, " or "),
                             pool_.holds_reply_for(key_) ? "No acknowledged write is lost."
                                                         : "The last writes may be lost."),
                 candidates.size() == 1 ? candidates.front() : "");
@@ -174,8 +174,9 @@ class KeyPlace {
       json["holders"].push_back(holder(found, primary.name, role, std::move(if_dead)));
     };
     add(primary, "primary",
-        fate("unknown", fmt::format("{} decides whether a replica takes over. The proxy follows.",
-                                    pool_.by_slot ? "Redis Cluster" : "Sentinel")));
+        fate("unknown",
+             fmt::format("{} decides whether a replica takes over. The proxy uses the new primary.",
+                         pool_.by_slot ? "Redis Cluster" : "Sentinel")));
     for (const cluster::BackendId replica : pool_.replicas[member]) {
       add(backend(replica), "replica", fate("served", "The key stays on the primary."));
     }
@@ -246,7 +247,7 @@ std::string where_json(const relay::ServingPlan& plan, const cluster::ClusterMap
   if (is_sent_on && rule->refuser) {
     json["remark"] = "This proxy does not serve that pool, so commands for the key fail.";
   } else {
-    const relay::PoolPlan& pool = is_sent_on ? *plan.pools[rule->holder] : asked;
+    const relay::PoolPlan& pool = is_sent_on ? *plan.pools[rule->target_pool] : asked;
     json["consistency"] = to_string(pool.consistency);
     KeyPlace(plan, map, failing, pool, key).describe(json);
   }

@@ -1,7 +1,7 @@
 // Where a key lives, and what becomes of the key if one of its servers dies. Pure.
 //
 // The answer comes from the placement that the workers use. A death is tried on a copy of the
-// cluster map, so the answer follows the same rules as a real ejection.
+// cluster map, so the answer is that of a real ejection.
 #pragma once
 
 #include <string>

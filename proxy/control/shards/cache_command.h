@@ -1,5 +1,5 @@
-// CacheCommand: what the group's leader does and asks at one memcached server, as one pipeline.
-// Every command may be repeated, and an command that arrives late costs only hits. marks.h explains
+// CacheCommand: the requests that the Raft leader sends to one memcached server, as one pipeline.
+// Every command may be repeated, and a command that arrives late costs only hits. marks.h explains
 // the marks.
 #pragma once
 
@@ -17,13 +17,13 @@ namespace quorate::control {
 struct CacheCommand {
   cluster::BackendSerial server{};
   bool flushes = false;
-  uint32_t term_mark = 0;                         ///< the licence to write; 0 deletes it
+  uint32_t term_mark = 0;                         ///< the term mark to write; 0 deletes it
   uint32_t view = 0;                              ///< the view to write, or 0
   std::vector<cluster::BackendSerial> reports{};  ///< the replicas whose reports are read
   std::string mark{};                             ///< the cluster::DataMark to write, or empty
 };
 
-/// The end of an command.
+/// The result of a command.
 struct CacheResult {
   std::string failure{};  ///< empty if the whole command was carried out
   std::string run_id{};

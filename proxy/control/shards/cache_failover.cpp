@@ -18,7 +18,7 @@ namespace {
 constexpr base::Duration kBetweenOrders = std::chrono::milliseconds(200);
 /// A change that does not show in the map within this time is decided anew.
 constexpr base::Duration kTimeToCommit = std::chrono::seconds(1);
-/// A proxy that does not know a view after this time has lost touch with the group.
+/// A proxy that does not know a view after this time has no leader.
 constexpr base::Duration kTimeToLearn = std::chrono::seconds(2);
 /// Copies that began before the fence have ended or were deleted after this time. A primary that
 /// still serves can wait for that.
@@ -113,7 +113,7 @@ void CacheFailover::on_result(BackendSerial serial, const CacheResult& result, b
     for (const BackendSerial replica : command->reports) {
       if (replica == BackendSerial{} || (subject != BackendSerial{} && subject != replica))
         continue;
-      // Only a flush that is ordered later than this moment is sure to come after the write.
+      // Only a flush that is sent later than this moment is sure to come after the write.
       servers_[replica].reported_at = now + base::Duration(1);
     }
   }
@@ -127,7 +127,7 @@ failover::ServerReport CacheFailover::report_of(BackendSerial server) const {
           .foreign = known.foreign};
 }
 
-// --- what is the case ---
+// --- the state of the servers ---
 
 void CacheFailover::observe(Context& context) {
   const Shard& shard = context.shard;
@@ -192,8 +192,7 @@ bool CacheFailover::needs_flush(const Context& context, BackendSerial serial) {
   };
   const base::Instant vacant_since = context.watch.vacant_since;
   if (serial == context.shard.primary.backend) {
-    // An operator has given the lead to a server that did not follow. A first primary keeps its
-    // data.
+    // An operator has promoted a server that was no replica. A first primary keeps its data.
     return context.shard.primary.run_id.empty() && context.shard.is_open() &&
            lacks_flush_since(vacant_since);
   }

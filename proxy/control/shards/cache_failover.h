@@ -1,17 +1,18 @@
-// CacheFailover: decides who leads and who follows in the shards of memcached pools. The map, the
-// time and the ends of commands go in; commands and changes of the map come out.
+// CacheFailover: chooses the primaries and the replicas in the shards of memcached pools. The map,
+// the time and the results of commands go in; commands and changes of the map come out.
 //
-//   open   the primary's process is recorded
-//   join   a server that answers becomes a joining replica, and proxies tell it to forget. When it
-//          has answered for 3 s it is flushed, counts, and gets the licence for copies (marks.h)
-//   drop   a replica is ejected, drains, or is another process
-//   lead   the primary is ejected, drains, or is another process. All replicas lose the licence;
-//          then one that counts leads. An ejected primary without one yields to a flushed server
-//   flush  a proxy has reported that it could not tell a replica about a write
+//   open     the primary's process is recorded
+//   join     a server that answers becomes a joining replica, and proxies invalidate its keys.
+//            After 3 s it is flushed, is in sync, and gets the term mark that allows copies
+//   drop     a replica is ejected, drains, or is another process
+//   promote  the primary is ejected, drains, or is another process. All replicas lose the term
+//            mark (marks.h); then a replica in sync is promoted. Without such a replica, a flushed
+//            server replaces an ejected primary
+//   flush    a proxy has reported that a replica has missed a write
 //
-// Invariants: a foreign server (data_mark.h) neither leads nor follows; a server that was away is
-// flushed before it counts or leads; a server has one command at a time. The object serves one term
-// of the group's leader, and starts from the map alone.
+// Invariants: a foreign server (data_mark.h) is neither primary nor replica; a server that was away
+// is flushed before it is in sync or primary; a server has one command at a time. The object serves
+// one term of the group's leader, and starts from the map alone.
 #pragma once
 
 #include <chrono>
@@ -41,9 +42,9 @@ class CacheFailover {
 
   /// Returns what is due. The caller calls it every 100 ms, and may call it at any time.
   Output step(const cluster::ClusterMap& map, base::Instant now);
-  /// Takes the end of the server's command. Each command must end once.
+  /// Takes the result of the server's command. Each command must end once.
   void on_result(cluster::BackendSerial server, const CacheResult& result, base::Instant now);
-  /// Returns true if the last step has found a shard whose lead is moving.
+  /// Returns true if the last step has found a shard that waits for a new primary.
   bool has_vacancy() const { return has_vacancy_; }
   /// Returns why the last command to the server has failed.
   failover::ServerReport report_of(cluster::BackendSerial server) const;
@@ -59,8 +60,8 @@ class CacheFailover {
     std::string flush_failure;                   ///< of the last command with a flush
     base::Instant answers_since = base::kNever;  ///< as this process, without a failure
     base::Instant joins_since = base::kNever;
-    base::Instant flushed_at = base::kNever;  ///< when the last flush that succeeded was ordered
-    base::Instant fenced_at = base::kNever;   ///< since then it certainly has no licence
+    base::Instant flushed_at = base::kNever;  ///< when the last flush that succeeded was sent
+    base::Instant fenced_at = base::kNever;   ///< since then it certainly has no term mark
     base::Instant reported_at = base::kNever;
     uint32_t shown_view = 0;                                ///< the view mark that it has got
     std::map<cluster::BackendSerial, std::string> reports;  ///< the last ones that it has shown
@@ -96,7 +97,7 @@ class CacheFailover {
   void send_command(const Context& context, const cluster::Backend& backend, Output& output);
 
   bool is_replaced(const cluster::ShardServer& server);
-  /// Returns the time from which a flush lets the joining replica count, or kNever.
+  /// Returns the time from which a flush brings the joining replica in sync, or kNever.
   base::Instant flushable_at(const Context& context, cluster::BackendSerial replica);
   bool needs_flush(const Context& context, cluster::BackendSerial serial);
 

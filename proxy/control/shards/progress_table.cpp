@@ -9,7 +9,7 @@ namespace quorate::control {
 
 namespace {
 
-/// The rate of writes is the mean of this time before the last look.
+/// The rate of writes is the mean of this time before the last poll.
 constexpr base::Duration kRateWindow = std::chrono::milliseconds(500);
 /// No write is shorter in the stream. The bound matters if a module's reads were taken for writes.
 constexpr double kShortestWriteBytes = 20;
@@ -80,7 +80,7 @@ std::optional<failover::Lag> ProgressTable::lag_of(const cluster::Shard& shard,
   }
   const Sample& applied = behind->samples.back();
   auto written = ahead->samples.end() - 1;
-  // The replica's answer to the newest look may still be on its way.
+  // The replica's answer to the newest poll may still be on its way.
   if (written != ahead->samples.begin() && (written - 1)->asked == applied.asked) --written;
   if (written->offset <= applied.offset) return failover::Lag{};
   const auto lacked = std::ranges::upper_bound(ahead->samples, applied.offset, {}, &Sample::offset);
@@ -102,7 +102,7 @@ double ProgressTable::Track::writes_at(double offset) const {
                                 real(high.offset - low.offset);
 }
 
-/// Returns the time between the last two looks.
+/// Returns the time between the last two polls.
 base::Duration ProgressTable::Track::pause() const {
   if (samples.size() < 2) return {};
   return samples.back().asked - samples[samples.size() - 2].asked;
@@ -132,7 +132,7 @@ bool ProgressTable::estimate_tail(const cluster::ShardServer& former,
   if (shipped <= real(last.offset)) {
     writes = real(last.writes) + unseen_writes - track->writes_at(shipped);
   } else if (is_end_known && bytes > unseen_bytes / 2) {
-    // The link worked after the last look, so a smaller rest is only the error of the guess.
+    // The link worked after the last poll, so a smaller rest is only the error of the guess.
     writes = unseen_writes * bytes / unseen_bytes;
   }
   findings.has_size = is_end_known || has_seen_end;

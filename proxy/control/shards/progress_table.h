@@ -1,7 +1,7 @@
 // ProgressTable: what this proxy has seen of the Redis servers of shards. It gives the lag of a
-// replica, and the estimate of what a failover has lost. No decision about the lead depends on it.
+// replica, and the estimate of what a failover has lost. No failover decision depends on it.
 //
-// Bounds: two processes for each server, and kMostSamples samples for each process. Older samples
+// Bounds: two processes for each server, and kMaxSamples samples for each process. Older samples
 // lie further apart. Pure.
 #pragma once
 
@@ -21,7 +21,7 @@ class ProgressTable {
  public:
   static constexpr size_t kMaxSamples = 64;
 
-  /// Records the answer to a look. Looks that were sent together must have the same `asked`.
+  /// Records the answer to a poll. Polls that were sent together must have the same `asked`.
   void saw(cluster::BackendSerial backend, redis::ServerProgress progress, base::Instant asked);
   /// Records that the connection to the server has ended.
   void missed(cluster::BackendSerial backend, base::Instant now);
@@ -31,13 +31,13 @@ class ProgressTable {
   /// Returns the server's newest answer, or nullptr if it was asked for before `since`.
   const redis::ServerProgress* seen_since(cluster::BackendSerial backend,
                                           base::Instant since) const;
-  /// Returns nullopt unless `backend` follows in `shard`, and was seen with the primary's stream.
+  /// Returns nullopt unless `backend` is a replica in `shard`, seen with the primary's stream.
   std::optional<failover::Lag> lag_of(const cluster::Shard& shard,
                                       cluster::BackendSerial backend) const;
 
   /// Returns false if the former primary was not seen with `findings.stream`. Otherwise estimates
-  /// the part of that stream from `findings.offset` on. The stats are only lower bounds if the
-  /// server may have run on after the last look; `has_seen_end` is true if it has taken no write
+  /// the part of that stream from `findings.offset` on. The numbers are only lower bounds if the
+  /// server may have run on after the last poll; `has_seen_end` is true if it has taken no write
   /// since.
   bool estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings,
                      bool has_seen_end = false) const;

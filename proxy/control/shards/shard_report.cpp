@@ -24,7 +24,7 @@ std::string copies_warning(const cluster::ClusterMap& map, const Failing& failin
   return copies_of(map, failing, shard) == 0 || !has_failover_target(map, shard)
              ? "does not serve: it waits for its primary " + primary +
                    ", because no replica can be promoted"
-             : "has only one copy, on the replica that takes the lead from " + primary;
+             : "has only one copy, on the replica that is promoted in place of " + primary;
 }
 
 }  // namespace

@@ -29,7 +29,7 @@ uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
 /// Returns true if the pool is meant to survive the loss of a server, and the shard has one left.
 bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies);
 
-/// Returns "primary", "counts", "awaited", "joining", or "idle" for a server that does not follow.
+/// Returns "primary", "in-sync", "awaited", "joining", or "idle" for a server without a role.
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend);
 /// Returns the refusal with the failed joins and the time to the next attempt, or "".
 std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t unix_seconds);

@@ -1,5 +1,6 @@
-// DrillGossip: all that one proxy knows of the last drill. The proxies tell each other in notes
-// that pass every injected fault, because the cluster map does not reach a proxy that is cut off.
+// DrillGossip: all that one proxy knows of the last drill. The proxies exchange it in drill
+// messages, which pass every injected fault, because the cluster map does not reach a proxy that is
+// cut off.
 //
 // A gossip message carries only leases that the cluster has agreed on. It can end them, but not add
 // one.
@@ -23,7 +24,7 @@ struct DrillGossip {
   Leases leases{};            ///< the drill and its faults; empty after the end
   cluster::LeaseId lifted{};  ///< the faults up to this lease have ended early
   std::string ending{};       ///< such as "stopped by ops@host"; empty while the drill runs
-  bool is_alive = false;      ///< the drill's command has given a heartbeat just now
+  bool is_alive = false;      ///< the drill's command has sent a heartbeat just now
 
   bool operator==(const DrillGossip&) const = default;
 };

@@ -34,7 +34,7 @@ bool is_plain(std::string_view text) {
   return true;
 }
 
-/// Reads the fields of an order, and keeps the first problem.
+/// Reads the fields of a request, and keeps the first problem.
 class RequestFields {
  public:
   explicit RequestFields(const nlohmann::ordered_json& json) : json_(json) {}

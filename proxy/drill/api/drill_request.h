@@ -32,7 +32,7 @@ struct DrillRequest {
   control::Fault fault{};  ///< has the drill's number, and no end yet
 };
 
-/// Returns the order, or a sentence for the sender. No text of the order has a control character.
+/// Returns the request, or an error message. No text of the request has a control character.
 base::Result<DrillRequest, std::string> parse_request(std::string_view body);
 
 /// All that a fault can name.

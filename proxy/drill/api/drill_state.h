@@ -5,7 +5,7 @@
 // a higher number replaces a drill, an end is final, and a lifted fault stays lifted.
 //
 // Without a heartbeat for kHeartbeatTimeout, the faults end at this proxy only. The silence may be
-// this proxy's own trouble, so only the caller decides whether it ends the drill for all.
+// this proxy's own problem, so only the caller decides whether it ends the drill for all.
 //
 // An end needs no agreement, so no disk may have it. A proxy that starts during a drill therefore
 // takes the faults only after a heartbeat.
@@ -44,7 +44,7 @@ class DrillState {
   /// Ends the running drill, for all proxies. REQUIRES: `ending` is not empty.
   void end(const std::string& ending);
 
-  /// Returns true if gossip message() has something new since the last call.
+  /// Returns true if gossip() has something new since the last call.
   bool take_news() { return std::exchange(has_news_, false); }
   std::vector<Event> take_events() { return std::exchange(events_, {}); }
 
@@ -63,7 +63,7 @@ class DrillState {
 
   DrillGossip known_;
   std::optional<control::RunningDrill> running_;
-  uint64_t mapped_below_ = 0;  ///< the map has told the fate of all leases below this id
+  uint64_t mapped_below_ = 0;  ///< the map has decided on all leases below this id
   cluster::LeaseId lapsed_{};  ///< the faults up to this lease have ended here by silence
   base::Instant ends_{};
   base::Instant counted_{};  ///< `silence_` is counted up to this time

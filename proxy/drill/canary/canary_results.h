@@ -13,7 +13,7 @@ namespace quorate::drill {
 
 /// The canaries' commands that ended within one interval.
 struct CanarySample {
-  int64_t time_ms = 0;  ///< the begin of the interval, in ms since 1970
+  int64_t time_ms = 0;  ///< the start of the interval, in ms since 1970
   uint32_t commands = 0;
   uint32_t errors = 0;
   uint32_t unknown = 0;

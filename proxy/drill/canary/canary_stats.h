@@ -1,5 +1,6 @@
-// CanaryStats: the canaries' commands in stats: ends, errors by kind, latencies over time, and the
-// longest pause. Its size is bounded: when it has too many intervals, they become twice as long.
+// CanaryStats: counts the canaries' commands: outcomes, errors by kind, latencies over time, and
+// the longest pause. Its size is bounded: when it has too many intervals, they become twice as
+// long.
 #pragma once
 
 #include <cstdint>

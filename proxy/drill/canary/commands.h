@@ -2,7 +2,8 @@
 //
 // Every write brings its key's time to live along, so no key stays for ever: a second command in
 // the same request does that where the write cannot. Replies are hostile. An error counts as
-// "certainly not applied" only if its sender promises that; any other error is an unknown outcome.
+// "certainly not applied" only if its sender guarantees that; any other error is an unknown
+// outcome.
 #pragma once
 
 #include <chrono>
@@ -32,11 +33,11 @@ std::string describe_write(cluster::Protocol protocol, const Key& key, uint32_t 
 /// are no reply.
 std::optional<size_t> reply_size(cluster::Protocol protocol, std::string_view bytes);
 
-/// `bytes` is one whole reply. `is_quorate` says that the errors follow quorate's promise.
+/// `bytes` is one whole reply. `is_quorate` says that the errors follow quorate's guarantee.
 Reply read_reply(cluster::Protocol protocol, const Operation& operation, std::string_view bytes,
                  bool is_quorate);
 
-/// Returns the end of an order that was sent and got no usable reply.
+/// Returns the outcome of an operation that was sent and got no usable reply.
 Reply no_reply(const Operation& operation, std::string why);
 
 }  // namespace quorate::canary

@@ -112,7 +112,7 @@ std::string apply(const Event& event, Value& value) {
   return reply;
 }
 
-/// A depth-first search for a legal order. These options prune it:
+/// A depth-first search for a legal order. These rules prune it:
 /// - A visited state consists of the placed acknowledged operations, the key's value, and the
 ///   unknown operations that were used. Using fewer unknown operations is never worse.
 /// - An acknowledged operation that fits and changes nothing is placed at once.
@@ -168,7 +168,7 @@ class Search {
   static bool is_read(const Event& event) {
     return event.verb == Verb::kGet || event.verb == Verb::kRange || event.verb == Verb::kMembers;
   }
-  /// Returns true if the operation's text must stay as it is. The options about texts leave it out.
+  /// Returns true if the operation's text must stay as it is. The rules about texts leave it out.
   static bool keeps_text(const Event& event) {
     return event.verb == Verb::kIncrement || event.verb == Verb::kAdd;
   }

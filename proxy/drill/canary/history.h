@@ -59,7 +59,7 @@ class History {
   Event& at(size_t index) { return events_[index]; }
   size_t size() const { return events_.size(); }
   /// Returns nullopt if the search has not decided within `steps`. A value with a time to live may
-  /// vanish once, because no client sees the moment of expiry. REQUIRES: size() <= kMostEvents.
+  /// vanish once, because no client sees the moment of expiry. REQUIRES: size() <= kMaxEvents.
   std::optional<bool> is_linearizable(uint64_t steps) const;
   /// Returns one line for each event; each line begins with a line end.
   std::string describe() const;

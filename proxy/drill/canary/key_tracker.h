@@ -1,4 +1,4 @@
-// KeyTracker: the writes and reads of one key, and the judgement on them.
+// KeyTracker: the writes and reads of one key, and the check of each reply against them.
 //
 // A reply "lacks" a write if the write was acknowledged before the command began, and the reply
 // shows neither the write nor, in a register, a write that may have replaced it. One such reply
@@ -48,7 +48,7 @@ class KeyTracker {
   bool was_forgotten() const { return was_forgotten_; }
   /// Returns the key's history for the search, with times that count from `zero`.
   History history(base::Instant zero) const;
-  /// Frees the reads, once the history is judged. The other judgements do not need them.
+  /// Frees the reads, once the history is checked. The other checks do not need them.
   void forget_reads() { reads_ = std::vector<Read>(); }
 
  private:

@@ -1,4 +1,4 @@
-// The words that the canaries' pure part and their connections share: an order goes out, and a
+// The types that the canaries' pure part and their connections share: an operation goes out, and a
 // reply comes back.
 //
 // A key gets at most kWritesPerKey writes, and each of them leaves a trace of its own: a register's

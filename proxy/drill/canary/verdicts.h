@@ -1,4 +1,4 @@
-// Verdicts: the sum of the judgements on many keys. Its size is bounded.
+// Verdicts: the sum of the check results of many keys. Its size is bounded.
 #pragma once
 
 #include <cstdint>
@@ -25,7 +25,7 @@ class Verdicts {
   /// Searches the key's history for an order that explains it, if the options ask for that.
   void search(const TrackedKey& tracked, const WorkloadOptions& options);
 
-  /// Returns results that have only the judgements.
+  /// Returns results that have only the counts of these checks.
   drill::CanaryResults results() const;
 
  private:

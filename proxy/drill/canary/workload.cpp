@@ -18,13 +18,13 @@ constexpr base::Duration kRetryAfter = milliseconds(5);
 constexpr base::Duration kSlack = milliseconds(20);
 constexpr base::Duration kLastChecksInterval = std::chrono::microseconds(500);
 
-/// Returns the same number of clients for each member.
-size_t clients_for(uint32_t members) {
-  const uint32_t count = std::max(members, 1u);
+/// Returns the same number of clients for each ring node.
+size_t clients_for(uint32_t node_count) {
+  const uint32_t count = std::max(node_count, 1u);
   return size_t{count} * ((kMinClients + count - 1) / count);
 }
 
-/// A long run is slowed down, so that the archive has room for all of its keys.
+/// A long run is slowed down, so that the KeyVerifier has room for all of its keys.
 base::Duration interval_for(const WorkloadOptions& options) {
   constexpr int64_t kCommandsPerKey = int64_t{2} * kWritesPerKey;  // at least
   return std::max(base::Duration(std::chrono::seconds(1)) / std::max(options.rate, 1u),
@@ -37,7 +37,7 @@ Workload::Workload(WorkloadOptions options, uint64_t seed, base::Instant now, in
     : options_(std::move(options)),
       random_(seed),
       stats_(now, now_ms),
-      clients_(clients_for(options_.members)),
+      clients_(clients_for(options_.node_count)),
       verifier_(options_, stats_, clients_.size()),
       interval_(interval_for(options_)),
       next_turn_(now) {
@@ -46,17 +46,18 @@ Workload::Workload(WorkloadOptions options, uint64_t seed, base::Instant now, in
 
 Key Workload::make_key(uint32_t client) {
   constexpr auto kWords = std::to_array({":register:", ":counter:", ":set:"});
-  const uint32_t members = std::max(options_.members, 1u);
-  // Clients of one member begin with different shapes.
-  const uint64_t shape = keys_made_ < clients_.size() ? (client + client / members) % kWords.size()
-                                                      : random_.below(kWords.size());
+  const uint32_t node_count = std::max(options_.node_count, 1u);
+  // The clients of one node begin with different key types.
+  const uint64_t shape = keys_made_ < clients_.size()
+                             ? (client + client / node_count) % kWords.size()
+                             : random_.below(kWords.size());
   Key key{++keys_made_, {}, static_cast<KeyType>(shape)};
   const std::string stem = options_.key_prefix + kWords[shape] + std::to_string(key.number) + ":";
-  // A member without keys, or with very few, cannot be hit. Then any key will do.
-  for (uint32_t tries = 0; tries < 30 * members + 1000; ++tries) {
+  // A node without keys, or with very few, cannot be hit. Then any key will do.
+  for (uint32_t tries = 0; tries < 30 * node_count + 1000; ++tries) {
     key.name = stem;
     base::append_number(key.name, random_.next() >> 40, 36);
-    if (!options_.member_of || options_.member_of(key.name) == client % members) break;
+    if (!options_.node_of || options_.node_of(key.name) == client % node_count) break;
   }
   return key;
 }

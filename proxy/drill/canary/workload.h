@@ -1,11 +1,11 @@
-// Workload: decides which command the canaries send next, and judges the replies.
+// Workload: decides which command the canaries send next, and checks the replies.
 //
 //   next() ─► Operation ─► a connection ─► Reply ─► on_reply()
 //
-// The clients take turns, and each ring member has at least one. A client whose command has failed
-// gets extra turns, so that the end of its pause is seen at once. Closed keys go to the archive,
-// whose checks get a quarter of the turns at most. All commands together keep to the rate; only the
-// last checks are faster. Pure; called by cli::Canaries.
+// The clients take turns, and each ring node has at least one. A client whose command has failed
+// gets extra turns, so that the end of its pause is seen at once. Closed keys go to the
+// KeyVerifier, whose checks get a quarter of the turns at most. All commands together keep to the
+// rate; only the last checks are faster. Pure; called by cli::Canaries.
 #pragma once
 
 #include <cstdint>
@@ -28,15 +28,15 @@ class Workload {
   Workload(const Workload&) = delete;
   Workload& operator=(const Workload&) = delete;
 
-  /// Returns the command to send now, if any. Each order needs one call of on_reply().
+  /// Returns the command to send now, if any. Each operation needs one call of on_reply().
   std::optional<Operation> next(base::Instant now);
   void on_reply(const Operation& operation, const Reply& reply, base::Instant now);
-  /// Returns when next() may have an order again, unless a reply comes first.
+  /// Returns when next() may have an operation again, unless a reply comes first.
   base::Instant next_deadline(base::Instant now) const;
 
-  /// Ends the writing. The remaining orders are the last checks.
+  /// Ends the writing. The remaining operations are the last checks.
   void finish(base::Duration timeout, base::Instant now);
-  /// Returns true if all keys are checked, or if the timeout is spent and no check succeeds.
+  /// Returns true if all keys are checked, or if the timeout has passed and no check succeeds.
   bool is_over(base::Instant now) const;
 
   const WorkloadOptions& options() const { return options_; }
@@ -60,7 +60,7 @@ class Workload {
   uint64_t turns_ = 0;
   uint64_t keys_made_ = 0;
   size_t next_client_ = 0;
-  std::deque<uint32_t> follow_ups_;                         ///< clients that may be in a hurry
+  std::deque<uint32_t> follow_ups_;                         ///< clients that may have a follow-up
   std::deque<std::pair<base::Instant, uint32_t>> retries_;  ///< when, and the client
   base::Instant finished_ = base::kNever;
   base::Duration timeout_{};

@@ -18,9 +18,9 @@ inline constexpr size_t kMaxKeys = 50'000;
 struct WorkloadOptions {
   cluster::Protocol protocol = cluster::Protocol::kRedis;
   std::string key_prefix;
-  /// Returns the ring member of a key. May be empty.
-  std::function<uint32_t(const std::string& key)> member_of;
-  uint32_t members = 1;
+  /// Returns the ring node of a key. May be empty.
+  std::function<uint32_t(const std::string& key)> node_of;
+  uint32_t node_count = 1;
   uint32_t rate = 200;
   /// A key that is this old is checked for the last time, and deleted.
   std::chrono::seconds watch_for = std::chrono::minutes(10);

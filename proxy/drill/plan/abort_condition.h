@@ -1,8 +1,8 @@
 // AbortCondition: a limit, such as "errors > 1%", at which a drill ends its fault at once.
 //
-// A condition is judged for each kind of traffic by itself: the canaries of one pool, or its real
-// clients. Errors and unknown outcomes count only in the last kAbortWindow, so a long quiet time
-// before them does not hide them. As in a hypothesis, "errors" includes the unknown outcomes.
+// A condition is evaluated for each kind of traffic by itself: the canaries of one pool, or its
+// real clients. Errors and unknown outcomes count only in the last kAbortWindow, so a long quiet
+// time before them does not hide them. As in a hypothesis, "errors" includes the unknown outcomes.
 #pragma once
 
 #include <chrono>
@@ -17,7 +17,7 @@
 namespace quorate::drill {
 
 inline constexpr base::Duration kAbortWindow = std::chrono::seconds(5);
-/// A share of fewer commands says nothing, and is not judged.
+/// A share of fewer commands says nothing, and is not evaluated.
 inline constexpr uint64_t kFewestJudgedCommands = 20;
 
 struct AbortCondition {

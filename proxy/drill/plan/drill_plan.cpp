@@ -56,13 +56,13 @@ void find_targets(StepPlan& plan, const FleetSnapshot& fleet) {
   plan.backends.assign(addresses.begin(), addresses.end());
 }
 
-/// Returns words such as " (out of touch already: b)", or an empty string.
+/// Returns words such as " (unreachable already: b)", or an empty string.
 std::string silent_voters(const FleetSnapshot& fleet) {
   std::vector<std::string> names;
   for (const FleetProxy& proxy : fleet.proxies) {
     if (proxy.votes && !proxy.is_reachable) names.push_back(proxy.name);
   }
-  return names.empty() ? "" : fmt::format(" (out of touch already: {})", fmt::join(names, ", "));
+  return names.empty() ? "" : fmt::format(" (unreachable already: {})", fmt::join(names, ", "));
 }
 
 void plan_cluster(StepPlan& plan, const FleetSnapshot& fleet) {
@@ -102,7 +102,7 @@ void note_routed_keys(PoolImpact& impact, const FleetSnapshot& fleet) {
 void plan_pools(StepPlan& plan, const FleetSnapshot& fleet) {
   const bool canaries_move = std::ranges::any_of(
       fleet.reached, [&](const std::string& name) { return !lists(plan.proxies, name); });
-  // Any proxy may lead when the step begins.
+  // Any proxy may be the leader when the step begins.
   const bool surely_move = canaries_move && (!plan.step.hits_leader || fleet.reached.size() > 1);
   const bool hits_proxies = !plan.proxies.empty();
   const bool loses_quorum = !plan.refusals.empty();
@@ -167,7 +167,7 @@ void apply_overrides(DrillPlan& plan, const Scenario& scenario) {
   plan.recovery = scenario.recovery.value_or(plan.recovery);
 }
 
-/// The stats are written as in the report.
+/// The numbers are written as in the report.
 std::string hypothesis_line(const Hypothesis& limits) {
   const auto time = [](base::Duration limit) {
     return wording::time_us(static_cast<uint64_t>(limit / std::chrono::microseconds(1)));

@@ -11,7 +11,7 @@ std::string still_missing(const FleetSnapshot& before, const FleetSnapshot& now)
     const auto found = std::ranges::find(now.proxies, proxy.name, &FleetProxy::name);
     // Observers come and go.
     if (proxy.votes && proxy.is_reachable && (found == now.proxies.end() || !found->is_reachable)) {
-      return "proxy " + proxy.name + " is out of touch";
+      return "proxy " + proxy.name + " is unreachable";
     }
   }
   for (const FleetPool& pool : before.pools) {

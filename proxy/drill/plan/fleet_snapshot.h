@@ -15,7 +15,7 @@ struct FleetBackend {
   std::string name;
   std::string zone;
   std::string shard;  ///< empty in a pool without shards
-  /// The server answers, and has its copy: it is not down, drained or still being filled.
+  /// The server answers, and has its copy: it is not down, drained or still syncing.
   bool in_use = true;
   bool spare = false;  ///< a spare that stands in for no backend yet
 };
@@ -29,7 +29,7 @@ struct KeyGroup {
 struct FleetPrefix {
   std::string prefix;
   std::string pool;         ///< the pool that has these keys; or
-  std::string consistency;  ///< the promise for these keys
+  std::string consistency;  ///< the consistency of these keys
 };
 
 struct FleetPool {
@@ -42,7 +42,7 @@ struct FleetPool {
   uint32_t min_up = 1;
   bool ejects = true;  ///< false if the health checks never eject a backend
   bool healthy = true;
-  bool linearizable = false;  ///< the pool promises that, also for its reads
+  bool linearizable = false;  ///< the pool guarantees that, also for its reads
   base::Duration busy_timeout = std::chrono::seconds(5);
   base::Duration command_timeout = busy_timeout;       ///< request_timeout, if the pool has one
   base::Duration detection = std::chrono::seconds(1);  ///< from a death to the ejection

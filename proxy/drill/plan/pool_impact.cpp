@@ -236,10 +236,11 @@ class ServerHit {
                     keeps_writes      ? "no acknowledged write is lost"
                     : pool_.memcached ? "items that it lacks are misses"
                                       : "the primary's last writes may really be lost");
-    impact_.notes.push_back(fmt::format(
-        "the failover is real: writes in flight get an unknown outcome, the lead does not move "
-        "back, and the old primary is {}",
-        pool_.memcached ? "emptied" : "resynced, perhaps in full"));
+    impact_.notes.push_back(
+        fmt::format("the failover is real: writes in flight get an unknown outcome, the primary "
+                    "role does not move "
+                    "back, and the old primary is {}",
+                    pool_.memcached ? "emptied" : "resynced, perhaps in full"));
     for (const FleetPrefix& rule : pool_.prefixes) {
       if (rule.consistency.empty() || rule.consistency == pool_.consistency) continue;
       impact_.notes.push_back(fmt::format(
@@ -357,7 +358,7 @@ PoolImpact impact_of_servers(const FleetPool& pool, const Step& step,
 PoolImpact impact_of_proxies(const FleetPool& pool, const Step& step, bool canaries_move) {
   PoolImpact impact{.pool = pool.name,
                     .hypothesis = {.lost_writes = 0, .healthy_within = kDefaultHealthyWithin}};
-  // A new leader may flush a replica of memcached, and a cache promises no write anyway.
+  // A new leader may flush a replica of memcached, and a cache guarantees no write anyway.
   if (pool.memcached && pool.consistency != "none") impact.hypothesis.lost_writes.reset();
   if (step.fault.side_a.empty()) {
     impact.expected = "no key loses a copy; clients must move to another proxy";

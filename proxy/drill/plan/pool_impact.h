@@ -1,7 +1,7 @@
-// PoolImpact: what one step of a drill does to one pool, by the pool's promise.
+// PoolImpact: what one step of a drill does to one pool, by the pool's consistency.
 //
-// The hypothesis holds only what the promise and the timeouts say, so a healthy fleet passes. A
-// limit that the promise does not give is not set. drill_plan.cpp calls this file.
+// The hypothesis holds only what the consistency and the timeouts say, so a healthy fleet passes. A
+// limit that the consistency does not guarantee is not set. drill_plan.cpp calls this file.
 #pragma once
 
 #include <chrono>
@@ -18,7 +18,8 @@ namespace quorate::drill {
 inline constexpr base::Duration kPauseMargin = std::chrono::seconds(2);
 /// The commands in flight at a failure fail, too.
 inline constexpr double kErrorMargin = 0.01;
-/// A server that was ejected several times stays out for up to a minute, and is filled afterwards.
+/// A server that was ejected several times stays out for up to a minute, and is resynced
+/// afterwards.
 inline constexpr base::Duration kDefaultHealthyWithin = std::chrono::minutes(2);
 
 struct PoolImpact {

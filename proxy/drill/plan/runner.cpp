@@ -77,7 +77,7 @@ Runner::Action Runner::recover(base::Instant now) {
   if (is_steady_ || fault_ended_ == base::kNever || (goes_on && skips)) {
     return begin_or_finish(step_ + 1);
   }
-  // A fleet that became whole just in time may still show that it stays so.
+  // A fleet that became healthy just in time may still show that it stays so.
   const base::Instant last = healthy_since_ ? deadline_ + 2 * kSteadyTime : deadline_;
   if (!hurries_ && now < std::min(last, latest_finish_)) return Action::kWait;
   if (has_fault_after(step_)) {

@@ -1,10 +1,10 @@
 // Runner: decides when each step of a drill begins and ends. Pure: the caller carries out each
-// order, and asks again.
+// action, and asks again.
 //
 //   warm-up ─► begin ─► step ─► end ─► recovery ─► … the next step … ─► finish
 //
-// Invariant: a step that was ordered to begin is ordered to end before the finish, whatever stops
-// the drill. So an `undo` also follows a `run` that has failed.
+// Invariant: each kBeginStep is followed by a kEndStep before kFinish, whatever stops the drill. So
+// an `undo` also follows a `run` that has failed.
 #pragma once
 
 #include <chrono>
@@ -19,7 +19,7 @@
 
 namespace quorate::drill {
 
-/// The fleet must look whole for this long, because an ejection may follow the end of a short
+/// The fleet must look healthy for this long, because an ejection may follow the end of a short
 /// fault.
 inline constexpr base::Duration kSteadyTime = std::chrono::seconds(1);
 /// The longest wait for the recovery once somebody has asked the drill to end.
@@ -46,7 +46,7 @@ class Runner {
   /// The step's time counts from `now`. With `touched` false, the step has certainly done nothing.
   void began(base::Instant now, bool touched = true);
   void ended(base::Instant now);
-  /// Tells whether the fleet was whole at a look that ended at `time`.
+  /// Tells whether the fleet was healthy at a poll that ended at `time`.
   void on_health_poll(bool healthy, base::Instant time);
   /// Ends the step that runs, and leaves out the others. The first reason is kept.
   void stop(Stop kind, std::string reason, base::Instant now);
@@ -57,7 +57,7 @@ class Runner {
   size_t step() const { return step_; }
   /// Returns the end of the warm-up, of the step, or of the wait for the recovery.
   base::Instant deadline() const { return deadline_; }
-  /// Returns true while looks at the fleet are wanted.
+  /// Returns true while polls of the fleet are wanted.
   bool watches_recovery() const;
   Stop stopped() const { return stop_; }
   const std::string& reason() const { return reason_; }

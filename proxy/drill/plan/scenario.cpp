@@ -93,7 +93,7 @@ std::string describe(const Step& step) {
     return describe(fewer);
   }
   if (!step.hits_leader) return shortened(describe(step.fault));
-  if (!step.fault.proxies.empty()) return "leading " + describe(step.fault);
+  if (!step.fault.proxies.empty()) return "leader " + describe(step.fault);
   control::Fault nameless = step.fault;
   nameless.proxies = {"leader"};
   return describe(nameless).substr(std::string_view("proxy ").size());

@@ -31,7 +31,7 @@ struct Step {
 
   Kind kind = Kind::kFault;
   control::Fault fault;      ///< `fault.length` is the length of a step of any kind
-  bool hits_leader = false;  ///< the target is the proxy that leads when the step begins
+  bool hits_leader = false;  ///< the target is the proxy that is the leader when the step begins
   std::string name;          ///< stands for `run` in the report
   std::string run;
   std::string undo;

@@ -20,11 +20,11 @@ class Collection {
 
   /// Returns the size to which each proxy should shorten its observations.
   size_t bytes_of_each() const;
-  /// Ignores bytes that are no observations of this drill. An untrusted proxy has only
+  /// Ignores bytes that are not observations of this drill. An untrusted proxy has only
   /// observer_secret: it knows its clients, but it is not believed about lost writes.
   void on_observations(const std::string& proxy, bool is_trusted, std::string_view bytes);
 
-  /// Returns the expected proxies that have not testified.
+  /// Returns the expected proxies that have not answered.
   std::vector<std::string> missing() const;
   /// Returns the sum, which names the missing proxies as silent.
   Observations result() const;

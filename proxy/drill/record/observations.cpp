@@ -54,7 +54,7 @@ void join_occurrences(ObservedEvent& into, ObservedEvent other) {
     into.seen.resize(ObservedEvent::kMaxOccurrences);
 }
 
-/// Keeps the earliest events of each kind: as many of each as fit into `most` in sum.
+/// Keeps the earliest events of each kind: as many of each as fit into `max` in sum.
 void drop_commonest(std::vector<ObservedEvent>& events, size_t max) {
   std::map<std::string, size_t> counts;
   for (const ObservedEvent& event : events) ++counts[event.kind];

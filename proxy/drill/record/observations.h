@@ -1,7 +1,7 @@
 // Observations: what one proxy, or several, have seen in a drill: the traffic of their real
 // clients, and the events of their timelines. Observations add up, and the sum has the same bounds.
 //
-// A observations travels as JSON between proxies, and from the admin port to the drill's command.
+// Observations travel as JSON between proxies, and from the admin port to the drill's command.
 #pragma once
 
 #include <cstddef>
@@ -77,10 +77,10 @@ struct Observations {
   bool operator==(const Observations&) const = default;
 };
 
-/// Returns the JSON of /api/v1/drill/observations. Gives up detail to stay within `most_bytes`. The
+/// Returns the JSON of /api/v1/drill/observations. Gives up detail to stay within `max_bytes`. The
 /// totals of all pools always stay.
 std::string encode(Observations observations, size_t max_bytes = SIZE_MAX);
-/// Returns nullopt if `text` is no observations. Whatever exceeds a bound is left out.
+/// Returns nullopt if `text` is not valid. Whatever exceeds a bound is left out.
 std::optional<Observations> decode_observations(std::string_view text);
 
 }  // namespace quorate::drill

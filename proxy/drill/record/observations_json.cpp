@@ -1,4 +1,5 @@
-// The JSON of a observations. A sample is an array, because a observations has thousands:
+// The JSON of Observations. The proxies also send it to each other. A sample is an array, because
+// there are thousands:
 //
 //   [begin_ms, length_ms, commands, errors, unknown, longest_us, step, count, step, count, …]
 #include <algorithm>

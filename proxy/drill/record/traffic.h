@@ -62,7 +62,8 @@ struct Traffic {
   static constexpr size_t kMaxClients = 3;
 
   std::vector<TrafficSample> samples;
-  /// The kinds that begin with "client_" are the clients' own fault, and are in no counts's errors.
+  /// The kinds that begin with "client_" are the clients' own fault, and are not in
+  /// CommandCounts::errors.
   std::map<std::string, uint64_t> errors_by_kind;
   std::vector<AffectedClient> worst;  ///< the client hit worst comes first
 
@@ -70,7 +71,7 @@ struct Traffic {
   void add_sample(TrafficSample sample);
   void add_errors(const std::string& kind, uint64_t count);
   void add_client(AffectedClient client);
-  /// Joins samples until at most `most` are left. REQUIRES: most > 0.
+  /// Joins samples until at most `max` are left. REQUIRES: max > 0.
   void shorten(size_t max);
   CommandCounts total() const;
 

@@ -12,7 +12,7 @@
 
 namespace quorate::drill {
 
-/// What must hold for a drill to pass. A limit that is not set is not judged.
+/// What must hold for a drill to pass. A limit that is not set is not evaluated.
 struct Hypothesis {
   std::optional<uint64_t> lost_writes;  ///< at most so many acknowledged writes are lost
   std::optional<base::Duration> longest_pause;
@@ -34,7 +34,7 @@ struct PoolRecord {
   std::string consistency;  ///< as in quorate.toml; empty for an endpoint that is not quorate
   std::string on_eject;
   bool is_discovered = false;   ///< Sentinel or Redis Cluster manages the pool's servers
-  bool has_async_keys = false;  ///< a rule by prefix makes some keys async
+  bool has_async_keys = false;  ///< a prefix rule makes some keys async
   double keys_hit = 0;          ///< the share of the keys with a copy on a failed backend; 0 to 1
   std::string expected;         ///< the plan's sentence, such as "every key keeps 2 of 3 copies"
   Hypothesis hypothesis;
@@ -52,7 +52,7 @@ struct DrillRecord {
   int64_t ended_ms = 0;
   std::vector<FaultWindow> windows;
   std::optional<int64_t> healthy_ms;  ///< when all was as before; nullopt if that was not seen
-  int64_t watched_until_ms = 0;       ///< nobody has looked at the fleet after this time
+  int64_t watched_until_ms = 0;       ///< nobody has polled the fleet after this time
   std::string aborted;                ///< why the drill ended early, or empty
   std::vector<PoolRecord> pools;
   std::string observations;  ///< the JSON of /api/v1/drill/observations; empty for another endpoint

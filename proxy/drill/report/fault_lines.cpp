@@ -18,7 +18,7 @@ constexpr int64_t kClockErrorMs = 20;
 constexpr size_t kMaxFaultsTold = 20;
 constexpr size_t kMaxRowsOfALabel = 4;
 
-/// The story of one fault.
+/// The report's lines about one fault.
 class FaultLines {
  public:
   FaultLines(const DrillRecord& record, const FaultWindow& window, const Observations& observations)
@@ -31,12 +31,12 @@ class FaultLines {
   }
 
   void tell(std::vector<ReportLine>& lines) const {
-    add_rows(lines, "noticed", noticed());
+    add_rows(lines, "detected", noticed());
     add_rows(lines, "ejected", ejected());
     add_rows(lines, "failover", failovers());
     add_rows(lines, "ring", rings());
     add_rows(lines, "leader", leaders());
-    add_rows(lines, "back", returns());
+    add_rows(lines, "rejoined", returns());
   }
 
  private:
@@ -128,7 +128,7 @@ class FaultLines {
   Rows ejected() const {
     Rows rows;
     for (const ObservedEvent* event : firsts("ejected", window_.began_ms)) {
-      rows.push_back(fmt::format("{}: {} was out after {}", event->pool, event->backend,
+      rows.push_back(fmt::format("{}: {} was ejected after {}", event->pool, event->backend,
                                  after_begin(event->first_ms())));
     }
     return rows;
@@ -165,7 +165,7 @@ class FaultLines {
   Rows leaders() const {
     Rows rows;
     for (const ObservedEvent* event : find("leader", window_.began_ms)) {
-      rows.push_back(event->member + " led the cluster after " + after_begin(event->first_ms()));
+      rows.push_back(event->member + " was the leader after " + after_begin(event->first_ms()));
     }
     return rows;
   }
@@ -210,10 +210,10 @@ class FaultLines {
       Rows parts;
       if (back.connected != nullptr) parts.push_back("answered after " + after_end(back.connected));
       if (back.filling != nullptr && back.in_use != nullptr) {
-        parts.push_back("was filled in " +
+        parts.push_back("was resynced in " +
                         wording::time_ms(back.in_use->first_ms() - back.filling->first_ms()));
       } else if (back.filling != nullptr) {
-        parts.emplace_back("was still being filled");
+        parts.emplace_back("was still resyncing");
       }
       if (back.in_use != nullptr) {
         parts.push_back("was in use after " + after_end(back.in_use));
@@ -222,7 +222,7 @@ class FaultLines {
       rows.push_back(fmt::format("{}: {} {}", name.first, name.second, wording::listed(parts)));
     }
     for (const ObservedEvent* event : firsts("member_up", window_.ended_ms)) {
-      rows.push_back("proxy " + event->member + " was in touch after " + after_end(event));
+      rows.push_back("proxy " + event->member + " was reachable after " + after_end(event));
     }
     return rows;
   }
@@ -250,8 +250,8 @@ std::vector<ReportLine> describe_faults(const DrillRecord& record,
   }
   if (record.windows.empty()) return lines;
   const auto after_ms = healthy_after_ms(record);
-  lines.push_back({"whole", after_ms ? wording::time_ms(*after_ms) + " after the last fault ended"
-                                     : "not yet when the drill ended"});
+  lines.push_back({"healthy", after_ms ? wording::time_ms(*after_ms) + " after the last fault ended"
+                                       : "not yet when the drill ended"});
   return lines;
 }
 

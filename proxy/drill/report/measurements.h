@@ -1,4 +1,5 @@
-// The evidence of a drill, sorted by pool and by time. The verdict and the story are made from it.
+// The measurements of a drill, sorted by pool and by time. The verdict and the report's lines are
+// made from them.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +12,7 @@
 
 namespace quorate::drill {
 
-/// A row of the report, such as "noticed" and its sentence.
+/// A row of the report, such as "detected" and its sentence.
 struct ReportLine {
   std::string label;
   std::string text;
@@ -21,7 +22,7 @@ struct PoolMeasurements {
   const PoolRecord& pool;
   const Traffic* traffic = nullptr;  ///< nullptr if no real client was seen
   CommandCounts clients{};
-  /// A sample that touches the time from the first fault's begin to the last one's end is "during".
+  /// A sample that touches the time from the first fault's start to the last one's end is "during".
   CommandCounts before{};
   CommandCounts during{};
   CommandCounts after{};
@@ -41,11 +42,11 @@ struct PoolMeasurements {
 PoolMeasurements measurements_of(const DrillRecord& record, const PoolRecord& pool,
                                  const Observations& observations);
 
-/// Returns the begin of the first fault, or INT64_MAX if there was no fault.
+/// Returns the start of the first fault, or INT64_MAX if there was no fault.
 int64_t faults_began_ms(const DrillRecord& record);
 /// Returns the end of the last fault, or of the drill if there was no fault.
 int64_t faults_ended_ms(const DrillRecord& record);
-/// Returns the time from faults_ended_ms() until all was whole, or nullopt if that was not seen.
+/// Returns the time from faults_ended_ms() until all was healthy, or nullopt if that was not seen.
 std::optional<int64_t> healthy_after_ms(const DrillRecord& record);
 
 }  // namespace quorate::drill

@@ -25,7 +25,7 @@ struct TimeAxis {
   std::vector<Mark> marks;  ///< ascending by time
 };
 
-/// A value that holds for an interval. A curve has a gap where no step is.
+/// A value that holds for an interval. A curve has a gap where no segment is.
 struct Segment {
   TimeAxis::Span span;
   double value = 0;  ///< not negative

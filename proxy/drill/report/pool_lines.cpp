@@ -96,7 +96,7 @@ void describe_clients(const PoolMeasurements& measured, std::vector<ReportLine>&
 
 void describe_canaries(const DrillRecord& record, const CanaryResults& found,
                        std::vector<ReportLine>& lines) {
-  std::string writes = fmt::format("{} acknowledged, {} there, {} lost",
+  std::string writes = fmt::format("{} acknowledged, {} found, {} lost",
                                    wording::counted(found.acknowledged, "write"),
                                    wording::number(found.verified()), wording::number(found.lost));
   if (found.missed > 0) writes += ", " + wording::number(found.missed) + " forgotten by the cache";
@@ -146,7 +146,8 @@ void describe_missing_limits(const Hypothesis& limits, std::vector<ReportLine>& 
   if (!limits.lost_writes) names.emplace_back("lost writes");
   if (!limits.longest_pause) names.emplace_back("pauses");
   if (!limits.errors) names.emplace_back("errors");
-  if (!names.empty()) lines.push_back({"no limit", wording::listed(names) + " are not judged"});
+  if (!names.empty())
+    lines.push_back({"skipped", "the hypothesis sets no limit for " + wording::listed(names)});
 }
 
 /// Returns what the outage cost a pool without replicas, and what other settings would have done.
@@ -193,13 +194,13 @@ std::vector<ReportLine> describe_other_pools(const DrillRecord& record,
     const CommandCounts all = traffic.total();
     if (all.errors + all.unknown == 0 && all.longest_us < kNotablePauseUs) continue;
     if (lines.size() == kMaxPoolsTold) {
-      lines.push_back({"elsewhere", "and more pools"});
+      lines.push_back({"unplanned", "and more pools"});
       break;
     }
-    lines.push_back(
-        {"elsewhere", fmt::format("the real clients of {} are not judged: {}", name,
-                                  traffic_text(all.commands, wording::counted(all.errors, "error"),
-                                               all.unknown, all.longest_us))});
+    lines.push_back({"unplanned",
+                     fmt::format("pool {} was hit too, which does not change the verdict: {}", name,
+                                 traffic_text(all.commands, wording::counted(all.errors, "error"),
+                                              all.unknown, all.longest_us))});
   }
   return lines;
 }
@@ -212,7 +213,7 @@ std::vector<ReportLine> describe_pool(const DrillRecord& record, const PoolMeasu
   if (measured.pool.canaries) describe_canaries(record, *measured.pool.canaries, lines);
   describe_losses(measured, lines);
   if (std::string text = cost_text(measured); !text.empty()) {
-    lines.push_back({"cost", std::move(text)});
+    lines.push_back({"impact", std::move(text)});
   }
   return lines;
 }

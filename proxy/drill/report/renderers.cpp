@@ -58,7 +58,7 @@ Section pool_section(const common::loose::Json& pool) {
   }
   for (const common::loose::Json& one : common::loose::list(pool, "expectations")) {
     const std::string outcome = common::loose::text(one, "outcome");
-    section.lines.push_back({outcome == "held"     ? "held"
+    section.lines.push_back({outcome == "passed"   ? "passed"
                              : outcome == "failed" ? "FAILED"
                                                    : "UNPROVEN",
                              words_of(one, "wanted") + ": " + words_of(one, "found")});
@@ -77,7 +77,7 @@ std::vector<Section> sections_of(const common::loose::Json& json) {
       words_of(json, "verdict"),
       {{"by", words_of(json, "by") + ", " + wording::date(common::loose::time(json, "began_ms"))}}};
   for (const std::string& reason : common::loose::texts(json, "reasons")) {
-    drill.lines.push_back({"because", wording::harmless(reason)});
+    drill.lines.push_back({"reason", wording::harmless(reason)});
   }
   add_lines(json, drill);
   std::vector<Section> sections = {std::move(drill)};
@@ -112,8 +112,8 @@ std::vector<std::string_view> wrap(std::string_view text, size_t columns) {
 
 std::string painted(const std::string& word, bool colour) {
   const std::string meaning = base::lower(word);
-  const char* code = meaning == "passed" || meaning == "held" ? "32"
-                     : meaning == "failed"                    ? "1;31"
+  const char* code = meaning == "passed"   ? "32"
+                     : meaning == "failed" ? "1;31"
                      : meaning == "unproven" || meaning == "inconclusive" || meaning == "aborted" ||
                              meaning == "abandoned"
                          ? "1;33"
@@ -171,7 +171,7 @@ struct JunitSuite {
            const std::string& message) {
     ++tests;
     cases += fmt::format(R"(    <testcase classname="{}" name="{}")", xml(group), xml(name));
-    if (outcome == "held" || outcome == "passed") {
+    if (outcome == "passed") {
       cases += "/>\n";
       return;
     }

@@ -21,7 +21,7 @@ constexpr uint64_t kFormat = 1;
 constexpr size_t kHeadingBytes = 512;
 constexpr size_t kMaxReasons = 50;
 // By CheckOutcome.
-constexpr const char* kOutcomes[] = {"held", "unproven", "failed"};
+constexpr const char* kOutcomes[] = {"passed", "unproven", "failed"};
 constexpr const char* kVerdicts[] = {"passed", "inconclusive", "failed"};
 
 common::loose::Json lines_json(const std::vector<ReportLine>& lines) {
@@ -64,7 +64,7 @@ class ReportMaker {
               const common::loose::Json& earlier)
       : record_(record), observations_(observations), earlier_(earlier) {}
 
-  /// With `detail.items` 0, a pool keeps only its verdict and its main stats.
+  /// With `detail.items` 0, a pool keeps only its verdict and its main numbers.
   std::string make(const Detail& detail, size_t max_events) && {
     common::loose::Json pools = common::loose::Json::array();
     for (const PoolRecord& pool : record_.pools) pools.push_back(pool_json(pool, detail));
@@ -144,7 +144,7 @@ class ReportMaker {
     if (const std::string harm = harm_to_writes(measured);
         worst == CheckOutcome::kPassed && !harm.empty() && allowed_harm_.size() < kMaxReasons) {
       allowed_harm_.push_back(
-          {"but", fmt::format("{}: {}. The hypothesis does not forbid that", pool.name, harm)});
+          {"warning", fmt::format("{}: {}. The hypothesis allows that", pool.name, harm)});
     }
     const bool knows_losses = pool.canaries && pool.canaries->acknowledged > 0 &&
                               pool.canaries->unchecked == 0 && !measured.has_uncounted_loss();
@@ -172,8 +172,8 @@ class ReportMaker {
       if (!has_earlier() || common::loose::text(then, "name") != pool.name) continue;
       const std::string text = comparison(then, json);
       if (text.empty()) break;
-      told.push_back(
-          {"compare", fmt::format("drill {}: {}", common::loose::count(earlier_, "number"), text)});
+      told.push_back({"previous",
+                      fmt::format("drill {}: {}", common::loose::count(earlier_, "number"), text)});
       break;
     }
     json["lines"] = lines_json(told);
@@ -194,7 +194,7 @@ class ReportMaker {
       text +=
           ", healthy after " + wording::time_ms(common::loose::time(earlier_, "healthy_after_ms"));
     }
-    told.push_back({"compare", std::move(text)});
+    told.push_back({"previous", std::move(text)});
     return told;
   }
 

@@ -1,5 +1,5 @@
-// The story of a drill, in sentences: what the proxies did, and what each pool's clients saw.
-// A sentence appears only if there is evidence for it.
+// The lines of a drill's report: what the proxies did, and what each pool's clients saw. A sentence
+// appears only if there is evidence for it.
 #pragma once
 
 #include <vector>
@@ -8,12 +8,13 @@
 
 namespace quorate::drill {
 
-/// Returns, for each fault, who noticed it, how the rings changed and how the backends came back.
+/// Returns, for each fault, who detected it, how the rings changed and how the backends came back.
 std::vector<ReportLine> describe_faults(const DrillRecord& record,
                                         const Observations& observations);
-/// Returns who has testified and who has not.
+/// Returns which proxies have sent their observations, and which have not.
 ReportLine describe_reporters(const DrillRecord& record, const Observations& observations);
-/// Returns the pools outside the plan whose real clients have suffered, as by a rule by prefix.
+/// Returns the pools outside the plan whose real clients have suffered, such as through a prefix
+/// rule.
 std::vector<ReportLine> describe_other_pools(const DrillRecord& record,
                                              const Observations& observations);
 /// `has_observations` is false if no proxy has said anything about real clients.

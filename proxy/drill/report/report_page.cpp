@@ -55,7 +55,7 @@ std::string count(const Json& object, const char* name) { return count_text(numb
 // ---- Pieces. All arguments are markup.
 
 const char* style_of(const std::string& outcome) {
-  if (outcome == "passed" || outcome == "held") return "well";
+  if (outcome == "passed") return "well";
   return outcome == "failed" ? "down" : "degraded";
 }
 
@@ -136,7 +136,7 @@ class Page {
     out += events();
     if (const std::string scenario = text(report_, "scenario"); !scenario.empty()) {
       out += fmt::format(
-          R"(<section class="card"><h2>The same again</h2><p><code>quorate drill repeat {:.0f})"
+          R"(<section class="card"><h2>Repeat this drill</h2><p><code>quorate drill repeat {:.0f})"
           "</code> runs this file:</p><pre>{}</pre></section>\n",
           number(report_, "number"), scenario);
     }

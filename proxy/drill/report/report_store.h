@@ -1,6 +1,6 @@
 // ReportStore: the reports that a proxy keeps, by number. Pure.
 //
-// Invariant: there are at most kMostReports, of at most kMostBytes in sum. The lowest numbers leave
+// Invariant: there are at most kMaxReports, of at most kMaxBytes in sum. The lowest numbers leave
 // first.
 #pragma once
 

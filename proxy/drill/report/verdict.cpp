@@ -82,7 +82,8 @@ Found evaluate_pause(const DrillRecord& record, const PoolMeasurements& measured
   return {CheckOutcome::kUnproven, longest + " already before the first fault"};
 }
 
-/// The real clients and the canaries are judged apart, so that neither dilutes the other's errors.
+/// The real clients and the canaries are evaluated apart, so that neither dilutes the other's
+/// errors.
 Found evaluate_errors(const DrillRecord& record, const PoolMeasurements& measured, double limit) {
   std::vector<std::string> parts;
   double worst = 0;
@@ -101,7 +102,7 @@ Found evaluate_errors(const DrillRecord& record, const PoolMeasurements& measure
   }
   if (parts.empty()) return {CheckOutcome::kUnproven, "no command was sent"};
   std::string text = fmt::format("{}", fmt::join(parts, ", "));
-  // The errors come at the begin of a fault, and the limit is a share of the whole drill.
+  // The errors come at the start of a fault, and the limit is a share of the whole drill.
   if (worst > limit && limit > 0 && !record.aborted.empty()) {
     return {CheckOutcome::kUnproven, text + ", but the drill ended early, which raises the share"};
   }

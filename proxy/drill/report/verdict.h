@@ -1,4 +1,4 @@
-// The verdict on one pool: each expectation of its hypothesis, against the evidence.
+// The verdict on one pool: each expectation of its hypothesis, against the measurements.
 //
 // An expectation holds only if it was checked. Without evidence it is unproven, which is no pass.
 #pragma once
@@ -17,7 +17,7 @@ enum class CheckOutcome : uint8_t { kPassed, kUnproven, kFailed };
 struct Expectation {
   std::string name;    ///< such as "longest_pause"
   std::string wanted;  ///< such as "no pause over 500 ms"
-  std::string found;   ///< the stats, or why there are none
+  std::string found;   ///< the numbers, or why there are none
   CheckOutcome outcome = CheckOutcome::kPassed;
 };
 

@@ -1,4 +1,4 @@
-// The way in which a report writes stats, lists and the words of strangers.
+// How a report formats numbers, lists and untrusted text.
 #pragma once
 
 #include <cstddef>
@@ -21,11 +21,11 @@ std::string time_ms(int64_t milliseconds);
 std::string percent(double share);
 /// Returns "24 Dec 2026 14:00:03 UTC".
 std::string date(int64_t ms_since_1970);
-/// Returns "a, b and c", or "a, b and 7 more" if there are more than `most`.
+/// Returns "a, b and c", or "a, b and 7 more" if there are more than `max`.
 std::string listed(const std::vector<std::string>& items, size_t max = 5);
 
-/// Returns at most `most_bytes` of `text`, and "…" if more was there. Control characters, marks
-/// that change the direction of writing, and broken UTF-8 become U+FFFD. Line ends become blanks.
+/// Returns at most `max_bytes` of `text`, and "…" if more was there. Control characters, marks that
+/// change the direction of writing, and broken UTF-8 become U+FFFD. Line ends become blanks.
 std::string harmless(std::string_view text, size_t max_bytes = 2048);
 
 }  // namespace quorate::drill::wording

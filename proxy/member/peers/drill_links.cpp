@@ -14,7 +14,7 @@ constexpr cluster::ClusterVersion kVersionOfLines = 3;
 
 struct SentNote {
   DrillMessage message;
-  bool pass_on = false;  ///< asks the receiving member to pass the note on to observers
+  bool pass_on = false;  ///< asks the receiving member to pass the message on to observers
 };
 
 struct NoteFormat {
@@ -36,7 +36,7 @@ bool has_sound_size(const DrillMessage& message) {
              peer::kMaxNameBytes;
 }
 
-/// A line whose queue is full closes. It is dialed again.
+/// A link whose queue is full closes. It is dialed again.
 void send_on(PeerLink& line, const SentNote& sent) {
   // A restricted peer may take any name, so the name of the receiver is no protection.
   const bool is_confidential =
@@ -84,7 +84,7 @@ void DrillLinks::on_established(const PeerLink& link) {
 std::vector<PeerLink*> DrillLinks::links_to(bool members) const {
   std::vector<PeerLink*> lines;
   std::set<raft::MemberId> reached;
-  // The newest line comes first, because an older one may lead to a process that has died.
+  // The newest link comes first, because an older one may lead to a process that has died.
   for (auto id = open_.rbegin(); id != open_.rend(); ++id) {
     PeerLink* line = links_.find(*id);
     if (line == nullptr || !line->established()) continue;
@@ -121,7 +121,7 @@ bool DrillLinks::on_message(const PeerLink& link, std::string_view bytes,
   SentNote& sent = decoded.value();
   const peer::Connection& sender = *link.connection();
   if (sender.peer_is_restricted()) sent.message.is_trusted = false;
-  // Only a member passes on the notes of others.
+  // Only a member passes on the messages of others.
   if (sender.peer_is_restricted() || (sender.has_tls() && !is_member(sender.remote()))) {
     sent.message.from = sender.remote().name;
   }

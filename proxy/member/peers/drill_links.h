@@ -3,8 +3,8 @@
 //
 //   observer ──► every member ◄──► every member        the arrow points from the dialer
 //
-// Observers have no listener. One member passes a note on from an observer to other observers.
-// A line says in its hello what it is, and carries only frames of kind kDrillMessage. This class
+// Observers have no listener. One member passes a message on from an observer to other observers. A
+// link says in its hello what it is, and carries only frames of kind kDrillMessage. This class
 // opens and closes no socket: PeerPort does.
 #pragma once
 
@@ -33,12 +33,12 @@ class DrillLinks {
   std::vector<uint64_t> take_unwanted();
   /// Returns a new link for each wanted address that has none. The caller dials them.
   std::vector<const PeerLink*> add_due(base::Instant now);
-  /// Returns the identity with which a line is dialed.
+  /// Returns the identity with which a link is dialed.
   const peer::Local& identity();
 
   void on_established(const PeerLink& link);
   void on_lost(const PeerLink& link) { open_.erase(link.id()); }
-  /// Returns false if the bytes are not a note. Passes the note on, or to `deliver`, or both.
+  /// Returns false if the bytes are not a message. Passes the message on, or to `deliver`, or both.
   bool on_message(const PeerLink& link, std::string_view bytes,
                   const std::function<void(const DrillMessage&)>& deliver);
   void send(DrillMessage message);
@@ -49,7 +49,7 @@ class DrillLinks {
     base::Instant next_try{};
   };
 
-  /// Returns one line to each member, or the lines of all observers.
+  /// Returns one link to each member, or the links of all observers.
   std::vector<PeerLink*> links_to(bool members) const;
 
   PeerLinks& links_;

@@ -1,4 +1,4 @@
-// The words that the process and the peer port share for drills.
+// The types that the process and the peer port share for drills.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,8 @@ struct DrillMessage {
   bool is_trusted = false;  ///< false if the sender has only observer_secret
 };
 
-/// These notes name clients and keys, so no line to a proxy with only observer_secret carries them.
+/// These messages name clients and keys, so no link to a proxy with only observer_secret carries
+/// them.
 inline constexpr const char* kObservationsTopic = "testimony";
 inline constexpr const char* kReportTopic = "report";
 

@@ -4,7 +4,7 @@
 //               connection, and sends on an incoming connection only as a fallback
 //   observers   dial a voter; the first message marks the connection as an observer's
 //   newcomers   dial any member and send a request (joining.h)
-//   drills      have lines of their own, and inject faults on all other connections (drills/)
+//   drills      have links of their own (drill_links.h), and inject faults on all others
 //
 // With [cluster] tls, every connection begins with a mutual TLS handshake (peer_port_opening.cpp).
 // peer::Connection does the framing and the authentication, and limits the queues. PeerOutbox only

@@ -9,7 +9,7 @@ namespace quorate::memcached {
 
 namespace {
 
-/// The copiers of all workers may hold max_memory divided by this, and so may the open writes.
+/// The warmers of all workers may hold max_memory divided by this, and so may the open writes.
 constexpr size_t kCopiesDivisor = 16;
 constexpr size_t kBytesOfOpenWrite = 96;
 /// The gaps between samples are random, so that keys that are read in a cycle all get their turn.
@@ -27,7 +27,7 @@ Tag tag_of(const link::Pending& pending) {
 
 void CacheReplicas::on_plan() {
   adopt_shards();
-  // A silent server that no longer leads would keep its clients until their timeouts.
+  // A silent server that is no longer primary would keep its clients until their timeouts.
   std::vector<link::Link*> links;
   for (cluster::BackendId id = 0; id < servers_.size(); ++id) {
     const ShardInvalidator* shard = shard_of(id);

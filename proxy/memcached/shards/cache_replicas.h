@@ -1,4 +1,4 @@
-// Replicas: connects one worker's memcached dialects and links to the ShardInvalidator of each
+// CacheReplicas: connects one worker's memcached dialects and links to the ShardInvalidator of each
 // shard of its `async` pools.
 //
 // A write is not changed on its way, and neither is its reply. The class notes the write's place on
@@ -49,7 +49,7 @@ class CacheReplicas final : public relay::Receiver {
 
  private:
   struct Server {
-    std::shared_ptr<ShardInvalidator> shard;  ///< stays when the server no longer leads or follows
+    std::shared_ptr<ShardInvalidator> shard;  ///< stays when the server has lost its role
     std::optional<CommandSet> command_set;
   };
   /// The writes that one connection has not answered, each with Link::pushed() behind it.

@@ -1,18 +1,18 @@
 // CacheWarmer: warms one memcached replica with keys from its primary. Nobody waits for a copy. A
 // batch of keys passes these steps together, and each step is one pipeline:
 //
-//   measure  primary   mg k s             only where no write has told the size
+//   measure  primary   mg k s             only if no write has stated the size
 //   read     primary   mg k v c f t       the value and its token p; none: done
-//   store    replica  ms k ME T3 c       a copy that dies in 3 s, and its token f; refused: done
+//   store    replica   ms k ME T3 c       a copy that dies in 3 s, and its token f; refused: done
 //   check    primary   mg k c t           still p? If not, the copy is deleted and k waits again
-//   confirm  replica  ms k C<f> T<ttl>   refused if a writer has deleted the copy meanwhile
+//   confirm  replica   ms k C<f> T<ttl>   refused if a writer has deleted the copy meanwhile
 //
 // A writer deletes k at the replica after the primary's answer (shard_invalidator.h). So either the
 // check sees the write, or the confirmation fails, or the delete comes last.
 //
 // Invariants: a copy outlives 3 s only after its check; a copy never outlives its original; a copy
-// replaces no item; the replica shows the licence (marks.h) before and after the store, so nothing
-// from a former primary is confirmed. The class does no I/O. ShardInvalidator owns it.
+// replaces no item; the replica shows the term mark (marks.h) before and after the store, so
+// nothing from a former primary is confirmed. The class does no I/O. ShardInvalidator owns it.
 #pragma once
 
 #include <chrono>

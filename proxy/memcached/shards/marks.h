@@ -1,7 +1,7 @@
 // Marks: the small items through which the group's leader and the proxies talk at the servers of a
-// memcached shard. They reach a proxy that has lost touch with the group, too. A mark may vanish at
-// any time, as every item may; a missing mark never permits anything. No client may name a key
-// that begins with "~q:" (relay::Backends::for_client_key).
+// memcached shard. They reach a proxy that has no leader, too. A mark may vanish at any time, as
+// every item may; a missing mark never permits anything. No client may name a key that begins with
+// "~q:" (relay::Backends::for_client_key).
 #pragma once
 
 #include <cstdint>
@@ -12,16 +12,16 @@
 
 namespace quorate::memcached {
 
-/// The licence, at a replica that is in sync: Shard::since of the primary from which proxies may
-/// copy. The leader deletes it before another server leads.
+/// The term mark, at a replica that is in sync: Shard::since of the primary from which proxies may
+/// copy. The leader deletes it before another server is promoted.
 inline constexpr std::string_view kTermMark = "~q:follows";
 
 /// At the primary: a view that every proxy should know. A proxy with an older view may not know all
 /// replicas.
 inline constexpr std::string_view kViewMark = "~q:view";
 
-/// A report, at the primary: a proxy could not tell this replica about a write. Serial 0 stands
-/// for all replicas. Each report has a new value, and makes the leader flush the replica.
+/// A report, at the primary: this replica has missed a write. Serial 0 stands for all replicas.
+/// Each report has a new value, and makes the leader flush the replica.
 inline std::string report_mark(cluster::BackendSerial replica) {
   return "~q:untold:" + std::to_string(cluster::number(replica));
 }

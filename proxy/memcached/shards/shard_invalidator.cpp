@@ -11,14 +11,14 @@ namespace quorate::memcached {
 
 namespace {
 
-/// The least time between two rounds of debts, reports and questions for the view.
+/// The least time between two rounds of owed flushes, reports and questions for the view.
 constexpr base::Duration kMaintenanceInterval = std::chrono::milliseconds(100);
 
 }  // namespace
 
 void ShardInvalidator::adopt(const Config& config, base::Instant now) {
   std::vector<Server> before = std::exchange(servers_, {});
-  const auto enlist = [&](const CacheServer& node) {
+  const auto add_server = [&](const CacheServer& node) {
     const auto known =
         std::ranges::find(before, node.id, [](const Server& one) { return one.node.id; });
     servers_.push_back(known != before.end() ? std::move(*known)
@@ -26,8 +26,8 @@ void ShardInvalidator::adopt(const Config& config, base::Instant now) {
     servers_.back().node = node;
     adopt_warmer(servers_.back(), config, now);
   };
-  enlist(config.primary);
-  std::ranges::for_each(config.replicas, enlist);
+  add_server(config.primary);
+  std::ranges::for_each(config.replicas, add_server);
   view_ = config.view;
   // The flush of a new primary must come before the first command of a client.
   send_owed_flush(servers_.front());
@@ -116,7 +116,7 @@ void ShardInvalidator::on_own_reply(const Tag& tag, std::string_view reply, base
   const bool has_failed = !is_done(reply);
   if (tag.owner == 0) needs_report_of_all_ = needs_report_of_all_ || has_failed;
   const auto server = std::ranges::find(servers_, tag.owner, &Server::number);
-  if (server == servers_.end()) return;  // a server that has left is flushed before it counts again
+  if (server == servers_.end()) return;  // a server that has left is flushed before it joins again
   if (tag.purpose == Purpose::kForget) {
     --server->unanswered;
     server->silent_since = now;

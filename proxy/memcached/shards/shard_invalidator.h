@@ -1,10 +1,10 @@
 // ShardInvalidator: keeps the replicas of one memcached shard free of old values, for one worker.
 //
-//   a write is sent      every other server of the shard is told to forget the key
-//   the write has ended  they are told again, before the client's reply leaves; a CacheWarmer
-//   follows
+//   a write is sent      the key is deleted at every other server of the shard
+//   the write has ended  it is deleted again, before the client's reply leaves. A CacheWarmer then
+//                        copies the new value
 //
-// A server that could not be told may keep an old value. The worker then owes it a flush_all, and
+// A server that has missed a delete may keep an old value. The worker then owes it a flush_all, and
 // leaves a report at the primary (marks.h), so that the group's leader flushes the server even if
 // this worker never reaches it. A worker that writes also reads the view at the primary, and
 // reports all replicas if its own map is too old to name them.
@@ -42,7 +42,7 @@ struct Write {
 
 class ShardInvalidator {
  public:
-  /// A server that owes an answer and is silent for this long counts as not told.
+  /// A server that owes an answer and is silent for this long counts as having missed the write.
   static constexpr base::Duration kSilence = std::chrono::seconds(1);
 
   struct Config {
@@ -85,9 +85,9 @@ class ShardInvalidator {
     CacheServer node;
     uint32_t number = 0;  ///< the Tag::owner of its requests
     std::unique_ptr<CacheWarmer> warmer{};
-    uint32_t unanswered = 0;  ///< requests to forget
+    uint32_t unanswered = 0;  ///< deletes and flushes
     base::Instant silent_since{};
-    bool has_new_requests = false;  ///< to forget, since the last report of its silence
+    bool has_new_requests = false;  ///< deletes, since the last report of its silence
     bool is_owed_flush = false;
     bool needs_report = false;
   };
@@ -108,7 +108,7 @@ class ShardInvalidator {
   uint32_t last_number_;
   uint64_t last_report_;
   // The oldest view under which a write has ended that still needs a look at the view mark, and
-  // the same for the look in progress. A map that arrives meanwhile does not tell these writes.
+  // the same for the look in progress. A newer map does not cover these writes.
   uint32_t unchecked_view_ = kNoView;
   uint32_t checking_view_ = kNoView;
   bool needs_report_of_all_ = false;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "backends/tls/tally.h"
+#include "proxy/admin/deprecated_names.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/print.h"
 #include "proxy/control/incidents/io/cluster_time.h"
@@ -151,15 +152,15 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
                                      .known_cluster_version = now.known_cluster_version,
                                      .version_held = !now.version_waits_for.empty(),
                                      .outdated = !now.outdated.empty()};
-    answer(
-        control::render_metrics(from_.topology.plan(), reports, group, motions(), usage, kVersion) +
-        from_.drills.metrics() +
-        control::render_shard_metrics(from_.topology.map(),
-                                      from_.incident_tracker.backends().failing(), from_.progress) +
-        incident_metrics() +
-        control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
-                                    common::calendar_now()) +
-        control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));
+    const std::string page =
+        control::render_metrics(from_.topology.plan(), reports, group, motions(), usage, kVersion);
+    answer(page + admin::deprecated_metrics(page) + from_.drills.metrics() +
+           control::render_shard_metrics(
+               from_.topology.map(), from_.incident_tracker.backends().failing(), from_.progress) +
+           incident_metrics() +
+           control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
+                                       common::calendar_now()) +
+           control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));
   });
 }
 
@@ -211,7 +212,7 @@ void AdminPages::members(std::function<void(std::string)> answer) {
     for (member::MemberRow& row : table.rows) {
       if (row.applied) row.epoch = epochs_.epoch_at(*row.applied);
     }
-    answer(member::encode_table(table) + "\n");
+    answer(admin::with_other_names("/api/v1/members", member::encode_table(table)));
   });
 }
 

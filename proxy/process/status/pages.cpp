@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "consensus/cluster/shard_name.h"
+#include "proxy/admin/deprecated_names.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/expiry.h"
@@ -70,7 +71,7 @@ Json group_json(const StatusPage& page) {
   group["applied"] = member_status.applied;
   group["behind"] = member_status.behind ? Json(*member_status.behind) : Json();
   group["epoch"] = page.map.epoch;
-  // A proxy without a map, or with an old map, does not know the cluster's rules.
+  // A proxy without a map, or with an old map, does not know the cluster version.
   group["cluster_version"] =
       page.map.cluster && member_status.outdated.empty() ? Json(page.map.cluster_version) : Json();
   group["known_cluster_version"] = member_status.known_cluster_version;
@@ -192,9 +193,9 @@ Json prefix_json(const cluster::PrefixRule& rule) {
   return {{"prefix", rule.prefix}, {"consistency", to_string(rule.consistency)}};
 }
 
-/// Returns the rules that `quorate pool set` changes. A proxy without a cluster takes the rules of
+/// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
-Json rules_json(const cluster::PoolRules& rules, const config::Settings& settings) {
+Json settings_json(const cluster::PoolRules& rules, const config::Settings& settings) {
   Json json = {{"consistency", to_string(rules.consistency)},
                {"replicas", rules.replicas},
                {"on_eject", to_string(rules.on_eject)},
@@ -241,7 +242,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["stats"] = control::json_of(page.recent.of_pool(pool.name));
   for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
-    json["settings"] = rules_json(agreed->rules, page.settings);
+    json["settings"] = settings_json(agreed->rules, page.settings);
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
     }
@@ -298,6 +299,7 @@ std::string StatusPage::json() const {
   for (const auto& pool : plan.pools) {
     if (pool != nullptr) body["pools"].push_back(pool_json(*this, *pool));
   }
+  admin::add_other_names("/api/v1/status", body);
   return text_of(body);
 }
 
@@ -386,7 +388,7 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
   if (!known) return "[-]" + who + "no cluster map yet, no pool is served" + problem;
   if (!member_status.stopped.empty()) {
     return "[!]" + who + "this member has stopped (" + member_status.stopped +
-           (member_status.has_leader ? "); following as an observer, "
+           (member_status.has_leader ? "); running as an observer, "
                                      : "); serving with the last agreed map, ") +
            at;
   }
@@ -400,7 +402,7 @@ std::string cluster_line(const member::MemberStatus& member_status, bool known) 
   }
   const std::string leader = member_status.leads ? "leads"
                              : member_status.role == "observer"
-                                 ? "follows " + member_status.voter
+                                 ? "subscribes to " + member_status.voter
                                  : "leader is " + member_status.leader;
   return "[+]" + who + member_status.role + " " + member_status.member + ", " + leader + ", " + at;
 }

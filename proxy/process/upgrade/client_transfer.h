@@ -1,6 +1,6 @@
 // ClientTransfer: the old process's side of an upgrade, once the new process serves. Passes the
-// clients that the workers give up (relay/clients/emigration.h) through the channel, and knows when
-// none is left.
+// clients that the workers give up (relay/clients/session_transfer.h) through the channel, and
+// knows when none is left.
 //
 // Only a few clients of each worker are on their way at a time. That bounds the channel's queue,
 // and a client with a command does not wait behind thousands of idle ones. Runs on the control

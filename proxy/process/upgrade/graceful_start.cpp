@@ -12,7 +12,7 @@ cluster::SessionId GracefulStart::session() const {
 void GracefulStart::on_map(base::Instant now) {
   if (session_ == parts_.local_member.session()) return;
   session_ = parts_.local_member.session();
-  if (stage_ == Stage::kHome) set_drain_stage(parts_.workers, quorum::DrainStage::kServing);
+  if (stage_ == Stage::kTransactions) set_drain_stage(parts_.workers, quorum::DrainStage::kServing);
   stage_ = Stage::kDone;
   if (session_ == cluster::SessionId{} || !parts_.topology.has_replicas()) return;
   asked_ = other_owners(parts_.topology.map(), session_);
@@ -24,11 +24,11 @@ void GracefulStart::on_map(base::Instant now) {
 
 void GracefulStart::step(base::Instant now) {
   if (stage_ == Stage::kDone || (!parts_.calls.awaited().empty() && now < deadline_)) return;
-  if (stage_ == Stage::kHome) {
+  if (stage_ == Stage::kTransactions) {
     stage_ = Stage::kDone;
     return set_drain_stage(parts_.workers, quorum::DrainStage::kServing);
   }
-  stage_ = Stage::kHome;
+  stage_ = Stage::kTransactions;
   deadline_ = now + parts_.timeout;
   set_drain_stage(parts_.workers, quorum::DrainStage::kNoTransactions);
   parts_.publish_plan();

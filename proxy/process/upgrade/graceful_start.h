@@ -1,8 +1,10 @@
 // GracefulStart: a new session gets slots from the other members, which may still be writing there.
 // So the workers learn their session only when those writes have ended.
 //
-//   new session ─► kSlots: the others finish their writes ─► kHome: the workers take their slots,
-//   and the former home finishes its transactions ─► the workers may take the home
+//   new session ─► kSlots          the other members finish their writes
+//               ─► kTransactions   the workers take their slots, and the former transaction
+//                                  coordinator finishes its transactions
+//               ─► kDone           the workers may coordinate transactions
 #pragma once
 
 #include <cstdint>
@@ -20,12 +22,12 @@ class GracefulStart {
   /// Returns the session that the workers may use, or 0.
   cluster::SessionId session() const;
   bool is_under_way() const { return stage_ != Stage::kDone; }
-  /// Begins an arrival if the seat has a new session.
+  /// Begins the start if this member has a new session.
   void on_map(base::Instant now);
   void step(base::Instant now);
 
  private:
-  enum class Stage : uint8_t { kSlots, kHome, kDone };
+  enum class Stage : uint8_t { kSlots, kTransactions, kDone };
 
   const HandoverParts& parts_;
   Stage stage_ = Stage::kDone;

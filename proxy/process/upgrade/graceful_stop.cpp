@@ -50,13 +50,13 @@ void GracefulStop::enter(Stage stage, base::Instant now) {
         request(group::TransferLeadership{*target});
       }
       return;
-    case Stage::kHome:
+    case Stage::kTransactions:
       set_drain_stage(parts_.workers, quorum::DrainStage::kNoTransactions);
-      rest_.emplace(parts_.workers, quorum::OwnerWork::kTransactions);
+      quiescence_.emplace(parts_.workers, quorum::OwnerWork::kTransactions);
       return;
     case Stage::kSlots:
       set_drain_stage(parts_.workers, quorum::DrainStage::kNoOperations);
-      rest_.emplace(parts_.workers, quorum::OwnerWork::kSlots);
+      quiescence_.emplace(parts_.workers, quorum::OwnerWork::kSlots);
       return;
     case Stage::kSession:
       return request(cluster::Change(
@@ -72,8 +72,8 @@ void GracefulStop::enter(Stage stage, base::Instant now) {
 bool GracefulStop::has_ended_stage() {
   switch (stage_) {
     case Stage::kLeadership: return open_requests_ == 0;
-    case Stage::kHome:
-    case Stage::kSlots: return rest_->is_reached();
+    case Stage::kTransactions:
+    case Stage::kSlots: return quiescence_->is_reached();
     case Stage::kSession: return parts_.local_member.session() == cluster::SessionId{};
     case Stage::kPeers:
       return parts_.calls.awaited().empty() && parts_.local_member.has_told_observers(left_at_);
@@ -101,7 +101,7 @@ void GracefulStop::finish(base::Instant now) {
   // A session that has not ended serves its slots for as long as the process runs.
   if (stage_ > Stage::kLeadership) set_drain_stage(parts_.workers, quorum::DrainStage::kServing);
   stage_ = Stage::kDone;
-  rest_.reset();
+  quiescence_.reset();
   if (kept_slots) {
     common::log_warn(
         "slots not handed over: the cluster has not agreed in time; the other members take them as "
@@ -110,7 +110,7 @@ void GracefulStop::finish(base::Instant now) {
   gave_leadership_ = gave_leadership_ && !parts_.local_member.member_status().leads;
   if (!gave_leadership_ && !gave_slots_) return;
   common::log_info("handed over",
-                   {{"lead", gave_leadership_ ? "yes" : "no"},
+                   {{"leadership", gave_leadership_ ? "yes" : "no"},
                     {"slots", gave_slots_ ? "yes" : "no"},
                     {"ms", static_cast<uint64_t>((now - began_) / std::chrono::milliseconds(1))}});
 }

@@ -1,12 +1,12 @@
 // GracefulStop: a member gives up all that the cluster would miss, while it still serves its
 // clients.
 //
-//   kLeadership      another voter takes the Raft lead, so that the cluster needs no election
-//   kHome      the running transactions end, and no new one begins
-//   kSlots     the running writes end; new commands wait for the next owner
-//   kSession   the session ends, and with this one change the others own all slots
-//   kPeers     the other members and this member's observers learn of it, and stop forwarding
-//   kLinger    the observers of other members do the same
+//   kLeadership     another voter becomes the leader, so that the cluster needs no election timeout
+//   kTransactions   the running transactions end, and no new one begins
+//   kSlots          the running writes end; new commands wait for the next owner
+//   kSession        the session ends, and with this one change the others own all slots
+//   kPeers          the other members and this member's observers learn of it, and stop forwarding
+//   kLinger         the observers of other members do the same
 //
 // Each step has a time limit. A member without a leader stops at once, because no change can be
 // agreed. The others then take the slots as after a crash.
@@ -31,7 +31,15 @@ class GracefulStop {
   void step(base::Instant now);
 
  private:
-  enum class Stage : uint8_t { kLeadership, kHome, kSlots, kSession, kPeers, kLinger, kDone };
+  enum class Stage : uint8_t {
+    kLeadership,
+    kTransactions,
+    kSlots,
+    kSession,
+    kPeers,
+    kLinger,
+    kDone
+  };
 
   void enter(Stage stage, base::Instant now);
   bool has_ended_stage();
@@ -48,7 +56,7 @@ class GracefulStop {
   base::Instant began_{};
   base::Instant deadline_{};
   raft::Index left_at_ = 0;  ///< the index of a map without this member's session
-  std::optional<WorkerQuiescence> rest_;
+  std::optional<WorkerQuiescence> quiescence_;
 };
 
 }  // namespace quorate::process

@@ -40,7 +40,7 @@ Handover::Handover(uv_loop_t* loop, member::Membership& membership,
   member_ = std::make_unique<Member>(*local_member, topology, workers, election_timeout * 5 / 2,
                                      std::move(publish_plan));
   if (local_member->has_log()) return;
-  stage_ = Stage::kFollowing;
+  stage_ = Stage::kSubscribed;
   wake();
 }
 
@@ -89,7 +89,7 @@ void Handover::leave(std::function<void()> done) {
   wake();
 }
 
-void Handover::when_following(std::function<void()> done) {
+void Handover::when_subscribed(std::function<void()> done) {
   on_subscribed_ = std::move(done);
   wake();
 }
@@ -104,7 +104,7 @@ std::string Handover::refusal_for_upgrade() const {
     return "a new process could not open the log: " + member_->parts.local_member.stopped();
   }
   if (has_given_up_ || is_giving_up() || stage_ == Stage::kCatchingUp ||
-      (stage_ == Stage::kFollowing && wants_log_ && !retry_at_)) {
+      (stage_ == Stage::kSubscribed && wants_log_ && !retry_at_)) {
     return "this process is still taking back its place in the cluster; try again";
   }
   const member::MemberStatus now = membership_.member_status();
@@ -145,7 +145,7 @@ bool Handover::is_busy() const {
   if (member_->parts.local_member.must_demote()) return true;
   const bool is_steady = stage_ == Stage::kVoting
                              ? !has_given_up_
-                             : stage_ == Stage::kFollowing && (!wants_log_ || retry_at_);
+                             : stage_ == Stage::kSubscribed && (!wants_log_ || retry_at_);
   return !is_steady || member_->calls.has_questions() || member_->graceful_start.is_under_way();
 }
 
@@ -167,7 +167,7 @@ void Handover::step() {
   if (timer_ == nullptr) return;
   if (is_busy()) return wake();
   uv_timer_stop(timer_);
-  if (stage_ == Stage::kFollowing && wants_log_ && retry_at_) start_timer(kWaitingStepMs, 0);
+  if (stage_ == Stage::kSubscribed && wants_log_ && retry_at_) start_timer(kWaitingStepMs, 0);
 }
 
 void Handover::step_log(base::Instant now) {
@@ -178,15 +178,16 @@ void Handover::step_log(base::Instant now) {
   };
   if (local_member.must_demote() && !is_giving_up() && !on_voting_) demote(now);
   if (has_given_up_ && !has_begun_stop_ && !is_giving_up() && local_member.has_log()) {
-    local_member.follow();
+    local_member.subscribe();
     enter(Stage::kFindingVoter, member_->parts.timeout);
   }
   switch (stage_) {
     case Stage::kVoting: return;
     case Stage::kFindingVoter:
-      if ((!local_member.follows() || member_->graceful_start.is_under_way()) && now < deadline_)
+      if ((!local_member.is_subscribed() || member_->graceful_start.is_under_way()) &&
+          now < deadline_)
         return;
-      if (local_member.follows()) local_member.forward_as_observer();
+      if (local_member.is_subscribed()) local_member.forward_as_observer();
       stage_ = Stage::kStopping;
       return member_->graceful_stop.begin(true, now);
     case Stage::kStopping:
@@ -196,11 +197,11 @@ void Handover::step_log(base::Instant now) {
     case Stage::kLastReplies:
       if (!local_member.is_voter_idle() && now < deadline_) return;
       local_member.close_log();
-      common::log_info("log closed: this process follows the cluster as an observer");
-      stage_ = Stage::kFollowing;
+      common::log_info("log closed: this process goes on as an observer");
+      stage_ = Stage::kSubscribed;
       member_->graceful_start.on_map(now);
       return member_->parts.publish_plan();
-    case Stage::kFollowing:
+    case Stage::kSubscribed:
       if (wants_log_ && now >= retry_at_.value_or(now)) open_log(now);
       return;
     case Stage::kCatchingUp:
@@ -216,7 +217,7 @@ void Handover::step_log(base::Instant now) {
       return enter(Stage::kLastForwards, kLastForwardsTime);
     case Stage::kLastForwards:
       if (!local_member.is_observer_idle() && now < deadline_) return;
-      local_member.stop_following();
+      local_member.unsubscribe();
       stage_ = Stage::kVoting;
       return;
   }
@@ -229,7 +230,7 @@ void Handover::demote(base::Instant now) {
   disk_pause_ = std::clamp(is_repeated ? 2 * disk_pause_ : kLogRetry, kLogRetry, kLongestDiskPause);
   demoted_at_ = now;
   retry_at_ = now + disk_pause_;
-  stage_ = Stage::kFollowing;
+  stage_ = Stage::kSubscribed;
   member_->graceful_start.on_map(now);
   member_->parts.publish_plan();
 }
@@ -250,7 +251,7 @@ void Handover::open_log(base::Instant now) {
     retry_at_ = now + kLogRetry;
     if (std::exchange(log_problem_, opened.error()) == opened.error()) return;
     return common::log_error(
-        "cannot open the log; this process follows as an observer and tries again",
+        "cannot open the log; this process goes on as an observer and tries again",
         {{"why", opened.error()}});
   }
   retry_at_.reset();
@@ -262,10 +263,10 @@ void Handover::open_log(base::Instant now) {
 
 void Handover::end_log_takeover(const std::string& problem) {
   if (!problem.empty()) {
-    stage_ = Stage::kFollowing;
+    stage_ = Stage::kSubscribed;
     wants_log_ = false;
     if (!on_voting_)
-      common::log_error("cannot be the member; this process follows the cluster as an observer",
+      common::log_error("cannot be the member; this process goes on as an observer",
                         {{"why", problem}});
   }
   if (on_voting_) std::exchange(on_voting_, nullptr)(problem);

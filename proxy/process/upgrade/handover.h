@@ -2,11 +2,11 @@
 //
 //   start     GracefulStart
 //   SIGTERM   leave(): GracefulStop; the process then closes its clients
-//   upgrade   new process                         old process
-//             follows: when_following() ────────► give_up(): follows too, GracefulStop, closes the
-//             log locks the data directory ◄──────────┘ GracefulStart: when_voting() ───────────►
-//             hands its clients over, and follows until it ends (fails or dies) ──────────────────►
-//             take_back(): locks the data directory, GracefulStart
+//   upgrade   new process                       old process
+//             subscribes: when_subscribed() ──► give_up(): subscribes, GracefulStop, closes the log
+//             locks the data directory ◄────────┘
+//             GracefulStart: when_voting() ───► transfers its clients; an observer until it ends
+//             (fails or dies) ────────────────► take_back(): locks the directory, GracefulStart
 //
 // A proxy without a log has nothing to hand over. All steps are polled by one timer of the control
 // loop, which runs only while a change is under way.
@@ -34,7 +34,7 @@ namespace quorate::process {
 
 class Handover {
  public:
-  /// `publish_plan` is called when session() or the seat's role has changed.
+  /// `publish_plan` is called when session() or the member's role has changed.
   Handover(uv_loop_t* loop, member::Membership& membership, const control::Topology& topology,
            const control::Workers& workers, base::Duration election_timeout,
            std::function<void()> publish_plan);
@@ -54,12 +54,12 @@ class Handover {
   control::Forwarding::Calls calls();
   void on_member_lost(raft::MemberId member);
 
-  /// Calls `done` when the lead and the slots are handed over, or cannot be.
+  /// Calls `done` when the leadership and the slots are handed over, or cannot be.
   void leave(std::function<void()> done);
 
   // The new process of an upgrade.
   /// Calls `done` when this process has the cluster's current map.
-  void when_following(std::function<void()> done);
+  void when_subscribed(std::function<void()> done);
   /// Calls `done` when this process is the member, or with the reason why it cannot be.
   void when_voting(std::function<void(std::string problem)> done);
 
@@ -79,9 +79,9 @@ class Handover {
     kFindingVoter,  ///< giving up: the Observer connects
     kStopping,      ///< giving up
     kLastReplies,   ///< giving up: the Voter's forwards end
-    kFollowing,     ///< the log is closed
+    kSubscribed,    ///< the log is closed
     kCatchingUp,    ///< the log is open, and the Voter waits for its session
-    kLastForwards,  ///< seated: the Observer's forwards end
+    kLastForwards,  ///< voting: the Observer's forwards end
   };
   struct Member {
     QuiesceCalls calls;
@@ -108,7 +108,7 @@ class Handover {
   void step_leaving(base::Instant now);
 
   member::Membership& membership_;
-  std::unique_ptr<Member> member_;  ///< only with a seat
+  std::unique_ptr<Member> member_;  ///< only for a proxy with a log
   Stage stage_ = Stage::kVoting;
   base::Instant deadline_{};
   base::Instant demoted_at_{};

@@ -47,7 +47,7 @@ class Predecessor final : private Channel::Listener {
   void say_subscribed();
   /// This process has its place in the cluster, or needs none.
   void say_joined();
-  /// Says Ready once the process is seated and `blocker` is empty.
+  /// Says Ready once the process has joined and `blocker` is empty.
   void report(const std::string& blocker);
   void close() { channel_.close(); }
 

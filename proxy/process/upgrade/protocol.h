@@ -63,7 +63,7 @@ struct Offer {
   std::vector<std::string> dns_seeds;  ///< of the pools with resolve = "all", before the lookup
   std::vector<Backend> backends;
 };
-/// The new process follows its cluster, or has none.
+/// The new process receives the maps of its cluster, or has none.
 struct Subscribed {};
 /// Why the new process is not ready yet.
 struct Waiting {

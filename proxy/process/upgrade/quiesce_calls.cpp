@@ -67,10 +67,10 @@ void QuiesceCalls::send_questions() {
 
 bool QuiesceCalls::can_answer(Question& question) const {
   if (!question.rest && membership_.member_status().applied >= question.header.id) {
-    const bool is_home =
+    const bool is_about_transactions =
         question.header.slot == static_cast<uint16_t>(quorum::OwnerWork::kTransactions);
-    question.rest.emplace(workers_,
-                          is_home ? quorum::OwnerWork::kTransactions : quorum::OwnerWork::kSlots);
+    question.rest.emplace(workers_, is_about_transactions ? quorum::OwnerWork::kTransactions
+                                                          : quorum::OwnerWork::kSlots);
   }
   return question.rest && question.rest->is_reached();
 }

@@ -1,4 +1,4 @@
-// ScriptTransfer: sends the scripts on the shelf to the new process, so that EVALSHA goes on there.
+// ScriptTransfer: sends the cached scripts to the new process, so that EVALSHA goes on there.
 #pragma once
 
 #include <cstdint>
@@ -19,7 +19,7 @@ class ScriptTransfer {
 
  private:
   uint64_t puts_ = 0;
-  std::map<cluster::PoolId, std::set<std::string>> sent_;  // only scripts that are on the shelf
+  std::map<cluster::PoolId, std::set<std::string>> sent_;  // only scripts that are in the cache
 };
 
 }  // namespace quorate::process::upgrade

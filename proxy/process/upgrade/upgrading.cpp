@@ -157,7 +157,7 @@ void Process::warn_of_inherited_map() {
   for (const config::PoolSettings& pool : settings_.pools) {
     const cluster::Pool* former = before.value().find_pool(pool.name);
     if (former == nullptr || topology_.map().pools.contains(former->serial)) continue;
-    predecessor_.warn("the file has changed the backends or rules of pool " + pool.name +
+    predecessor_.warn("the file has changed the backends or settings of pool " + pool.name +
                       "; changes that were made to this pool at run time are dropped");
   }
   for (std::string& difference : control::differences(settings_, topology_.map())) {
@@ -171,7 +171,7 @@ void Process::take_over() {
     cannot_start("the old process has a vote or a log; it can give them up only by a restart", {});
     return stop("could not start");
   }
-  handover_->when_following([this] { predecessor_.say_subscribed(); });
+  handover_->when_subscribed([this] { predecessor_.say_subscribed(); });
   handover_->when_voting([this](const std::string& problem) {
     if (problem.empty()) return predecessor_.say_joined();
     cannot_start("cannot take part in the cluster", {{"why", problem}});

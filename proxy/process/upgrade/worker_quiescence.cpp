@@ -13,7 +13,7 @@ void WorkerQuiescence::ask() {
   round_ = std::make_shared<Round>();
   round_->missing = workers_.size();
   for (const auto& worker : workers_) {
-    worker->report_rest(work_, [round = round_](bool is_quiescent) {
+    worker->report_quiescence(work_, [round = round_](bool is_quiescent) {
       if (!is_quiescent) round->is_busy = true;
       --round->missing;
     });

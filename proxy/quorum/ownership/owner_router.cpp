@@ -96,7 +96,8 @@ void OwnerRouter::run_under_term(Operation& step) {
   const bool is_its_term =
       state.term == step.command.step().transaction.term || mutated(Mutation::kCommitUnderAnyTerm);
   if (state.stage != Slot::Stage::kOwned || !is_its_term) {
-    return operations_.end_with(step, End::kFailed, "-TRYAGAIN the term of the home has ended\r\n");
+    return operations_.end_with(step, End::kFailed,
+                                "-TRYAGAIN the transaction coordinator has changed\r\n");
   }
   operations_.set_executing(step, true);
   listener_.execute(step);
@@ -150,7 +151,7 @@ void OwnerRouter::on_forward(ForwardedCommandId id, const redis::QuorumCommand& 
   const bool to_another =
       owner != context_.self() && owner != cluster::SessionId{} && peers_.is_reachable(owner);
   if (!to_another || mutated(Mutation::kHopTwice)) return;
-  // Reply at once, so that the guest does not queue behind this proxy's own forwards.
+  // Reply at once, so that the forwarded command does not queue behind this proxy's own forwards.
   end_as_not_owner(operation);
 }
 

@@ -2,10 +2,10 @@
 // with the group's record, so that both agree again even if no client writes. Pure; sends nothing
 // itself.
 //
-//   rounds     visit every slot, a few at a time. The first round follows a change of owners or
-//              sessions closely; then the pause doubles.
-//   vacancies  are slots that the group has recorded for this worker, which does not hold them.
-//              A vacancy waits for kGrace, so that the group can record an emergency takeover.
+//   rounds         visit every slot, a few at a time. The first round follows a change of owners or
+//                  sessions closely; then the pause doubles.
+//   unheld slots   are recorded for this worker, which does not hold them. Such a slot waits for
+//                  kGrace, so that the group can record an emergency takeover.
 //
 // Used by SlotOwnership.
 #pragma once

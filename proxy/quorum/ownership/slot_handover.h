@@ -28,7 +28,8 @@ class SlotHandover {
                const TwoPhaseCommit& transactions);
 
   void on_slot_owned(uint16_t slot);
-  /// Ends the installs that the new duty forbids, and begins those that the former duty held back.
+  /// Ends the installs that the new drain stage forbids, and begins those that the former stage
+  /// held back.
   void on_drain_stage();
   /// Gives up each released slot in which nothing runs any more, or whose time is over.
   void give_up_released();
@@ -38,7 +39,7 @@ class SlotHandover {
   /// grows, because the other proxies may reach no quorum either.
   void offer_if_stuck(uint16_t slot);
 
-  /// Repeats the wishes that are still open: the group may have been down.
+  /// Repeats the slot requests that are still open: the group may have been down.
   void on_time();
   base::Instant next_deadline() const { return std::min(slot_requests_at_, release_ends_at_); }
 

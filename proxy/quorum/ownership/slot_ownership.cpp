@@ -26,7 +26,7 @@ bool same_replicas(const ReplicaSet& a, const ReplicaSet& b) {
   return true;
 }
 
-/// Like operator==, but skips the unused places. Each new table is compared slot by slot.
+/// Like operator==, but skips the unused entries. Each new table is compared slot by slot.
 bool is_same_view(const cluster::SlotView& a, const cluster::SlotView& b) {
   return a.configuration == b.configuration && a.phase == b.phase && a.owner == b.owner &&
          std::ranges::equal(a.members.all(), b.members.all()) &&
@@ -180,7 +180,7 @@ bool SlotOwnership::begin_install(uint16_t slot) {
 }
 
 void SlotOwnership::install_soon(uint16_t slot) {
-  // Every transaction needs the home.
+  // Every transaction needs kTransactionSlot.
   if (installing_.size() < limits::kInstallsAtOnce || slot == cluster::kTransactionSlot) {
     begin_install(slot);
   } else if (!std::exchange(slots_[slot].is_due, true)) {
@@ -254,8 +254,8 @@ void SlotOwnership::lose(uint16_t slot) {
     if (may_own(context_.table(), by)) {
       state.owner = by;
     } else if (was_owned && slot == cluster::kTransactionSlot && is_unheld(slot)) {
-      // A proxy that has lost its peers still reaches the servers. It would take the home again and
-      // again, and end all transactions each time. It cannot outbid a new configuration.
+      // A proxy that has lost its peers still reaches the servers. It would take this slot again
+      // and again, and end all transactions each time. It cannot outbid a new configuration.
       output_.slot_requests.push_back({Output::SlotRequest::Kind::kRaiseConfiguration, slot, {}});
     }
   }

@@ -1,8 +1,9 @@
 // AbsentKeys: the owner's record of the version since which a watched key has been absent.
 //
 // The servers know only an upper bound of a key's last change: its tombstone or, once that is
-// forgotten, the floor of the slot. That bound is safe for WATCH, but it also rises when other keys
-// are deleted, or when a command finds nothing to do. This table prevents such needless aborts.
+// dropped, the GC watermark of the slot. That bound is safe for WATCH, but it also rises when other
+// keys are deleted, or when a command finds nothing to do. This table prevents such needless
+// aborts.
 //
 // The table is a cache of fixed size, so keys may displace each other. An entry counts only within
 // its term, because the owner has seen every write of that term.

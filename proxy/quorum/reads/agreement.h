@@ -17,7 +17,7 @@ namespace quorate::quorum {
 void record_read(Operation& operation, uint8_t replica, const acceptor::Answer& answer);
 
 /// Returns the replicas that hold the same state as `replica`. Unless `exactly` is set, a blank
-/// replica agrees with a tombstone at or below its floor that is not locked.
+/// replica agrees with a tombstone at or below its watermark that is not locked.
 ReplicaMask agreeing_with(const Operation& operation, uint8_t replica, bool exactly);
 
 /// Returns true if a quorum holds the same state. Sets `agreeing` to that quorum, and `replica` to
@@ -25,7 +25,8 @@ ReplicaMask agreeing_with(const Operation& operation, uint8_t replica, bool exac
 bool find_agreement(const Operation& operation, bool exactly, uint8_t& replica,
                     ReplicaMask& agreeing);
 
-/// Returns the version of an absent key: that of its tombstone, or a higher floor in the quorum.
+/// Returns the version of an absent key: that of its tombstone, or a higher watermark in the
+/// quorum.
 base::Version version_of_absent(const Operation& operation, uint8_t replica, ReplicaMask agreeing);
 
 /// Returns the version of the value that a quorum has reported as `version`.

@@ -1,11 +1,10 @@
 // Listing: lists the keys of a quorum pool for one SCAN, KEYS, DBSIZE or RANDOMKEY command.
 //
 // Any N-q+1 replicas of a slot together hold every chosen key. So that many replicas are scanned,
-// one after the other in the order of the table. The last of them is the slot's "speaker". A key
-// from another replica is listed only if the speaker has no trace of it. So every key that exists
-// throughout is listed, and a key that all replicas have is listed once. (During a repair a key may
-// be listed twice, which SCAN allows.) KEYS and DBSIZE need no speaker: they keep the newest
-// version of each key.
+// one after the other in the order of the table. A key from an earlier replica is listed only if
+// the last of them has no trace of it. So every key that exists throughout is listed, and a key
+// that all replicas have is listed once. (During a repair a key may be listed twice, which SCAN
+// allows.) KEYS and DBSIZE instead keep the newest version of each key.
 //
 // A transaction may be answered while its keys are still locked, so the meta of a locked key says
 // nothing. The caller reads the TYPE of such a key, and that read waits for the lock.
@@ -121,7 +120,7 @@ class Listing {
   std::string place_ = "0";
   uint32_t laps_ = 0;  // kRandomKey: completed laps over all servers
   uint32_t checks_ = 0;
-  std::deque<std::string> checking_;  // keys whose type or speaker is asked; by tag - 1
+  std::deque<std::string> checking_;  // keys that need one more answer; by tag - 1
   std::vector<Asked> asked_;
   std::vector<Locked> locked_;
   struct Known {

@@ -1,8 +1,9 @@
 // Chooses the newest state of a key from the answers to the owner's read. Pure.
 //
-// The highest version wins, and a blank replica counts as "deleted at its floor". A damaged server
-// could thus delete a value with a false floor, type or expiry. So a majority that holds the same
-// value refutes that server. Without such a majority, the owner waits for the remaining answers.
+// The highest version wins, and a blank replica counts as deleted at its GC watermark. A damaged
+// server could thus delete a value with a false watermark, type or expiry. So a majority that holds
+// the same value refutes that server. Without such a majority, the owner waits for the remaining
+// answers.
 #pragma once
 
 #include <cstdint>

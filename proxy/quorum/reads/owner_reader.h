@@ -1,6 +1,6 @@
-// OwnerReader: "touches" a key: reads it from a quorum under the owner's term. The term was
-// installed in these replicas' fences before the read, so no earlier owner can still change the
-// result. This is the first phase of Paxos for the key.
+// OwnerReader: reads a key from a quorum under the owner's term. The term was installed in these
+// replicas' fences before the read, so no earlier owner can still change the result. This is the
+// first phase of Paxos for the key.
 //
 // Executor continues if the replicas agree, and Reconciler if they differ. KeyChecker judges the
 // reads of a sweep.

@@ -65,7 +65,7 @@ void KeyChecker::judge(Operation& operation) {
     return timers_.arm(Timer::kSweepTimeout, operation, limits::kSweepTimeout);
   }
   if (!is_enough) return operations_.finish(operation);
-  // Find the newest stored version. A blank replica with a higher floor may still override it.
+  // Find the newest stored version. A blank replica with a higher watermark may still override it.
   int newest = -1;
   for (uint8_t i = 0; i < operation.set.count; ++i) {
     const Vote& vote = operation.votes[i];
@@ -116,11 +116,11 @@ void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_s
   if (holder != nullptr &&
       !(mutated(Mutation::kForgetLock) && vote.type == acceptor::Type::kNone)) {
     lock_waits_.ask_about(operation.key->name, *holder);
-    schedule_.want_pass_soon();  // the home may have to settle the lane first
+    schedule_.want_pass_soon();  // the record key may have to be recovered first
   } else if (vote.type != acceptor::Type::kNone) {
     schedule_.expect_expiry(vote.expires_at_ms);
     lock_waits_.ask_about_record(operation.key->name);
-    // The home may fail to settle the lane, and tries again only if it is asked again.
+    // The recovery of a record key may fail, and is repeated only after another question.
     if (cluster::is_record_key(operation.key->name)) schedule_.want_pass_soon();
   } else {
     tombstones_.add(*operation.key, vote.version);

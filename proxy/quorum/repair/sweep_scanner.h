@@ -34,7 +34,7 @@ class SweepScanner {
   void begin_pass();
   /// Returns true once all scans have ended and all keys are checked. Otherwise starts more work.
   bool advance(bool is_copying);
-  /// Records in the ledger which replicas have listed all their keys.
+  /// Records in SweepState which replicas have listed all their keys.
   void record_results();
 
   /// Returns false if the request has failed.

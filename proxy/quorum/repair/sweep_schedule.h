@@ -1,4 +1,4 @@
-// SweepSchedule: decides when Sweeper runs. Every pass is followed by a rest period. A whole pass
+// SweepSchedule: decides when Sweeper runs. Every pass is followed by a rest period. A full pass
 // covers all owned slots and waits for the end of that period. An urgent pass covers only slots
 // that move or were never swept, and does not wait.
 #pragma once
@@ -15,9 +15,9 @@ class SweepSchedule {
  public:
   explicit SweepSchedule(const Context& context);
 
-  /// Requests a whole pass at `at`, or after the current rest if that ends later.
+  /// Requests a full pass at `at`, or after the current rest if that ends later.
   void want_pass(base::Instant at);
-  /// Requests a whole pass after the configured pause.
+  /// Requests a full pass after the configured pause.
   void want_pass_soon() { want_pass(context_.now() + context_.options().sweep_pause); }
   /// Requests an urgent pass at `at`.
   void hurry(base::Instant at);
@@ -25,7 +25,7 @@ class SweepSchedule {
   void expect_expiry(int64_t expires_at_ms);
 
   bool is_pass_due() const { return next_pass_ <= context_.now(); }
-  /// Returns true if the due pass is a whole pass. Removes the request for the pass.
+  /// Returns true if the due pass is a full pass. Removes the request for the pass.
   bool take_due_pass();
   void begin_pass() {
     is_resting_ = false;

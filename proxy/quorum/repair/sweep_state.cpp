@@ -24,7 +24,7 @@ void SweepState::note_write(const Operation& operation) {
   const auto reached = static_cast<ReplicaMask>(operation.voted(Vote::Kind::kAccepted) |
                                                 operation.behind() | operation.outstanding());
   note_missed(operation.key->slot, static_cast<ReplicaMask>(operation.set.all() & ~reached));
-  // If the home dies now and no command meets the lock, only a pass ends it.
+  // If the transaction coordinator dies now and no command meets the lock, only a pass ends it.
   if (operation.result.holder() != nullptr) schedule_.want_pass_soon();
   if (operation.result.present()) {
     schedule_.expect_expiry(operation.result.expires_at_ms);

@@ -25,7 +25,7 @@ struct SlotSweep {
   ReplicaMask with_watermark = 0;  ///< replicas that have acknowledged `watermark`
   base::Term term;                 ///< the slot's term when the pass began
   base::Version watermark;         ///< the last version before the pass
-  base::Version raised;            ///< the highest floor that was sent under the slot's term
+  base::Version raised;            ///< the highest watermark that was sent under the slot's term
 };
 
 class SweepState {
@@ -39,7 +39,7 @@ class SweepState {
   /// Records a client's write that has been chosen, and requests the pass that it makes necessary.
   void note_write(const Operation& operation);
 
-  /// Returns false if no slot needs the pass. Otherwise chooses the slots and their floors.
+  /// Returns false if no slot needs the pass. Otherwise chooses the slots and their watermarks.
   bool begin_pass(bool is_full);
   /// Returns the number of the current pass. Answers with another number are late.
   uint32_t pass() const { return pass_; }
@@ -59,7 +59,7 @@ class SweepState {
 
  private:
   bool is_urgent(uint16_t slot) const;
-  /// Returns the places that must have every key before the slot has moved.
+  /// Returns the replicas that must have every key before the slot has moved.
   ReplicaMask new_replicas_of(const ReplicaSet& set) const;
 
   const Context& context_;

@@ -1,10 +1,10 @@
 // Sweeper: runs passes over the slots that this worker owns. After a pass, every replica that
 // answers has the newest state of every key, and old tombstones are gone.
 //
-//   kDraining    earlier proposals end, so that all later versions are above the floor
-//   kScanning    each server lists its keys; each key is checked and repaired (sweep_scanner.h)
-//   kWatermarks      complete replicas learn that blank means deleted, up to the floor
-//   (tombstones.h) kDropping  these replicas drop the tombstones up to the floor
+//   kDraining     earlier proposals end, so that all later versions are above the new GC watermark
+//   kScanning     each server lists its keys; each key is checked and repaired (sweep_scanner.h)
+//   kWatermarks   complete replicas get the watermark: up to it, blank means deleted (tombstones.h)
+//   kDropping     these replicas drop the tombstones up to the watermark
 //
 // A server's scan covers all slots, so one pass serves any number of slots.
 #pragma once
@@ -34,7 +34,7 @@ class Sweeper {
           const LargeValueCopier& copier);
 
   void on_time();
-  /// Handles the answer to a kScan, kPurge, kWatermark or kForget. Ignores late answers.
+  /// Handles the answer to a kScan, kPurge, kWatermark or kDropTombstone. Ignores late answers.
   void on_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   SweepProgress progress() const;
 

@@ -1,11 +1,11 @@
 // Tombstones: the last two stages of a sweep. A replica that has the newest state of every key of a
-// slot receives a floor: up to that version, a blank key counts as deleted on this replica. The
-// tombstones up to the floor are then dropped there.
+// slot receives a GC watermark: up to that version, a blank key counts as deleted on this replica.
+// The tombstones up to the watermark are then dropped there.
 //
-// A floor is safe for three reasons. No earlier proposal was in flight when the scan began, so each
-// version up to the floor is chosen or never will be. Each chosen key is on at least one replica of
-// any majority, and a majority has listed all its keys. The replica that receives the floor was
-// seen to have the newest state of each listed key.
+// A watermark is safe for three reasons. No earlier proposal was in flight when the scan began, so
+// each version up to the watermark is chosen or never will be. Each chosen key is on at least one
+// replica of any majority, and a majority has listed all its keys. The replica that receives the
+// watermark was seen to have the newest state of each listed key.
 #pragma once
 
 #include <cstdint>
@@ -35,7 +35,7 @@ class Tombstones {
   /// Records a tombstone on which the replicas agree.
   void add(const Key& key, const base::Version& version);
 
-  /// Returns true once all floors are sent and answered. Otherwise sends the next floors.
+  /// Returns true once all watermarks are sent and answered. Otherwise sends the next watermarks.
   bool raise_watermarks();
   void on_watermark_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
   /// Returns true once all tombstones are dealt with. Otherwise drops the next tombstones.

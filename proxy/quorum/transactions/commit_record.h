@@ -1,5 +1,5 @@
-// Record: the value whose write commits a transaction. It holds the step that ends each lock, so
-// any later home can finish the transaction.
+// The commit record: the value whose write commits a transaction. It holds the step that ends each
+// lock, so any later transaction coordinator can finish the transaction.
 #pragma once
 
 #include <optional>

@@ -92,8 +92,7 @@ void Committer::on_commit(uint64_t number, const StepResult& result) {
     return;
   }
   if (result.end == End::kUnknown) {
-    record_keys_.mark_unknown(
-        open.record_key);  // whoever meets a lock makes the home settle the lane
+    record_keys_.mark_unknown(open.record_key);  // whoever meets a lock has the key recovered
     listener_.on_ended(prepared.command,
                        mutated(Mutation::kUnknownCommitIsFailed) ? End::kFailed : End::kUnknown,
                        kUnknownTransaction);
@@ -163,7 +162,8 @@ void Committer::begin_confirms(uint64_t number) {
 
 void Committer::advance(uint64_t number) {
   Open& open = open_.at(number);
-  // A client that waits for the results gets further tries even from a former home.
+  // A client that waits for the results gets further tries even from a former transaction
+  // coordinator.
   const Operation* command = operations_.find(open.prepared.command);
   const bool is_awaited = command != nullptr && command->is<Transacting>();
   if (!record_keys_.is_current(open.record_key) && !is_awaited) {

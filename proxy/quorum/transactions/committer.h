@@ -1,12 +1,12 @@
 // Committer: the second phase of an attempt. It also finishes the transactions whose records an
-// earlier home has left.
+// earlier transaction coordinator has left.
 //
 //   commit    writes the record, under the transaction's term or not at all
 //   confirm   each locked key gets its change and loses its lock; repeated until all have succeeded
-//   release   deletes the record of an idle lane; in a busy lane the next commit replaces it
+//   release   deletes the record of an idle record key; otherwise the next commit replaces it
 //
 // The client gets its reply after the commit, or after the confirms if the reply needs theirs. When
-// the term ends, the rest is left to the next home.
+// the term ends, the rest is left to the next transaction coordinator.
 #pragma once
 
 #include <cstdint>
@@ -52,7 +52,7 @@ class Committer {
   struct Open {
     RecordKey record_key;
     std::vector<redis::QuorumCommand> confirms{};  ///< the plan's changes, then the unlocks
-    Prepared prepared{};                           ///< empty for another home's transaction
+    Prepared prepared{};                           ///< empty for a recovered transaction
     std::vector<std::string> results{};            ///< of the changes, if the reply needs them
     std::vector<uint32_t> due{};                   ///< the confirms that are not running
     size_t outstanding = 0;
@@ -65,7 +65,7 @@ class Committer {
   void on_release(uint64_t number, const StepResult& result);
   void on_recover(const StepResult& result);
   void begin_confirms(uint64_t number);
-  /// Starts the steps that are due, or else frees the lane. REQUIRES: no step is running.
+  /// Starts the steps that are due, or else frees the record key. REQUIRES: no step is running.
   void advance(uint64_t number);
   /// Replies to the client if it still waits. An empty `reply` means that the results are lost.
   void answer(const Open& open, std::string_view reply);

@@ -1,6 +1,6 @@
 // LockWaits: the operations that have met a lock, at the owner of their key. Normally the
 // transaction's own step comes soon, passes the waiting operation, and ends the lock. Otherwise the
-// owner asks the home, and ends the lock itself if the transaction is over.
+// owner asks the transaction coordinator, and ends the lock itself if the transaction is over.
 #pragma once
 
 #include <string_view>
@@ -35,7 +35,7 @@ class LockWaits {
 
   /// Ends a lock that a sweep has found, if its transaction is over.
   void ask_about(std::string_view key, const TransactionId& holder);
-  /// Lets the home finish and release the record, if `key` holds one.
+  /// Lets the transaction coordinator finish and release the record, if `key` holds one.
   void ask_about_record(std::string_view key);
 
  private:

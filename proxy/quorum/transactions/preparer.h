@@ -1,11 +1,11 @@
 // Preparer: the first phase of an attempt, in which nothing is applied.
 //
-//   first round    locks each key that is written, and looks at each other key
-//   later rounds   run the plan's reads, and look again at each key that the commit does not cover
+//   first round    locks each key that is written, and reads each other key
+//   later rounds   run the plan's reads, and read again each key that the commit does not cover
 //
-// A look returns only a state that no other transaction has locked. If every later look finds the
+// A read returns only a state that no other transaction has locked. If every later read finds the
 // value of the first round, then all keys had these values at the end of the first round. That
-// moment is the transaction's place in the order of all commands. A lock needs no second look if a
+// moment is the transaction's place in the order of all commands. A lock needs no second read if a
 // commit follows: the commit fails if any lock was broken.
 #pragma once
 

@@ -48,14 +48,14 @@ void RecordKeyTable::free_with_record(const RecordKey& record_key) {
   if (record_key.term != term_) return;
   free(record_key);
   spent_[record_key.number] = true;
-  // A home that is about to end waits for no tick.
+  // A transaction coordinator that is about to end waits for no tick.
   due_[record_key.number] =
       slots_[cluster::kTransactionSlot].is_released || !context_.may_coordinate();
 }
 
 std::optional<RecordKey> RecordKeyTable::take_for_release() {
   if (due_.none() || !is_current({term_})) return std::nullopt;
-  size_t left = due_.count();  // the low lanes are used first, so the search ends early
+  size_t left = due_.count();  // the low numbers are used first, so the search ends early
   for (uint16_t number = 0; left != 0; ++number) {
     if (!due_[number]) continue;
     --left;
@@ -69,7 +69,7 @@ std::optional<RecordKey> RecordKeyTable::take_for_release() {
 
 void RecordKeyTable::mark_unknown(const RecordKey& record_key) {
   if (record_key.term != term_) return;
-  spent_[record_key.number] = due_[record_key.number] = false;  // settling finds the record again
+  spent_[record_key.number] = due_[record_key.number] = false;  // recovery finds the record again
   set(record_key, {.recovers_from = context_.now() + limits::kRetryDelay});
 }
 

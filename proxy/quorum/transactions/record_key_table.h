@@ -1,15 +1,17 @@
-// RecordKeyTable: the record keys of the pool, as this worker knows them while it is the home. A
-// transaction holds one lane from its first lock until its last confirm, and its id names the lane.
-// The keys are reused, so that transactions leave no growing heap of tombstones.
+// RecordKeyTable: the record keys of the pool, as this worker knows them while it is the
+// transaction coordinator. A transaction holds one of them from its first lock until its last
+// confirm, and its id names that key. The keys are reused, so that transactions leave no growing
+// heap of tombstones.
 //
-//   unknown ─ settle ─► settling ─► free ◄─► held
-//                           └── a record ────►┘
+//   unknown ─► recovering ─► free ◄─► held
+//                  └──── a record ─────►┘
 //
-// All lanes are unknown when a term begins. Settling chooses a new version of the lane's key under
+// All record keys are unknown when a term begins. Recovery chooses a new version of the key under
 // this term, so no commit of an earlier term can appear in it afterwards.
 //
-// A record is spent when all its locks have ended. The next commit in the lane replaces it, which
-// saves a write. After a tick, a free lane with a spent record is released before its next use.
+// A record is spent when all its locks have ended. The next commit under the same key replaces it,
+// which saves a write. After a tick, a free key with a spent record is released before its next
+// use.
 #pragma once
 
 #include <bitset>
@@ -30,7 +32,8 @@ namespace quorate::quorum {
 
 class SlotOwnership;
 
-/// A lane under one term of the home. RecordKeyTable ignores calls with a term that has ended.
+/// A record key under one term of the transaction coordinator. RecordKeyTable ignores calls with a
+/// term that has ended.
 struct RecordKey {
   base::Term term;
   uint16_t number = 0;
@@ -40,7 +43,7 @@ struct RecordKey {
   }
   /// Returns nullopt if `key` is no record key. The term is zero.
   static std::optional<RecordKey> of_key(std::string_view key);
-  /// Returns an id that only names the lane.
+  /// Returns an id that only names the record key.
   TransactionId id() const { return {term, number}; }
   std::string key() const;
 };
@@ -50,25 +53,27 @@ class RecordKeyTable {
   RecordKeyTable(const Context& context, const SlotOwnership& slots, Steps& steps)
       : context_(context), slots_(slots), steps_(steps) {}
 
-  /// Returns true if this worker is the home under the lane's term.
+  /// Returns true if this worker is the transaction coordinator under the record key's term.
   bool is_current(const RecordKey& record_key) const;
   /// Returns the id of a new attempt, or nullopt if the caller must try again later. `weight` is
-  /// TransactionPlan::weight(). REQUIRES: this worker is the home.
+  /// TransactionPlan::weight(). REQUIRES: this worker is the transaction coordinator.
   std::optional<TransactionId> take(size_t weight);
-  /// Records that the lane's key holds the record of `holder`.
+  /// Records that the record key holds the record of `holder`.
   void hold(const RecordKey& record_key, const TransactionId& holder);
-  /// Frees the lane after a step that has certainly written no record.
+  /// Frees the record key after a step that has certainly written no record.
   void free(const RecordKey& record_key);
-  /// Frees the lane after the last confirm of its record.
+  /// Frees the record key after the last confirm of its record.
   void free_with_record(const RecordKey& record_key);
-  /// Returns a free lane whose spent record is due for its release. The lane is held until free().
+  /// Returns a free record key whose spent record is due for its release. The key is held until
+  /// free().
   std::optional<RecordKey> take_for_release();
   bool has_spent_records() const { return spent_.any() && is_current({term_}); }
   void on_tick() { due_ = spent_; }
-  /// Records that the state of the lane's key is not known.
+  /// Records that the state of the record key is not known.
   void mark_unknown(const RecordKey& record_key);
   /// Returns true if the transaction will never confirm another key: it has confirmed them all, or
-  /// it can no longer commit. Settles its lane if necessary. REQUIRES: this worker is the home.
+  /// it can no longer commit. Recovers its record key if necessary. REQUIRES: this worker is the
+  /// transaction coordinator.
   bool is_over(const TransactionId& id);
 
  private:
@@ -90,9 +95,9 @@ class RecordKeyTable {
 
   base::Term term_;
   std::vector<State> states_;  // empty until the first transaction
-  size_t weight_ = 0;          // of all lanes
+  size_t weight_ = 0;          // of all running attempts
   uint64_t attempts_ = 0;
-  std::bitset<limits::kRecordKeys> spent_;  // the lanes with a spent record
+  std::bitset<limits::kRecordKeys> spent_;  // the keys with a spent record
   std::bitset<limits::kRecordKeys> due_;    // those of them that had it at the last tick
 };
 

@@ -64,8 +64,8 @@ void plan_end_of_lock(const redis::QuorumCommand& command, const BaseState& base
   }
 }
 
-/// The lane always gets a new version, with or without a record. A minority may hold a newer commit
-/// of an earlier home, which a later home would adopt unless a higher version is chosen.
+/// The record key always gets a new version, with or without a record. A minority may hold a newer
+/// commit of an earlier term, which a later owner would adopt unless a higher version is chosen.
 void plan_recover(const redis::QuorumCommand& command, const BaseState& base,
                   std::string_view read_reply, Plan& out) {
   if (!base.present()) {

@@ -1,5 +1,5 @@
 // Steps: starts the steps of transactions (backends/redis/quorum/step.h) as operations of this
-// worker. Each step ends exactly once, within the request timeout, and Transactions passes its
+// worker. Each step ends exactly once, within the request timeout, and TwoPhaseCommit passes its
 // result on.
 #pragma once
 

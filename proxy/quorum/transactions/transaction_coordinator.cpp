@@ -19,14 +19,13 @@ namespace {
 constexpr uint8_t kWaitsForVersion = 50;  // of limits::kRetryDelay each
 constexpr std::string_view kLacksVersion =
     "-TRYAGAIN commands of several keys need cluster version 3: every member must have started "
-    "once, with "
-    "release 0.3.0 or later; see `quorate member list`\r\n";
+    "once, with release 0.3.0 or later; see `quorate member list`\r\n";
 
 }  // namespace
 
 void TransactionCoordinator::start(Operation& command) {
   if (!context_.table().has_transactions()) {
-    // A new cluster raises its rules within a moment.
+    // A new cluster raises its cluster version within a moment.
     if (++command.direct.attempts < kWaitsForVersion) return router_.route_later(command);
     return operations_.end_with(command, End::kFailed, kLacksVersion);
   }

@@ -1,12 +1,12 @@
 // TransactionCoordinator: decides when the attempts of a command of several keys begin, until one
 // is committed.
 //
-//   in its lines ─► waits for a lane ─► attempt ─► committed, or ended
-//        ▲                                 │
-//        └──────────── pauses ◄────────────┘ given up
+//   in its keys' queues ─► waits for a record key ─► attempt ─► committed, or ended
+//        ▲                                              │
+//        └──────────────────── pauses ◄─────────────────┘ given up
 //
-// A command that only reads first makes one attempt at its client's proxy, without locks, lines or
-// a lane. That snapshot needs no home, but fails if a key changes meanwhile.
+// A command that only reads first makes one attempt at its client's proxy, without locks, queues or
+// a record key. That snapshot needs no coordinator, but fails if a key changes meanwhile.
 #pragma once
 
 #include <cstddef>
@@ -47,7 +47,7 @@ class TransactionCoordinator final : public AttemptListener {
 
   /// Starts the command at the proxy that has received it: as a snapshot, or by routing it.
   void start(Operation& command);
-  /// Takes the command. REQUIRES: this worker is the home.
+  /// Takes the command. REQUIRES: this worker is the transaction coordinator.
   void admit(Operation& command);
   void on_deadline(Operation& command);
   /// Begins the attempts that may begin.

@@ -1,20 +1,20 @@
 // TwoPhaseCommit: commands of several keys, all or nothing and strictly serializable, by two-phase
 // commit over the keys' own registers. Every step is an ordinary operation on one key.
 //
-//   client's proxy      home                       owners of the keys
-//   TransactionCoordinator::start ──────► TransactionCoordinator: lines, lane
-//                       Preparer ── lock, look ──► a new version of the key, with a mark
-//                       Committer: record
-//   ◄── reply ───────── Committer ── confirm ────► the change, without the mark
-//                       Committer: release, if the lane stays idle
-//                       RecordKeyTable ◄───── ask ───────── LockWaits: a command has met an old
-//                       lock
+//   client's proxy    transaction coordinator        owners of the keys
+//   command ────────► KeyQueues, a record key
+//                     Preparer ─── lock, read ─────► a new version of the key, with a mark
+//                     Committer: the commit record
+//   ◄── reply ─────── Committer ── confirm ────────► the change, without the mark
+//                     Committer: release, if idle
+//                     RecordKeyTable ◄──── ask ───── LockWaits: a command has met an old lock
 //
-// The home is the owner of the slot of all records (cluster::kTransactionSlot). Invariants:
+// The transaction coordinator is the owner of the slot of all records (cluster::kTransactionSlot).
+// Invariants (docs/internals/transactions.md tells why they hold):
 //  - A transaction is committed if and only if its record is chosen. Only the term that began the
 //    attempt writes the record, and only after all locks are chosen.
-//  - A lock ends only by its transaction's confirm, or after the home has said that the transaction
-//    is over. Until then the key does not change or expire, and no command reads it.
+//  - A lock ends only by its transaction's confirm, or after the coordinator has said that the
+//    transaction is over. Until then the key does not change or expire, and no command reads it.
 //  - A lock is sent once, so a transaction locks a key at most once, and changes it at most once.
 //  - A record is deleted or replaced only after all its locks have ended.
 #pragma once

@@ -60,7 +60,7 @@ class BlockingSteps {
   /// Asks whether the backend has the session's database. While the command slept, the backend may
   /// have restarted, or a key may have got a new owner.
   void try_database(Session& session);
-  /// Returns true if the server of the session's pinned link has handed over its shard's lead.
+  /// Returns true if the server of the session's pinned link is no longer its shard's primary.
   bool is_from_former_primary(const Session& session, std::string_view reply) const;
   void send_wait(Session& session);
   /// Appends the blocked command with only the keys of its poll.

@@ -42,7 +42,8 @@ DispatchResult ScriptKills::send(const Command& command) {
   const auto& rules = relay_.pools[session.listener_pool].plan->prefixes;
   for (const auto& server : relay_.pools.plan().backends) {
     if (server == nullptr || server->is_placeholder()) continue;
-    const bool is_named = std::ranges::count(rules, server->pool, &relay::PrefixPlan::holder) != 0;
+    const bool is_named =
+        std::ranges::count(rules, server->pool, &relay::PrefixPlan::target_pool) != 0;
     if (server->pool != session.listener_pool && !is_named) continue;
     ++kill->open;
     urgent_.ask(relay_.backends[server->id], std::string(command.raw),

@@ -29,7 +29,7 @@ link::Backend* named_backend(Core& relay, const link::Link& link, const Redirect
 
 /// Returns true if only some keys of the pool have consistency "all", and the command has keys, but
 /// none of those. For requests whose keys the relay cannot find in their bytes
-/// (relay/shards/echoes.h).
+/// (relay/shards/replica_acks.h).
 bool is_exempt_from_acks(const PoolPlan& pool, const Command& command);
 bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Arguments arguments);
 

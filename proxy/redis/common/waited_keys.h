@@ -46,7 +46,7 @@ class WaitedKeys {
   bool empty() const { return keys_.empty(); }
   bool contains(std::string_view key) const { return keys_.contains(key); }
 
-  /// Wakes up to `most` sessions that wait for `key`, and moves them to the end of its queue.
+  /// Wakes up to `max` sessions that wait for `key`, and moves them to the end of its queue.
   void wake(std::string_view key, size_t max, base::Instant now, const Wake& wake_one);
   /// Notes that the round of a woken session has ended. `has_popped` makes the key due again.
   void end_round(const Place& place, bool has_popped, base::Instant now);

@@ -15,7 +15,7 @@ class InfoText {
   /// Skips malformed lines.
   static InfoText parse(std::string_view text);
 
-  /// Adds the stats in the INFO texts of other servers. Takes n log n steps for n lines.
+  /// Adds the counters in the INFO texts of other servers. Takes n log n steps for n lines.
   void merge(std::span<const std::string_view> others);
   /// Replaces the value of a line in any section. Does nothing if the line is missing.
   void set(std::string_view name, std::string_view value);

@@ -67,7 +67,7 @@ DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
     const auto* rule =
         cluster::rule_for(relay_.pools[session.listener_pool].plan->prefixes, arguments[2]);
     if (rule != nullptr && rule->refuser) return replies_.refuse(session, unserved_error(*rule));
-    append_route(*relay_.pools[rule != nullptr ? rule->holder : session.listener_pool].plan,
+    append_route(*relay_.pools[rule != nullptr ? rule->target_pool : session.listener_pool].plan,
                  arguments[2], is_resp3(session));
   } else {
     return replies_.refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
@@ -85,14 +85,15 @@ void QuorateCommand::append_status(const Session& session) {
   const auto sharded = shards->pools.find(pool.name);
   const auto incident = group->incidents.find(pool.name);
   const bool has_incident = incident != group->incidents.end();
-  answer.open((sharded != shards->pools.end() ? 15 : 12) + (has_incident ? 1 : 0));
+  answer.open((sharded != shards->pools.end() ? 16 : 13) + (has_incident ? 1 : 0));
   if (has_incident) answer.add("incident", incident->second);
   answer.add("version", facts.version);
   answer.add("role", group->role);
   answer.add("cluster", group->cluster);
   answer.add("member", group->member);
   answer.add("leader", group->leader);
-  answer.add("in_touch", group->has_leader ? 1 : 0);
+  answer.add("has_leader", group->has_leader ? 1 : 0);
+  answer.add("in_touch", group->has_leader ? 1 : 0);  // an alias: the name in release 0.2.0
   answer.add("term", group->term);
   answer.add("applied", group->applied);
   answer.add("lag", group->behind);

@@ -97,9 +97,9 @@ DispatchResult Transactions::enqueue(const Command& command) {
     transaction.needs_acks = true;
   const wire::KeyWalk keys(command.spec, command.arguments);
   if (keys.error() == wire::KeyError::kAskServer && !one_backend) {
-    return replies_.refuse_and_abort(
-        session,
-        std::string("ERR the keys of '").append(command.spec.name).append("' cannot be told"));
+    return replies_.refuse_and_abort(session, std::string("ERR the keys of '")
+                                                  .append(command.spec.name)
+                                                  .append("' cannot be determined"));
   }
   bool crosses = false;
   link::Backend* backend = backend_of_keys(relay_, command, crosses);

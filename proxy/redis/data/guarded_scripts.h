@@ -2,8 +2,8 @@
 // sends to another pool. No backend runs such a script unchanged.
 //
 //   EVAL script     is sent with its guard in front (backends/redis/script_guard.h)
-//   EVALSHA name    becomes that EVAL, with the script from the shelf
-//   SCRIPT EXISTS   is answered from the shelf, because only shelved scripts can be guarded
+//   EVALSHA name    becomes that EVAL, with the script from the ScriptCache
+//   SCRIPT EXISTS   is answered from that cache, because only cached scripts can be guarded
 //   FCALL           is refused, because all users share a function's code
 #pragma once
 

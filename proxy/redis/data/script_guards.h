@@ -23,7 +23,7 @@ class ScriptGuards {
     Key key{session.user, {.is_confined = session.is_quorum()}};
     if (session.uses_other_pool()) {
       for (const relay::PrefixPlan& rule : relay_.pools[session.listener_pool].plan->prefixes) {
-        key.second.route.push_back({rule.prefix, rule.holder == session.pool});
+        key.second.route.push_back({rule.prefix, rule.target_pool == session.pool});
       }
     }
     if (const auto found = guards_.find(key); found != guards_.end()) return found->second;

@@ -20,8 +20,8 @@ constexpr std::string_view kNoScriptReply = "-NOSCRIPT No matching script. Pleas
 constexpr uint16_t kAsksExistence = 1;
 
 // A note is the state of one script on one backend. An even note means "loaded", and expires when
-// the backend may have restarted. An odd note means "not on the shelf", and expires when the shelf
-// gets another script.
+// the backend may have restarted. An odd note means "not in the script cache", and expires when the
+// cache gets another script.
 uint64_t loaded_note(const link::Backend& backend) {
   return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
 }
@@ -158,7 +158,7 @@ void Scripts::update_cache(const Command& command) {
 }
 
 void Scripts::add_to_cache(const Session& session, std::string_view body) {
-  if (!guards_.of(session).empty()) return;  // GuardedScripts has shelved the original
+  if (!guards_.of(session).empty()) return;  // GuardedScripts has cached the original
   drop_stale_notes();
   const uint64_t hash = ring::hash_of(ring::HashKind::kXxh3, body) ^ session.listener_pool;
   if (seen_scripts_.insert(hash).second) relay_.facts.scripts.put(session.listener_pool, body);

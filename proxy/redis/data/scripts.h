@@ -1,5 +1,5 @@
 // Scripts: EVAL, EVALSHA and SCRIPT with several backends, or with a restarted backend. The proxy
-// keeps its clients' scripts on a shelf (script_cache.h), and loads them where they are missing.
+// caches its clients' scripts (script_cache.h), and loads them where they are missing.
 //
 //   EVALSHA x   SCRIPT LOAD goes first, unless this worker knows that the backend has x.
 //   -NOSCRIPT   A script can return this error, too. So the proxy asks SCRIPT EXISTS. If the script
@@ -53,20 +53,20 @@ class Scripts final : public QuestionReceiver {
 
   /// Counts a script that was queued in a transaction, as run() counts the others.
   void count_queued(const Command& command) { undeclared_keys_.count(command); }
-  /// Shelves the script of EVAL or SCRIPT LOAD, and empties the shelf for SCRIPT FLUSH.
+  /// Caches the script of EVAL or SCRIPT LOAD, and empties the cache for SCRIPT FLUSH.
   void update_cache(const Command& command);
   void add_to_cache(const Session& session, std::string_view body);
-  /// Marks the shelved scripts in the join of SCRIPT EXISTS, where they count as loaded.
+  /// Marks the cached scripts in the join of SCRIPT EXISTS, where they count as loaded.
   void mark_cached(const Command& command, Join& join);
-  /// Answers SCRIPT EXISTS from the shelf alone.
+  /// Answers SCRIPT EXISTS from the cache alone.
   DispatchResult exists_in_cache(const Command& command);
   /// Returns true if a server accepts these arguments of SCRIPT FLUSH.
   static bool is_valid_flush(std::span<const std::string_view> arguments);
 
-  /// A server that does not lead may restart unnoticed, so its notes must not last.
+  /// A server that is not primary may restart unnoticed, so its notes must not last.
   void on_primary_changed(link::Backend&, bool) override { loaded_scripts_.clear(); }
   /// Sends SCRIPT LOAD or FLUSH to the replicas too, because a primary replicates neither. A proxy
-  /// without the script on its shelf can then still call it after a change of the lead.
+  /// without the script in its cache can then still call it on a new primary.
   void pass_to_replicas(const Command& command);
   void end_command(const Session& session) { loading_.erase(session); }
   void forget(const Session& session) { missing_.erase(session); }
@@ -96,7 +96,7 @@ class Scripts final : public QuestionReceiver {
   Forwarder& forwarder_;
   ScriptGate& gate_;
   UndeclaredKeys undeclared_keys_{relay_};
-  std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are on the shelf
+  std::unordered_set<uint64_t> seen_scripts_;  // hashes of the scripts that are in the cache
   /// The state of each script on each backend, by script name and backend number.
   std::unordered_map<std::string, std::vector<uint64_t>> loaded_scripts_;
   uint64_t script_flushes_ = 0;

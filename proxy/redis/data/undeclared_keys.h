@@ -28,13 +28,13 @@ class UndeclaredKeys {
  private:
   struct Script {
     std::vector<ScriptKey> keys;
-    std::optional<uint64_t> missed_at;  ///< ScriptCache::puts() when the shelf lacked the script
+    std::optional<uint64_t> missed_at;  ///< ScriptCache::puts() when the cache lacked the script
   };
 
   const std::vector<ScriptKey>& keys_of(const Command& command);
 
   Core& relay_;
-  std::unordered_map<uint64_t, Script> scripts_;  // by a hash of the text or name; kMostExamined
+  std::unordered_map<uint64_t, Script> scripts_;  // by a hash of the text or name; kMaxExamined
   std::string key_;                               // scratch buffer
 };
 

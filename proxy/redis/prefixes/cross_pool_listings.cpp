@@ -48,8 +48,8 @@ std::string_view start_of_pattern(const Command& command) {
   return pattern.substr(0, pattern.find_first_of("*?[\\"));
 }
 
-/// Reads an array of keys of `pool`, and appends those that the rules of `home` put there. Returns
-/// false if the reply has another form.
+/// Reads an array of keys of `pool`, and appends those that the rules of `listener_pool` put there.
+/// Returns false if the reply has another form.
 bool take_held_keys(wire::RespCursor& reply, const PoolPlan& listener_pool, const PoolPlan& pool,
                     std::vector<std::string_view>& keys) {
   wire::RespElement element;
@@ -94,9 +94,9 @@ DispatchResult CrossPoolListings::send(const Command& command) {
   session.last_command = static_cast<uint16_t>(command.spec.id);
   const auto wanted =
       target_pools_of_start(*relay_.pools[session.listener_pool].plan, start_of_pattern(command));
-  for (const TargetPool holder : wanted) {
-    if (holder.unserved == nullptr) continue;
-    return replies_.refuse(session, *refusal_for(relay_, session, holder));
+  for (const TargetPool target : wanted) {
+    if (target.unserved == nullptr) continue;
+    return replies_.refuse(session, *refusal_for(relay_, session, target));
   }
   std::vector<Source> sources = sources_of(session, wanted);
   if (command.spec.id == RedisCommand::kScan) return scan(command, std::move(sources));
@@ -106,23 +106,23 @@ DispatchResult CrossPoolListings::send(const Command& command) {
 
 std::vector<CrossPoolListings::Source> CrossPoolListings::sources_of(
     const Session& session, const std::vector<TargetPool>& wanted) const {
-  std::vector<TargetPool> holders =
+  std::vector<TargetPool> targets =
       target_pools_of_start(*relay_.pools[session.listener_pool].plan, "");
   // A long cursor has room only for low numbers.
-  std::stable_partition(holders.begin(), holders.end(), [this](TargetPool holder) {
-    return relay_.pools[holder.pool].plan->is_quorum();
+  std::stable_partition(targets.begin(), targets.end(), [this](TargetPool target) {
+    return relay_.pools[target.pool].plan->is_quorum();
   });
   std::vector<Source> sources;
   uint32_t number = 0;
-  for (const TargetPool holder : holders) {
-    if (holder.unserved != nullptr) continue;
-    const PoolPlan& plan = *relay_.pools[holder.pool].plan;
+  for (const TargetPool target : targets) {
+    if (target.unserved != nullptr) continue;
+    const PoolPlan& plan = *relay_.pools[target.pool].plan;
     const bool is_wanted =
-        std::ranges::count(wanted, holder) != 0 && has_database(relay_, session, holder.pool);
+        std::ranges::count(wanted, target) != 0 && has_database(relay_, session, target.pool);
     const size_t count = plan.is_quorum() ? 1 : plan.nodes.size();
     for (size_t i = 0; i < count; ++i, ++number) {
       if (!is_wanted || (!plan.is_quorum() && !plan.holders.contains(plan.nodes[i]))) continue;
-      sources.push_back({holder.pool, plan.nodes[i], number, plan.is_quorum()});
+      sources.push_back({target.pool, plan.nodes[i], number, plan.is_quorum()});
     }
   }
   return sources;

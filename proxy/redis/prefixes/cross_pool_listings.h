@@ -32,7 +32,7 @@ class CrossPoolListings {
                     Databases& databases)
       : relay_(relay), quorum_driver_(quorum_driver), replies_(replies), databases_(databases) {}
 
-  /// Returns true for KEYS or SCAN, unless `home` has every key that the pattern can match.
+  /// Returns true for KEYS or SCAN, unless `listener_pool` has every key that may match.
   static bool applies(const PoolPlan& listener_pool, const Command& command);
   /// Starts the command. It runs after the client's earlier commands, and before its later ones.
   DispatchResult send(const Command& command);

@@ -100,20 +100,21 @@ Stop PrefixRouter::enter(const Command& command) {
   const wire::KeyWalk keys(command.spec, command.arguments);
   const PoolPlan& listener_pool = plan_of(session.listener_pool);
   if (keys.error() == wire::KeyError::kAskServer && listener_pool.routes_keys) {
-    return replies_.refuse_and_abort(session, "ERR the keys of '" + std::string(command.spec.name) +
-                                                  "' cannot be told, so their pool is unknown");
+    return replies_.refuse_and_abort(session,
+                                     "ERR the keys of '" + std::string(command.spec.name) +
+                                         "' cannot be determined, so their pool is unknown");
   }
   if (keys.empty() || names_channels(command.spec)) return enter_without_keys(command);
   const cluster::PoolId first = target_pool_of(listener_pool, command.arguments[keys.front()]).pool;
   bool crosses = false;
   for (const auto key : keys) {
-    const TargetPool holder = target_pool_of(listener_pool, command.arguments[key.index]);
-    auto error = refusal_for(relay_, session, holder);
-    if (!error && (key.index == keys.front() || (holder.pool != first && !crosses))) {
-      error = refusal_in(holder.pool, command);
+    const TargetPool target = target_pool_of(listener_pool, command.arguments[key.index]);
+    auto error = refusal_for(relay_, session, target);
+    if (!error && (key.index == keys.front() || (target.pool != first && !crosses))) {
+      error = refusal_in(target.pool, command);
     }
     if (error) return replies_.refuse_and_abort(session, *error);
-    crosses = crosses || holder.pool != first;
+    crosses = crosses || target.pool != first;
   }
   return crosses ? split(command) : enter_pool(command, first);
 }

@@ -1,17 +1,17 @@
 // PrefixRouter: takes a command to the pool that has its keys, if the client's own pool has rules
 // that name other pools.
 //
-//   Dispatcher: login, ACL --> enter(): session.pool = the holder --> any family --> leave()
+//   Dispatcher: login, ACL --> enter(): session.pool = the key's pool --> any family --> leave()
 //
-// The families need not know of rules: they serve session.pool. A visit ends with the dispatch, so
-// commands for several pools are in flight together. Only a blocking command that runs in steps
-// stays until BlockingRounds ends it. Everything that belongs to the client (users, limits, pauses,
-// scripts, channels) uses session.listener_pool.
+// The families need not know of rules: they serve session.pool. session.pool is restored after the
+// dispatch, so commands for several pools are in flight together. Only a blocking command that runs
+// in steps keeps the other pool until BlockingRounds ends it. Everything that belongs to the client
+// (users, limits, pauses, scripts, channels) uses session.listener_pool.
 //
-// Invariants: a command without keys stays at home. A transaction belongs to the pool of its first
-// command. A command that no single pool can execute is split (cross_pool_commands.h), or is
-// refused before anything is sent. In another pool a client reaches only the keys that the rules
-// put there, also by a script (data/guarded_scripts.h).
+// Invariants: a command without keys stays in the listener's pool. A transaction belongs to the
+// pool of its first command. A command that no single pool can execute is split
+// (cross_pool_commands.h), or is refused before anything is sent. In another pool a client reaches
+// only the keys that the rules put there, also by a script (data/guarded_scripts.h).
 #pragma once
 
 #include <cstdint>

@@ -9,18 +9,18 @@ namespace quorate::redis {
 TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key) {
   const relay::PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
   if (rule == nullptr) return {.pool = listener_pool.id};
-  return {.pool = rule->holder, .unserved = rule->refuser ? rule : nullptr};
+  return {.pool = rule->target_pool, .unserved = rule->refuser ? rule : nullptr};
 }
 
 std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,
                                               std::string_view start) {
-  std::vector<TargetPool> holders = {target_pool_of(listener_pool, start)};
+  std::vector<TargetPool> targets = {target_pool_of(listener_pool, start)};
   for (const relay::PrefixPlan& rule : listener_pool.prefixes) {
     if (!rule.prefix.starts_with(start)) continue;
-    const TargetPool holder = target_pool_of(listener_pool, rule.prefix);
-    if (std::ranges::find(holders, holder) == holders.end()) holders.push_back(holder);
+    const TargetPool target = target_pool_of(listener_pool, rule.prefix);
+    if (std::ranges::find(targets, target) == targets.end()) targets.push_back(target);
   }
-  return holders;
+  return targets;
 }
 
 bool has_database(const Core& relay, const Session& session, cluster::PoolId pool) {
@@ -31,10 +31,10 @@ bool has_database(const Core& relay, const Session& session, cluster::PoolId poo
 }
 
 std::optional<std::string> refusal_for(const Core& relay, const Session& session,
-                                       TargetPool holder) {
-  if (holder.unserved != nullptr) return unserved_error(*holder.unserved);
-  if (has_database(relay, session, holder.pool)) return std::nullopt;
-  return "ERR a rule puts the key in pool '" + relay.pools[holder.pool].plan->name +
+                                       TargetPool target) {
+  if (target.unserved != nullptr) return unserved_error(*target.unserved);
+  if (has_database(relay, session, target.pool)) return std::nullopt;
+  return "ERR a rule puts the key in pool '" + relay.pools[target.pool].plan->name +
          "', which has only database 0";
 }
 

@@ -1,4 +1,4 @@
-// Holders: the pools that have the keys of a client, by the rules of the client's own pool.
+// TargetPool: the pools that have the keys of a client, by the rules of the client's own pool.
 #pragma once
 
 #include <optional>
@@ -20,15 +20,15 @@ struct TargetPool {
 
 TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key);
 
-/// Returns the holders of all keys that begin with `start`, each once, in the order of the rules.
+/// Returns the pools of all keys that begin with `start`, each once, in the order of the rules.
 std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,
                                               std::string_view start);
 
 /// Returns false if the pool lacks the database that the session has selected.
 bool has_database(const Core& relay, const Session& session, cluster::PoolId pool);
 
-/// Returns the client's error, without the leading "-", if the session cannot use the holder.
+/// Returns the client's error, without the leading "-", if the session cannot use the pool.
 std::optional<std::string> refusal_for(const Core& relay, const Session& session,
-                                       TargetPool holder);
+                                       TargetPool target);
 
 }  // namespace quorate::redis

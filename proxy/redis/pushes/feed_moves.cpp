@@ -12,7 +12,7 @@ namespace quorate::redis {
 
 namespace {
 
-/// A former primary follows its successor for at least this long.
+/// A former primary replicates from the new primary for at least this long.
 constexpr std::chrono::seconds kLongestFeedMove{2};
 
 bool has_open_feed(link::Backend& backend) {
@@ -23,7 +23,7 @@ bool has_open_feed(link::Backend& backend) {
 
 void FeedMoves::begin(link::Backend& former, bool is_planned) {
   link::Backend& new_primary = relay_.primaries.primary_of(former);
-  // The lead has moved again before the feed has arrived.
+  // The primary has changed again before the feed has arrived.
   const auto earlier = std::ranges::find(moves_, &former, &Move::new_primary);
   if (earlier != moves_.end()) {
     Move overtaken = std::move(*earlier);

@@ -1,11 +1,12 @@
-// FeedMoves: moves a worker's feed from a former primary to its successor. After a planned
-// hand-over, no message is lost, repeated or out of order.
+// FeedMoves: moves a worker's feed from a former primary to the new primary. After a switchover, no
+// message is lost, repeated or out of order.
 //
-// The former primary follows its successor for a moment, so both send the same messages in the same
-// order. The worker subscribes at both to a channel of its own, and publishes one mark there:
+// The former primary is a replica of the new primary for a moment, so both send the same messages
+// in the same order. The worker subscribes at both to a channel of its own, and publishes one mark
+// there:
 //
 //   former primary    m1 m2 m3 MARK m4 …      delivered up to the mark
-//   successor            m2 m3 MARK m4 …      delivered from the mark on, after m3 has left
+//   new primary          m2 m3 MARK m4 …      delivered from the mark on, after m3 has left
 //
 // If the move was not planned, or a mark does not arrive in time, messages may have been missed.
 // The affected subscribers are then closed, as for any lost feed (subscriptions.h).
@@ -49,7 +50,7 @@ class FeedMoves {
     bool is_published = false;
     bool former_has_mark = false;
     bool new_primary_has_mark = false;
-    bool is_paused = false;  ///< the successor's feed is not read, because its mark came first
+    bool is_paused = false;  ///< the new primary's feed is not read: its mark came first
 
     bool is_complete() const { return former_has_mark && new_primary_has_mark; }
   };

@@ -6,8 +6,8 @@
 // and waits until that reply has left. Waiting invalidations above a subscriber's output limit are
 // merged into one invalidation of all keys.
 //
-// The REDIRECT target may be a client of any worker (relay/shared/notice.h). As with a Redis
-// server, the target may get an invalidation before the tracking client gets its reply.
+// The REDIRECT target may be a client of any worker (relay/shared/remote_invalidation.h). As with a
+// Redis server, the target may get an invalidation before the tracking client gets its reply.
 #pragma once
 
 #include <optional>

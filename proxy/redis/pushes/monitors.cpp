@@ -16,7 +16,7 @@ namespace {
 
 /// The proxies' own frequent requests: handshakes, SELECT (each line shows the database anyway),
 /// the switches of modes, command lookups, health checks (kProbe), fences (link::Fence), marks
-/// (WriteMarks), rounds (relay::AckTracker) and the group's looks at shards (shard_poll.h).
+/// (WriteMarks), rounds (relay::AckTracker) and the leader's polls of shards (shard_poll.h).
 constexpr std::string_view kOwnWords[] = {
     "\"HELLO\"",
     "\"AUTH\"",
@@ -165,7 +165,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
   if (relay_.primaries.has_other_primary(backend) && backend.available())
-    return;  // a hand-over: see revive()
+    return;  // a switchover: see revive()
   relay_.output.close_subscriber(session.id);
 }
 

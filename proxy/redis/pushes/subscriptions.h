@@ -82,7 +82,7 @@ class Subscriptions final : public Receiver {
   /// Returns true if a backend has not confirmed a remove() yet. The command must then return
   /// Wait::kQuestion.
   bool await_removals(Session& session);
-  /// Returns up to `most` of the session's topics, sorted. A view is valid until the session loses
+  /// Returns up to `max` of the session's topics, sorted. A view is valid until the session loses
   /// that topic.
   std::vector<std::string_view> names(const Session& session, Kind kind,
                                       size_t max = SIZE_MAX) const;
@@ -172,7 +172,7 @@ class Subscriptions final : public Receiver {
 
   const Topic* find(uint32_t pool, Kind kind, std::string_view name) const;
   const Topic& find_or_add(uint32_t pool, Kind kind, std::string_view name);
-  /// PrefixRouter the pool's topics. `visit` must not add or remove a topic.
+  /// Visits the pool's topics. `visit` must not add or remove a topic.
   template <class Visit>
   void for_each_topic(uint32_t pool, Visit&& visit) const;
   /// Frees the tables that are indexed by topic number, as far as their ends are unused.
@@ -193,9 +193,9 @@ class Subscriptions final : public Receiver {
   bool await_confirmation(Session& session, const link::Backend& backend, const Topic& topic);
   void remove(Subscriber& subscriber, const Topic& topic);
   /// Returns the work that was done. Removes topics of the subscriber until the work reaches
-  /// `most`. A topic counts 1, and 1 more for each KiB of its name.
+  /// `max`. A topic counts 1, and 1 more for each KiB of its name.
   size_t remove_some(Subscriber& subscriber, size_t max);
-  /// Returns false if a feed had no room. Does about `most` work, counted as in remove_some().
+  /// Returns false if a feed had no room. Does about `max` work, counted as in remove_some().
   bool remove_orphans(size_t max);
   void drop_if_unused(const Topic& topic, Subscriber& last);
   void release_wanted(Subscriber& subscriber);

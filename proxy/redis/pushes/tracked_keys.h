@@ -57,7 +57,7 @@ class TrackedKeys {
   bool add(uint32_t pool, std::string_view key, const State& state, Read read);
   /// Invalidates the key for all its readers.
   void invalidate(uint32_t pool, std::string_view key);
-  /// Returns true if work is left. Invalidates up to `most` keys that expire at `now_ms` or
+  /// Returns true if work is left. Invalidates up to `max` keys that expire at `now_ms` or
   /// earlier, or else frees keys of forgotten readers.
   bool catch_up(int64_t now_ms, size_t max);
   std::optional<int64_t> next_expiry() const;

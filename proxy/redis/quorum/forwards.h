@@ -1,6 +1,5 @@
 // Forwards: passes a command to the worker that owns its slot, in this proxy or another, and passes
-// the outcome back (relay/shared/forward.h). A command that another worker has forwarded to this
-// worker is a *guest*.
+// the outcome back (relay/shared/forward.h).
 #pragma once
 
 #include <string>
@@ -20,9 +19,9 @@ class Forwards {
 
   /// Sends a command to the owner that the coordinator has chosen.
   void send(const QuorumPool& pool, const quorum::Output::Forwarded& forwarded);
-  /// Handles a guest, or the outcome of a command that this worker has forwarded.
+  /// Handles a command from another worker, or the outcome of one that this worker has sent.
   void on_forward(const relay::Forward& forward);
-  /// Sends a guest's outcome back to its worker.
+  /// Sends a forwarded command's outcome back to its worker.
   void answer_forwarded(base::SlabId id, quorum::End end, std::string_view reply);
   /// Notifies all coordinators: see Coordinator::on_peer_lost().
   void on_peer_lost(cluster::SessionId session);

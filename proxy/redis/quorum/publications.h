@@ -1,10 +1,10 @@
 // Publications: the messages of scripts and transactions of quorum pools, from the moment their
 // change is chosen until they are sent to a server.
 //
-// A message goes to the channel's home. If the home has no connection, any other server will do,
-// because proxies subscribe on all servers (subscriptions.h). A message waits while no server can
-// take it. There is no retry: like any Redis message, it is lost if the connection breaks just
-// then.
+// A message goes to the server that the channel's name hashes to. If that server has no connection,
+// any other server will do, because proxies subscribe on all servers (subscriptions.h). A message
+// waits while no server can take it. There is no retry: like any Redis message, it is lost if the
+// connection breaks just then.
 #pragma once
 
 #include <cstddef>
@@ -22,7 +22,7 @@ class Publications {
  public:
   Publications(Core& relay, cluster::PoolId pool) : relay_(relay), pool_(pool) {}
 
-  /// Queues `messages`, in the format of take_message(). Drops them if kMostBytes are
+  /// Queues `messages`, in the format of take_message(). Drops them if kMaxBytes are
   /// waiting.
   void add(const std::string& messages);
   /// Sends the waiting messages in order. Schedules another attempt if some cannot be sent.

@@ -1,7 +1,7 @@
-// QuorumBlocking: BLPOP and similar pops, and XREAD and XREADGROUP with BLOCK, in a versioned
-// pool. No server blocks. A round tries the keys one after another, each as one operation, and
-// skips the keys that KeySearch has found missing. Between rounds the command sleeps in KeyWaiters,
-// until a key has data or the client's timeout is over.
+// QuorumBlocking: BLPOP and similar pops, and XREAD and XREADGROUP with BLOCK, in a quorum pool. No
+// server blocks. A round tries the keys one after another, each as one operation, and skips the
+// keys that KeySearch has found missing. Between rounds the command sleeps in KeyWaiters, until a
+// key has data or the client's timeout is over.
 //
 //   try a: nothing ─► try b: nothing ─► sleep ─► try a …
 //

@@ -20,7 +20,7 @@ namespace quorate::redis {
 inline constexpr std::string_view kUnknownPoolError =
     "-CLUSTERDOWN this proxy has not heard of the pool's slots yet\r\n";
 
-/// Returns the number under which a coordinator knows an operation or a guest.
+/// Returns the number under which a coordinator knows an operation or a forwarded command.
 inline uint64_t number_of(base::SlabId id) { return uint64_t{id.generation} << 32 | id.place; }
 /// Returns the id that number_of() made `number` from.
 inline base::SlabId slab_id(uint64_t number) {
@@ -60,7 +60,7 @@ class QuorumPools {
   /// expire.
   quorum::Now now() const;
 
-  /// Returns nullptr if the pool is not replicated, or its slots are not known yet.
+  /// Returns nullptr if the pool is not a quorum pool, or its slots are not known yet.
   QuorumPool* find(cluster::PoolId id) const {
     return id < pools_.size() ? pools_[id].get() : nullptr;
   }
@@ -105,7 +105,7 @@ class QuorumPools {
   void set_drain_stage(quorum::DrainStage drain_stage);
   bool is_quiescent(quorum::OwnerWork work) const;
 
-  // These functions return zeros for a pool that is not replicated.
+  // These functions return zeros for any other kind of pool.
   quorum::Counters counters(cluster::PoolId pool) const;
   quorum::SweepProgress sweep_progress(cluster::PoolId pool) const;
   quorum::Alarms alarms(cluster::PoolId pool) const;

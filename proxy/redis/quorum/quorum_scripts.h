@@ -1,5 +1,5 @@
-// QuorumScripts: EVAL, EVALSHA and SCRIPT in a quorum pool. A script makes one new version of
-// its key. Scripts are kept on the process's shelf, so EVALSHA needs no backend that has the
+// QuorumScripts: EVAL, EVALSHA and SCRIPT in a quorum pool. A script makes one new version of its
+// key. Scripts are kept in the process's ScriptCache, so EVALSHA needs no backend that has the
 // script.
 #pragma once
 

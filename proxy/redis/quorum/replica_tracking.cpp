@@ -56,7 +56,7 @@ void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view ke
   if (!keys_.add(pool.id, key, state, {session.id, slot})) return;
   arm_timer();
 
-  // While a slot moves, a write needs a majority of the old members, too.
+  // While a slot moves, a write needs a majority of the old replicas, too.
   const cluster::Members& members = table.slot(table.slot_of(key)).members;
   Check& check = checks_.emplace();
   check.pool = pool.id;

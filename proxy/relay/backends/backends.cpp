@@ -71,7 +71,7 @@ link::Backend& Backends::by_rules(const Session& session, std::string_view key) 
   }
   const PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
   if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];
-  return for_only_key(pools_[rule != nullptr ? rule->holder : session.listener_pool], key);
+  return for_only_key(pools_[rule != nullptr ? rule->target_pool : session.listener_pool], key);
 }
 
 Backend& Backends::any(PoolRuntime& pool, const Session& session) {

@@ -14,7 +14,7 @@ using link::LinkState;
 
 namespace {
 
-/// The promise is 100 ms, and timers fire late.
+/// The guarantee is 100 ms, and timers fire late.
 constexpr std::chrono::milliseconds kFenceInterval{90};
 
 bool has_unfenced_requests(const Link& link) { return link.pushed() != link.fences.last_position; }
@@ -65,7 +65,7 @@ void Fences::start_interval() {
 FenceForm Fences::form_for(const Link& link, FencePurpose purpose) const {
   if (link.speaks_resp()) {
     const Backend& backend = backends_.of(link);
-    // A refused handover fence closes the link, which may have its next client by then.
+    // A refused kReuse fence closes the link, which may have its next client by then.
     const bool is_at_risk = purpose == FencePurpose::kReuse && link.fences.ran_unknown &&
                             turn_.now() < backend.may_refuse_echo_until;
     return backend.refuses_echo || is_at_risk ? FenceForm::kUnknownCommand : FenceForm::kEcho;

@@ -218,7 +218,7 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   if (primaries_.holds_commands(destination)) return false;
   if (destination.available())
     return send_again(session, destination, held.pending, held.bytes, false);
-  give_up(held);  // no successor will come
+  give_up(held);  // no new primary will come
   return true;
 }
 

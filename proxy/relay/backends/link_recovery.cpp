@@ -42,7 +42,7 @@ void LinkRecovery::on_removed(Backend& backend) {
   backend.for_each_link([&links](Link& link) { links.push_back(&link); });
   for (Link* link : links) {
     if (link->is_feed() && primaries_.has_other_primary(backend))
-      continue;  // the feed moves to the successor
+      continue;  // the feed moves to the new primary
     if (link->pendings().empty()) {
       losses_.drop(*link, LinkLoss::kUnwanted);
     } else if (!link->is_lent() && link->state() == LinkState::kReady) {

@@ -49,7 +49,7 @@ class LinkRecovery {
 
  private:
   /// A former primary that is alive answers the requests that it has got: it has either executed
-  /// them before the hand-over, or refuses them. The link is closed after its last reply.
+  /// them before the switchover, or refuses them. The link is closed after its last reply.
   void leave_former_primary(link::Backend& former, link::Link& link);
   void reconnect_now(link::Backend& backend);
   /// Closes the links to an unreachable host. Such a host closes nothing itself, and the backend

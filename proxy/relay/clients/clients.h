@@ -62,7 +62,7 @@ class Clients {
   /// Makes the pool's sessions wait for their replies before they send again. The keys have new
   /// owners, so a new command could overtake an earlier command.
   void on_keys_moved(cluster::PoolId id);
-  /// Applies new rules by prefix to the pool's sessions.
+  /// Applies new prefix rules to the pool's sessions.
   void on_prefixes_changed(const PoolPlan& pool);
   /// Returns the connections of the former drill, which must be closed.
   std::vector<Session*> on_drill_changed();

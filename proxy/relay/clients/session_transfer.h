@@ -27,7 +27,7 @@ class SessionTransfer final : private Pauses::Gate {
   SessionTransfer(const SessionTransfer&) = delete;
   SessionTransfer& operator=(const SessionTransfer&) = delete;
 
-  /// Returns at most `most` sessions that can leave now; those with a waiting command come first.
+  /// Returns at most `max` sessions that can leave now; those with a waiting command come first.
   /// The caller asks after each turn, within Relay::handle().
   std::vector<Session*> ready(size_t max);
   /// Returns the state of a session from ready(). The session executes nothing more, and the caller

@@ -12,8 +12,8 @@
 //   then, and closing them would not help.
 //
 // The *rank* is what a client holds (session/client_memory.h). An ordinary client with large values
-// may hold more for a moment than each of a thousand hoarders. So commands and replies of a size
-// that the client has used before count less.
+// may hold more for a moment than each of a thousand abusive clients. So commands and replies of a
+// size that the client has used before count less.
 #pragma once
 
 #include <cstddef>

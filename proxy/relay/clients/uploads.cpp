@@ -14,7 +14,7 @@ using link::PendingKind;
 
 namespace {
 
-/// An upload up to this size is kept until its reply, so that it outlasts a hand-over.
+/// An upload up to this size is kept until its reply, so that it outlasts a switchover.
 constexpr size_t kKeptUploadBytes = 16 * limits::kMiB;
 
 }  // namespace

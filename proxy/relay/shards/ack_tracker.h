@@ -1,16 +1,16 @@
 // AckTracker: decides when the replies of one shard may leave one worker, under consistency "all".
 //
 //   commands | PUBLISH channel n | GET ~q:view  -->  primary
-//                   +--- replication stream --->  replica --> message n --> the worker's feed
+//                   +--- replication stream --->  replica  --> message n --> the worker's feed
 //
 // The PUBLISH and the GET are round n. A round covers each reply that the primary made before it
 // executed the round. Such a reply may leave when three conditions hold:
 //   (a) the primary had a view, and the view was not newer than the plan's. So the plan names every
-//       replica that may lead next.
+//       replica that may be promoted next.
 //   (b) each replica that the current plan awaits has acked n, or a later round that has met
-//       (a). Another round may have been executed when the same server led again, with other data.
+//       (a). Another round may have been executed in a later term of that server, with other data.
 //   (c) the primary and its primary term are still those under which the command was sent.
-// The tracker keeps no replies and does no I/O. The relay (replica_acks.h) and the simulator drive
+// The tracker keeps no replies and does no I/O. The relay (replica_acks.h) and the simulator use
 // it.
 //
 // Invariant: the numbers of rounds never go back, so a late answer or ack releases no newer reply.

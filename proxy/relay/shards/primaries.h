@@ -1,8 +1,8 @@
-// Primaries: which server leads each Redis shard, and whether commands wait for the next one.
+// Primaries: the primary of each Redis shard, and whether commands wait for the next one.
 //
-// A command waits (Wait::kPrimary) while its primary hands over the lead, and while its primary
-// cannot be reached and has a successor. The command is not consumed, so a waiting client holds no
-// more memory than a client that waits for a slow server, and its commands keep their order.
+// A command waits (Wait::kPrimary) during a switchover, and while its primary cannot be reached and
+// has a failover target. The command is not consumed, so a waiting client holds no more memory than
+// a client that waits for a slow server, and its commands keep their order.
 //
 // The deadline belongs to the shard, not to a command: after the pool's wait limit all commands go
 // on, to the primary or to their error. HeldRequests keeps the requests that had left already, and
@@ -28,7 +28,7 @@ class Primaries {
   struct Changes {
     struct Move {
       cluster::BackendId former;
-      bool is_planned;  ///< this worker has seen the hand-over, and the former primary is alive
+      bool is_planned;  ///< this worker has seen the switchover, and the former primary is alive
     };
     std::vector<Move> moves;
     std::vector<cluster::BackendId> dropped;  ///< replicas that may no longer serve reads
@@ -48,11 +48,11 @@ class Primaries {
   link::Backend& primary_of(const link::Backend& backend) const {
     return backends_[is_in_shard(backend) ? *servers_[backend.number()].primary : backend.number()];
   }
-  /// Returns true if another server leads the backend's shard.
+  /// Returns true if another server is the primary of the backend's shard.
   bool has_other_primary(const link::Backend& backend) const {
     return &primary_of(backend) != &backend;
   }
-  /// Returns true if another server leads the backend's shard, or would lead after a failure.
+  /// Returns true if another server is the shard's primary, or would be promoted after a failure.
   bool has_failover_target(const link::Backend& backend) const {
     return is_in_shard(backend) &&
            (has_other_primary(backend) || servers_[backend.number()].has_failover_target);
@@ -89,7 +89,7 @@ class Primaries {
   struct Server {
     std::optional<cluster::BackendId> primary;
     bool has_failover_target = false;
-    /// A memcached primary with a successor. New commands wait for it, but no request moves.
+    /// A memcached primary with a failover target. New commands wait, but no request moves.
     bool is_cache_with_replica = false;
     base::Instant new_until{};  ///< this worker may still have to connect to a new primary
     base::Instant deadline{};   ///< the end of the current wait

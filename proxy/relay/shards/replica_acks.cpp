@@ -52,7 +52,7 @@ bool ReplicaAcks::takes(Link& link, const ReplyPiece& piece) {
   if (session == nullptr) return false;
 
   const Server& server = servers_[link.backend()];
-  if (link.opening() > server.deposed_at) {
+  if (link.opening() > server.demoted_at) {
     if (server.is_primary) [[likely]] {
       list(*server.shard);
       server.shard->hold(link, *session, piece);
@@ -185,7 +185,7 @@ void ReplicaAcks::on_plan() {
   servers_.resize(core_.backends.size());
   update_shards(max_bytes);
 
-  for (Server& server : servers_) server = {.deposed_at = server.deposed_at};
+  for (Server& server : servers_) server = {.demoted_at = server.demoted_at};
   for (const auto& pool : pools) {
     if (pool == nullptr || !pool->may_hold_replies()) continue;
     for (const ShardPlan& plan : pool->shards) {
@@ -232,7 +232,7 @@ void ReplicaAcks::update_shards(size_t max_bytes) {
     }
     shard.close();
     for (Server& server : servers_) {
-      if (server.shard == &shard) server = {.deposed_at = server.deposed_at};
+      if (server.shard == &shard) server = {.demoted_at = server.demoted_at};
     }
     std::erase(listed_, &shard);
     entry = shards_.erase(entry);
@@ -242,9 +242,9 @@ void ReplicaAcks::update_shards(size_t max_bytes) {
 void ReplicaAcks::adopt(ShardAcks& shard, const ShardPlan& plan, size_t max_bytes) {
   link::Backend& before = shard.primary();
   if (!shard.adopt(plan, max_bytes)) return;
-  servers_[before.number()].deposed_at = core_.backends.last_opening();
+  servers_[before.number()].demoted_at = core_.backends.last_opening();
   if (&before != &shard.primary()) return;
-  // The server leads again, so new commands would use the connections of its earlier primary term.
+  // The server is primary again, so new commands would use the connections of its earlier term.
   std::vector<Link*> links;
   before.for_each_link([&links](Link& link) { links.push_back(&link); });
   for (Link* link : links) core_.losses.give_up(*link);

@@ -56,7 +56,7 @@ class ReplicaAcks final : public Receiver {
   struct Server {
     ShardAcks* shard = nullptr;  ///< set for a primary and for an awaited replica
     bool is_primary = false;
-    uint64_t deposed_at = 0;  ///< the connections up to this number belong to an ended primary term
+    uint64_t demoted_at = 0;  ///< the connections up to this number belong to an ended primary term
   };
 
   /// Returns true if the reply to the request reaches a client, and its consistency is "all".

@@ -43,7 +43,7 @@ class ShardAcks {
   link::Backend& primary() const { return *primary_; }
 
   /// Returns true if a new primary term has begun; the waiting replies are then lost. Closes the
-  /// feeds that `plan` does not need. `most_bytes` bounds the waiting replies.
+  /// feeds that `plan` does not need. `max_bytes` bounds the waiting replies.
   bool adopt(const ShardPlan& plan, size_t max_bytes);
   /// Opens the feeds that are closed.
   void open_feeds();

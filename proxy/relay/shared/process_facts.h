@@ -48,7 +48,7 @@ struct ProcessFacts {
 
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
-  std::atomic<bool> has_leader{true};  ///< a copy of group->in_touch that is cheap to read
+  std::atomic<bool> has_leader{true};  ///< a copy of group->has_leader that is cheap to read
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const ShardFacts>> shards{std::make_shared<const ShardFacts>()};
 

@@ -1,7 +1,7 @@
 // ScriptCache: the Lua scripts that clients have sent (SCRIPT LOAD, EVAL). With these copies,
 // EVALSHA works on every backend of a pool, even after a backend has lost its scripts.
 //
-// The process has one shelf, behind a lock. A worker uses the shelf only when a script is new to
+// The process has one cache, behind a lock. A worker uses the cache only when a script is new to
 // the worker or to a backend. Above its bound, a pool's oldest scripts are evicted. Otherwise only
 // SCRIPT FLUSH removes a pool's scripts.
 #pragma once

@@ -52,23 +52,23 @@ struct BackendPlan {
   bool is_placeholder() const { return serial == cluster::BackendSerial{}; }
 };
 
-/// One member of the ring of a pool with replicas. See consensus/cluster/shard.h.
+/// One node of the ring of a pool with replicas. See consensus/cluster/shard.h.
 struct ShardPlan {
   std::string name;
   cluster::BackendId primary{};
   uint32_t view = 0;                         ///< 0 until the shard is open
   uint32_t since = 0;                        ///< names the primary's primary term
   std::vector<cluster::BackendId> replicas;  ///< all of them, also those that still join
-  std::vector<cluster::BackendId> awaited;   ///< the replicas that are awaited or count
+  std::vector<cluster::BackendId> awaited;   ///< the replicas that are awaited or in sync
   bool has_failover_target = false;          ///< a replica is promoted if the primary fails
-  bool is_switching_over = false;            ///< the lead is moving by plan; commands wait
+  bool is_switching_over = false;            ///< a switchover is running; commands wait
 
   bool operator==(const ShardPlan&) const = default;
 };
 
 /// A rule by prefix, with its pool looked up.
 struct PrefixPlan : cluster::PrefixRule {
-  cluster::PoolId holder{};  ///< the pool that has the keys; the rule's own pool for a consistency
+  cluster::PoolId target_pool{};  ///< has the keys; the rule's own pool if it names no other
   /// Set if this proxy cannot serve the named pool: a placeholder that refuses every request.
   std::optional<cluster::BackendId> refuser{};
 
@@ -89,10 +89,10 @@ struct PoolPlan {
   uint64_t epoch{};  ///< grows with every change of the ring
   cluster::Consistency consistency{};
   uint32_t replicas_per_key = 1;
-  /// The replicas and the owner of each slot. Null unless the pool is versioned and in the map.
+  /// The replicas and the owner of each slot. Null unless this is a quorum pool in the map.
   std::shared_ptr<const cluster::ReplicaTable> replica_table;
   ring::Placement placement;
-  /// The backend that serves each member of `placement`. The backend may be a spare.
+  /// The backend that serves each node of `placement`. The backend may be a spare.
   std::vector<cluster::BackendId> nodes;
   /// The backends that own keys now. An ejected backend whose keys have moved is not included.
   std::set<cluster::BackendId> holders;
@@ -137,7 +137,7 @@ struct PoolPlan {
     return protocol == cluster::Protocol::kMemcached && (is_drilled || !shards.empty());
   }
   bool is_quorum() const { return cluster::is_quorum(consistency); }
-  /// Returns true if a replica may take the lead of a shard.
+  /// Returns true if a replica of a shard may be promoted.
   bool has_shard_replicas() const {
     return !shards.empty() && cluster::has_shard_replicas(consistency);
   }

@@ -25,7 +25,7 @@ std::shared_ptr<const relay::ServingPlan> RuleWords::add_to(const relay::Serving
   auto result = std::make_shared<relay::ServingPlan>(plan);
   auto own = std::make_shared<relay::PoolPlan>(*plan.pools.front());
   for (const cluster::PrefixRule& rule : rules_) {
-    own->add_prefix(rule).holder = rule.pool.empty() ? own->id : kOther;
+    own->add_prefix(rule).target_pool = rule.pool.empty() ? own->id : kOther;
   }
   result->pools = {own};
   if (other_backends_.empty()) return result;

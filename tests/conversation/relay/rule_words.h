@@ -1,4 +1,4 @@
-// The rules by prefix of a conversation's pool:
+// The prefix rules of a conversation's pool:
 //
 //   rule=s:=all     keys that begin with "s:" have this consistency
 //   rule=m:>CD      keys that begin with "m:" live in the pool "other", whose backends are C and D

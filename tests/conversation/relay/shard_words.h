@@ -1,13 +1,13 @@
 // ShardWords: reads the shards of a "pool" line, and keeps their views from plan to plan.
 //
-//   A+E       A leads, and E is a replica that is in sync
+//   A+E       A is primary, and E is a replica that is in sync
 //   A~E  A?E  E is awaited; E still joins
-//   A>E       A hands the lead to E
-//   A-E       E belongs to the shard, and neither leads nor follows
+//   A>E       A switches over to E
+//   A-E       E belongs to the shard, and is neither primary nor replica
 //   A!+E      A is ejected
 //   A'+E      the shard names a second process of A; A'' names a third
 //
-// A shard's view begins at 1. It grows when another process leads, and when a replica becomes
+// A shard's view begins at 1. It grows when another process is promoted, and when a replica becomes
 // awaited, as in the cluster map.
 #pragma once
 

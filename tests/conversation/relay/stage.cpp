@@ -81,7 +81,7 @@ bool Stage::understand(std::string_view line) {
     loop_->adopt(replicas_->plan_from(loop_->core().pools.plan()));
     return true;
   }
-  if (replicas_ != nullptr && line == "out of touch") {
+  if (replicas_ != nullptr && line == "no leader") {
     loop_->core().facts.has_leader = false;
     return true;
   }

@@ -3,7 +3,7 @@
 //   pool redis A B C key=value …  a pool of these backends; again: a new plan. A!keep and A!rehash
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
-//   pool redis A rule=m:>CD       rules by prefix (rule_words.h)
+//   pool redis A rule=m:>CD       prefix rules (rule_words.h)
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
 //   1/3> GET a                    client 1 sends three bytes at a time
 //   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
@@ -16,7 +16,7 @@
 //   A restarts                    the next connections to A reach another process
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
-//   reconfigure · out of touch    with quorum=yes: a slot changes its replicas; the group is lost
+//   reconfigure · no leader       with quorum=yes: a slot changes its replicas; the group is lost
 //   time 500ms
 //   together … apart              the events between them happen in one turn of the loop
 //   drain

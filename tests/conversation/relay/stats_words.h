@@ -1,8 +1,8 @@
 // The lines with which a conversation looks at what relay::Meter has counted.
 //
-//   stats      failed commands by kind, error replies by backend, and latencies by class
+//   stats        failed commands by kind, error replies by backend, and latencies by class
 //   samples      the samples since the last such line
-//   record 7    what the real clients have seen since the first line with this drill's number
+//   record 7     what the real clients have seen since the first line with this drill's number
 //   busy         the pool has had so much load that none of the next 100 commands is a sample
 //   1 canary     client 1 belongs to a drill
 #pragma once

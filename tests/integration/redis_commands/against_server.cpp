@@ -273,7 +273,7 @@ TEST_CASE(
 
 TEST_CASE("what writes is never taken for a read in pools that keep replicas") {
   using redis::QuorumClass;
-  // Replicated pools refuse these commands with STORE, and otherwise run their _RO variants.
+  // Quorum pools refuse these commands with STORE, and otherwise run their _RO variants.
   const std::set<std::string_view> run_by_their_reading_names = {"georadius", "georadiusbymember"};
   for (const CommandSpec& spec : redis_command_table()) {
     CAPTURE(spec.name);

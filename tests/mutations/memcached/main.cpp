@@ -38,13 +38,14 @@ constexpr auto kFaults = std::to_array<CopiesFault>({
     {Mutation::kForgetOnce, "forget-once", "replicas forget only before the primary's answer"},
     {Mutation::kFlushNotSent, "flush-not-sent", "replicas do not hear of flush_all"},
     {Mutation::kNoReport, "no-report", "a proxy keeps a replica that it cannot reach to itself"},
-    {Mutation::kIgnoreSilence, "ignore-silence", "a silent replica counts as told"},
+    {Mutation::kIgnoreSilence, "ignore-silence", "a silent replica is not reported"},
     {Mutation::kNoViewCheck, "no-view-check", "a proxy with an old map does not find that out"},
     {Mutation::kJoinWithoutFlush, "join-without-flush",
      "M17: a server that was away is not flushed"},
     {Mutation::kPromoteWithoutFlush, "promote-without-flush",
-     "a server that did not count leads as it is"},
-    {Mutation::kPromoteWithoutFence, "promote-without-fence", "the new primary keeps its licence"},
+     "a server that was not in sync is promoted without a flush"},
+    {Mutation::kPromoteWithoutFence, "promote-without-fence",
+     "the new primary keeps its term mark"},
     {Mutation::kIgnoreRestart, "ignore-restart", "a new process is taken for the old one"},
 });
 static_assert(kFaults.size() + 1 ==

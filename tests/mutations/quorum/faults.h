@@ -2,8 +2,8 @@
 // simulated worlds that tests it (tests/simulation/quorum/profile.h).
 //
 // Two faults are left out, because they have no visible effect:
-//  - Owning a slot as soon as one fence has the term. Each read, proposal and floor needs its own
-//    majority for exactly that term, and sets the other fences.
+//  - Owning a slot as soon as one fence has the term. Each read, proposal and watermark needs its
+//    own majority for exactly that term, and sets the other fences.
 //  - Starting a direct read while the preceding write still runs. The read then waits for its turn
 //    and starts again. read_overtakes_write removes that second safeguard too.
 #pragma once
@@ -78,9 +78,9 @@ inline constexpr std::array kQuorumFaults = {
     fault(quorum::Mutation::kBelieveAnyFence, "believe_any_fence",
           "one fence of an unknown configuration stops the owner"),
     fault(quorum::Mutation::kBelieveAnyVersion, "believe_any_version",
-          "trusts versions, floors and counters that no owner has issued"),
+          "trusts versions, watermarks and counters that no owner has issued"),
     fault(quorum::Mutation::kTrustOneReplica, "trust_one_replica",
-          "one replica's floor deletes a value that a majority holds"),
+          "one replica's watermark deletes a value that a majority holds"),
     // Reads.
     fault(quorum::Mutation::kMaximumOfMajority, "maximum_of_majority",
           "returns the newest state of a majority that disagrees"),
@@ -104,24 +104,24 @@ inline constexpr std::array kQuorumFaults = {
     // Sweeps.
     fault(quorum::Mutation::kSkipSweep, "skip_sweep", "new replicas stay empty", "moves"),
     fault(quorum::Mutation::kWatermarkThoughLacking, "watermark_though_lacking",
-          "raises the floor where keys are missing", "forgetting"),
+          "raises the watermark where keys are missing", "forgetting"),
     fault(quorum::Mutation::kDropWithoutWatermark, "drop_without_watermark",
-          "drops tombstones that no floor covers", "forgetting"),
+          "drops tombstones that no watermark covers", "forgetting"),
     fault(quorum::Mutation::kWatermarkBeforeDrained, "watermark_before_drained",
-          "raises the floor over proposals that are under way", "forgetting"),
+          "raises the watermark over proposals that are under way", "forgetting"),
     fault(quorum::Mutation::kEndMoveBeforeComplete, "end_move_before_complete",
           "ends a move before the new replicas have all keys", "moves"),
     // Transactions.
     fault(quorum::Mutation::kCommitUnderAnyTerm, "commit_under_any_term",
-          "a home commits under a later term than that of its locks", "commits", 70),
+          "a coordinator commits under a later term than that of its locks", "commits", 70),
     fault(quorum::Mutation::kRecoverWithoutWriting, "recover_without_writing",
-          "a new home finds no record, and writes no tombstone", "commits", 7),
+          "a new coordinator finds no record, and writes no tombstone", "commits", 7),
     fault(quorum::Mutation::kRecoverWithoutRenewal, "recover_without_renewal",
-          "a new home finds an older record, and gives it no new version", "commits", 726),
+          "a new coordinator finds an older record, and gives it no new version", "commits", 726),
     fault(quorum::Mutation::kOutcomeBeforeRecovery, "outcome_before_recovery",
-          "a new home calls a transaction over before it has read the lane", "commits", 2),
+          "a new coordinator calls a transaction over before its recovery", "commits", 2),
     fault(quorum::Mutation::kOutcomeByFormerCoordinator, "outcome_by_former_coordinator",
-          "a deposed home tells an outcome from its memory", "commits", 19),
+          "a former coordinator tells an outcome from its memory", "commits", 19),
     fault(quorum::Mutation::kEndAnyLock, "end_any_lock",
           "a confirm or an unlock ends the lock of any transaction", "locks", 11),
     fault(quorum::Mutation::kReconcileDropsLock, "reconcile_drops_lock",
@@ -137,7 +137,7 @@ inline constexpr std::array kQuorumFaults = {
     fault(quorum::Mutation::kReadStepIgnoresLock, "read_step_ignores_lock",
           "a transaction reads a key that another one has locked", "snapshots", 54),
     fault(quorum::Mutation::kBreakLockWithoutAsking, "break_lock_without_asking",
-          "an owner ends a lock without asking the home", "locks", 2),
+          "an owner ends a lock without asking the coordinator", "locks", 2),
     fault(quorum::Mutation::kBlindWriteIgnoresLocks, "blind_write_ignores_locks",
           "a blind write does not look at the locked names", "locks", 30),
     fault(quorum::Mutation::kLockedNamesNotKept, "locked_names_not_kept",
@@ -145,9 +145,9 @@ inline constexpr std::array kQuorumFaults = {
     fault(quorum::Mutation::kInstallIgnoresLockedNames, "install_ignores_locked_names",
           "a new owner does not learn the locked names", "locks", 30),
     fault(quorum::Mutation::kNoSecondRead, "no_second_read",
-          "keys that are read or watched get only one look", "watches", 22),
+          "keys that are read or watched get only one read", "watches", 22),
     fault(quorum::Mutation::kSecondReadNotCompared, "second_read_not_compared",
-          "the second look accepts any version", "snapshots", 2),
+          "the second read accepts any version", "snapshots", 2),
     fault(quorum::Mutation::kExpireLockedKey, "expire_locked_key", "a locked key expires",
           "absences", 16),
     fault(quorum::Mutation::kStepsWaitInQueue, "steps_wait_in_queue",

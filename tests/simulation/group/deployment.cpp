@@ -49,7 +49,7 @@ void Deployment::add_voter(MemberId id, std::optional<raft::Configuration> found
   };
   outside.died = [this](MemberId at) {
     forget_requests_of("member-" + std::to_string(raft::number(at)));
-    // A member that is down for long must hold the rules.
+    // A member that is down for long must block a raise.
     const Duration longest = setting_.releases && below(4) == 0 ? ms(3000) : ms(900);
     const Duration wait = healed_ ? ms(10) : world_.between(ms(1), longest);
     world_.after(wait, [this, at] {

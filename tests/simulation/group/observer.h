@@ -1,4 +1,4 @@
-// A simulated observer: a ObserverCore and its connection, in a process that can die and restart.
+// A simulated observer: an ObserverCore and its connection, in a process that can die and restart.
 #pragma once
 
 #include <memory>

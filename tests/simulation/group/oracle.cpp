@@ -169,7 +169,7 @@ void Oracle::check_readmission(const cluster::Backend& backend) const {
 void Oracle::saw_proposed(MemberId, const raft::Configuration& configuration,
                           const cluster::Change& change, const ClusterMap& map) {
   if (cluster::version_needed_by(change) > map.cluster_version) {
-    throw Violation{"a change is proposed before the cluster uses its rules"};
+    throw Violation{"a change is proposed before the cluster uses its version"};
   }
   if (const auto* eject = std::get_if<cluster::EjectBackend>(&change)) {
     if (eject->cause != cluster::Cause::kEvidence) return;

@@ -34,7 +34,7 @@ class Process {
   const cluster::Program& program() const { return program_; }
   /// REQUIRES: the process does not run.
   void install(const cluster::Program& program) { program_ = program; }
-  /// Returns true if a program that knows `rules` has run at any time since `since`.
+  /// Returns true if a program that knows `cluster_version` has run at any time since `since`.
   bool has_known(cluster::ClusterVersion cluster_version, Instant since) const {
     return (running_ && program_.cluster_version >= cluster_version) ||
            std::any_of(ended_.lower_bound(cluster_version), ended_.end(),
@@ -107,7 +107,7 @@ class Process {
   Instant clock_began_;
   int64_t clock_ppm_;
   cluster::Program program_;
-  std::map<cluster::ClusterVersion, Instant> ended_;  ///< when a program of these rules ran last
+  std::map<cluster::ClusterVersion, Instant> ended_;  ///< when a program of this version ran last
   uint64_t life_ = 0;
   bool running_ = false;
   Instant paused_until_{};

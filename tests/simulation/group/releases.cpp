@@ -1,5 +1,5 @@
 // Towns of several releases: proxies are upgraded and downgraded at any time, also while the leader
-// raises the rules. The checks compare each raise with the programs that really run.
+// raises the cluster version. The checks compare each raise with the programs that really run.
 #include "tests/simulation/group/deployment.h"
 
 namespace quorate::group_simulation {
@@ -25,7 +25,7 @@ void Deployment::install(auto& process, const cluster::Program& program) {
   process.install(program);
 }
 
-/// Mostly upgrades a proxy, so that many towns reach the newest rules. An outdated voter is often
+/// Mostly upgrades a proxy, so that many runs reach the newest version. An outdated voter is often
 /// asked to lead.
 void Deployment::change_release() {
   if (setting_.forces_version && below(2) == 0)
@@ -56,11 +56,11 @@ void Deployment::saw_raise(const Voter& leader, cluster::ClusterVersion cluster_
     if (!leader.group().configuration().contains(id)) continue;
     const Voter& voter = *voters_.at(id);
     if (!voter.has_known(cluster_version, world_.now() - kVersionReportAge)) {
-      throw Violation{"the rules are raised above " + voter.address()};
+      throw Violation{"the version is raised above " + voter.address()};
     }
     if (!setting_.forces_version &&
         voter.feeds_older_than(cluster_version, world_.now() - kVersionReportAge)) {
-      throw Violation{"the rules are raised above an observer of " + voter.address()};
+      throw Violation{"the version is raised above an observer of " + voter.address()};
     }
   }
   if (!setting_.releases || healed_ || below(2) == 0) return;
@@ -89,7 +89,8 @@ void Deployment::await_able_leader() {
   }
 }
 
-/// Upgrades the proxies that do not know `rules`, as the messages tell the operator to do.
+/// Upgrades the proxies that do not know `cluster_version`, as the messages tell the operator to
+/// do.
 void Deployment::upgrade_below(cluster::ClusterVersion cluster_version) {
   for (const auto& [id, voter] : voters_) {
     if (voter->program().cluster_version < cluster_version) install(*voter, newest_program());
@@ -105,7 +106,7 @@ std::string Deployment::version_unsettled(const ClusterMap& map) {
     common = std::min(common, voter->program().cluster_version);
   for (const auto& [name, one] : observers_)
     common = std::min(common, one->program().cluster_version);
-  if (map.cluster_version < common) return "the rules are not raised";
+  if (map.cluster_version < common) return "the version is not raised";
   if (common < raised_to_) return "a proxy is too old";
   for (const auto& [id, member] : map.members) {
     if (map.cluster_version == cluster::kFirstClusterVersion ||

@@ -115,7 +115,7 @@ std::string describe(const Setting& s) {
   flag(s.membership, "membership");
   flag(s.transfers, "transfers");
   flag(s.releases, "releases");
-  flag(s.forces_version, "forces-rules");
+  flag(s.forces_version, "forces-version");
   return text;
 }
 

@@ -41,7 +41,7 @@ struct Setting {
   bool membership = false;
   bool transfers = false;
   bool releases = false;        ///< proxies of several releases, which are upgraded and downgraded
-  bool forces_version = false;  ///< an operator asks for the newest rules
+  bool forces_version = false;  ///< an operator asks for the newest cluster version
   Duration fault_interval = ms(150);
   Duration request_interval = ms(40);
   Duration fault_time = ms(6000);
@@ -56,7 +56,7 @@ struct Setting {
   group::Options options;
 };
 
-/// Returns the programs that a proxy may run: the first release, one later release for each rules
+/// Returns the programs that a proxy may run: the first release, one later release for each cluster
 /// version, and the newest release.
 const std::vector<cluster::Program>& programs();
 inline const cluster::Program& newest_program() { return programs().back(); }

@@ -40,7 +40,7 @@ class Voter : public Process {
     const auto heard = heard_.find(peer);
     return heard != heard_.end() && heard->second != its_program;
   }
-  /// Returns true if an observer without `rules` has been subscribed here since `since`.
+  /// Returns true if an observer without `cluster_version` has been subscribed here since `since`.
   bool feeds_older_than(cluster::ClusterVersion cluster_version, Instant since) const;
 
   void start();

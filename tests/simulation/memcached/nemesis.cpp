@@ -39,7 +39,7 @@ void World::disturb_link(size_t proxy, size_t server, base::Instant end) {
   const bool is_silent = random_.below(2) == 0;
   say("the link from proxy " + std::to_string(proxy) + " to " + std::to_string(server) +
       (is_silent ? " is silent" : " breaks"));
-  // A fault that begins before the lead moves to its server is no longer reportable afterwards.
+  // A fault that begins before its server is promoted is no longer reportable afterwards.
   const size_t primary = cluster::number(shard().primary.backend) - 1;
   oracle_.add({.begin = now_,
                .end = end,

@@ -1,5 +1,5 @@
-// Oracle: the promises of a memcached shard, checked at the primary and at every replica that
-// counts, because such a replica may lead at any moment.
+// Oracle: the guarantees of a memcached shard, checked at the primary and at every replica in sync,
+// because such a replica may be promoted at any moment.
 //
 // An acknowledged write *binds*: no server has an older value of its key, or keeps the value
 // longer. It binds as soon as its last delete has arrived. If the proxy could not reach a replica,

@@ -84,7 +84,8 @@ void World::run() {
   has_ambush_ = false;
   run_until(std::max(now_, calm_at_ + 2s));
   for (int waited = 0; !is_whole(); ++waited) {
-    if (waited == 20) throw Violation{"a server neither leads nor counts, long after all faults"};
+    if (waited == 20)
+      throw Violation{"a server is neither primary nor in sync, long after all faults"};
     run_until(now_ + 500ms);
   }
   run_until(now_ + 500ms);
@@ -302,7 +303,7 @@ void World::write(size_t proxy, size_t key, Command command) {
   if (send(proxy, server, run, on_reply)) proxies_[proxy].copies->on_sent(told, id, now_);
 }
 
-/// Returns no bonds if the server does not lead: the promise is about the primary's writes.
+/// Returns no bonds if the server is not primary: the guarantee is about the primary's writes.
 std::vector<Bond> World::execute(size_t server, size_t key, Command command, size_t size) {
   CacheModel& model = servers_[server].model;
   const int64_t date = kEpoch.count() + 4'000'000;
@@ -400,7 +401,7 @@ void World::commit(const cluster::Shard& next) {
   shard() = next;
   ++shard().index;
   std::string text = "view " + std::to_string(next.view) + ": " +
-                     std::to_string(server_of(next.primary.backend)) + " leads";
+                     std::to_string(server_of(next.primary.backend)) + " is primary";
   for (const cluster::ShardReplica& replica : next.replicas) {
     text +=
         ", " + std::to_string(server_of(replica.server.backend)) + " " + to_string(replica.stage);

@@ -1,7 +1,7 @@
 // World: one memcached shard, its proxies and the group's leader, all determined by a seed. The
 // production ShardInvalidator, CacheWarmer and CacheFailover run against CacheModel.
 //
-//   faults and writes (8 s) ─► faults end, all servers count ─► last writes ─► replicas are warm
+//   faults and writes (8 s) ─► faults end, all are in sync ─► last writes ─► replicas are warm
 //
 // The world stands in for the relay, for Raft and for the health checks. world.cpp has the parts
 // and the network, and nemesis.cpp has the faults.
@@ -41,7 +41,7 @@ class World {
  public:
   World(uint64_t seed, bool verbose);
 
-  /// Throws a Violation if a promise breaks.
+  /// Throws a Violation if a guarantee breaks.
   void run();
   std::string describe() const;
 

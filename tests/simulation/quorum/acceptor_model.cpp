@@ -59,9 +59,9 @@ std::string_view difference(const Answer& a, const Answer& b) {
   if (a.has_result != b.has_result) return "has result";
   if (a.unstored != b.unstored) return "unstored";
   if (a.form != b.form) return "form";
-  if (a.fence_term != b.fence_term) return "floor";
+  if (a.fence_term != b.fence_term) return "fence term";
   if (a.version != b.version) return "version";
-  if (a.gc_watermark != b.gc_watermark) return "gc floor";
+  if (a.gc_watermark != b.gc_watermark) return "GC watermark";
   if (a.high_water != b.high_water) return "high water";
   if (a.elements != b.elements) return "elements";
   if (a.meta.version != b.meta.version) return "meta's version";

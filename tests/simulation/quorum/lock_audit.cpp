@@ -90,7 +90,7 @@ bool LockAudit::is_chosen(uint16_t slot, const Accepted& accepted) const {
   const uint32_t configuration = accepted.state.version.term.configuration();
   const std::vector<Quorum>& quorums = quorums_.at({slot, configuration});
   if (std::ranges::all_of(quorums, is_met)) return true;
-  // Once a move has ended, a version of its joint phase needs no majority of the former members.
+  // Once a move has ended, a version of its joint phase needs no majority of the former replicas.
   const auto next = quorums_.find({slot, configuration + 1});
   return quorums.size() == 2 && next != quorums_.end() && std::ranges::all_of(next->second, is_met);
 }

@@ -35,7 +35,7 @@ class LockAudit {
 
   explicit LockAudit(Counts& counts) : counts_(counts) {}
 
-  /// Notes the members of the slot's configuration, unless they are known. May throw a Violation.
+  /// Notes the replicas of the slot's configuration, unless they are known. May throw a Violation.
   void note_members(const cluster::ReplicaTable& table, uint16_t slot);
   /// May throw a Violation.
   void note_accepted(cluster::BackendSerial backend, uint16_t slot, const std::string& key,

@@ -254,7 +254,7 @@ std::string World::state_at(uint32_t backend, const std::string& key) const {
   return meta.present() ? version + " " + model.value_of(key) : version + " (deleted)";
 }
 
-/// Returns true if the backend has a tombstone of the key, and the other members have nothing. A
+/// Returns true if the backend has a tombstone of the key, and the other replicas have nothing. A
 /// late request can leave such a tombstone behind the last pass. The next regular pass drops it.
 bool World::is_forgotten_elsewhere(uint32_t backend, const std::string& key) const {
   for (uint32_t i = 0; i < backends_.size(); ++i) {

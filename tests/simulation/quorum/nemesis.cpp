@@ -272,13 +272,13 @@ void World::give_up(uint32_t proxy, quorum::OwnerWork work) {
     one.coordinator->set_drain_stage(
         is_coordinator ? quorum::DrainStage::kNoTransactions : quorum::DrainStage::kNoOperations,
         now_of(one));
-    wait_for_rest(proxy, work);
+    wait_until_quiescent(proxy, work);
   });
 }
 
-void World::wait_for_rest(uint32_t proxy, quorum::OwnerWork work) {
+void World::wait_until_quiescent(uint32_t proxy, quorum::OwnerWork work) {
   on_proxy_later(proxy, proxies_[proxy].life, now_ + 5ms, [this, proxy, work](Proxy& one) {
-    if (!one.coordinator->is_quiescent(work)) return wait_for_rest(proxy, work);
+    if (!one.coordinator->is_quiescent(work)) return wait_until_quiescent(proxy, work);
     after(delay(), [this, proxy, work, life = one.life, session = one.session] {
       if (work == quorum::OwnerWork::kSlots) return end_session(session);
       if (proxies_[proxy].life == life) give_up(proxy, quorum::OwnerWork::kSlots);

@@ -236,7 +236,7 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
 void World::forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId id, quorum::End end,
                                     std::string reply) {
   const auto found = forwarded_commands_.find(static_cast<uint64_t>(id));
-  if (found == forwarded_commands_.end()) throw Violation{"a guest ended twice"};
+  if (found == forwarded_commands_.end()) throw Violation{"a forwarded command ended twice"};
   const ForwardedCommand forwarded_command = found->second;
   forwarded_commands_.erase(found);
   PeerLink& between = link(proxy, forwarded_command.from);

@@ -86,9 +86,8 @@ struct Profile {
   uint32_t transactions = 0;         ///< percent of pushes and pops in MULTI
   bool breaks_effects = false;       ///< backend 1 meets an error in the middle of effects
   bool rests = false;  ///< after the faults, clients pause until owners and replicas are checked
-  bool has_slow_slot_requests =
-      false;                   ///< a wish for an owner waits for a second, as in the program
-  bool damages_fence = false;  ///< backend 0 gets a fence with a nonexistent configuration
+  bool has_slow_slot_requests = false;  ///< they wait for a second, as in the program
+  bool damages_fence = false;           ///< backend 0 gets a fence with a nonexistent configuration
 
   // Only for worlds with transactions.
   Shares shares;

@@ -56,7 +56,7 @@ class SerialHistory {
   Call& at(size_t place) { return calls_[place]; }
   const std::vector<Call>& calls() const { return calls_; }
 
-  /// Returns nullopt if the search has not decided within `steps`. REQUIRES: at most kMostCalls.
+  /// Returns nullopt if the search has not decided within `steps`. REQUIRES: at most kMaxCalls.
   std::optional<bool> is_serializable(const Rules& rules, uint64_t steps) const;
   /// Returns one line for each call; each line begins with a line end.
   std::string describe() const;

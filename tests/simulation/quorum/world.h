@@ -210,9 +210,9 @@ class World {
   Instant for_some_time();
   void pause(uint32_t proxy);
   void hand_over(uint32_t proxy);
-  // The steps of a hand-over: the home, the slots, and then the end of the session.
+  // The steps of a hand-over: the transactions, the slots, and then the end of the session.
   void give_up(uint32_t proxy, quorum::OwnerWork work);
-  void wait_for_rest(uint32_t proxy, quorum::OwnerWork work);
+  void wait_until_quiescent(uint32_t proxy, quorum::OwnerWork work);
   void change_slot(cluster::SlotRun& run);
   void change_slots();
   void damage_fence();

@@ -211,7 +211,7 @@ void Cluster::transfer_leadership() {
 /// Injects one of two faults:
 ///  - A follower is cut off, in one or both directions, and returns. The leader's term must last
 ///    (pre-vote, §9.6; stickiness, §4.2.3).
-///  - The leader can send but not receive. It must be replaced (check-quorum, §6.2).
+///  - The leader can send but not receive. It must be replaced (CheckQuorum, §6.2).
 void Cluster::calm_turn() {
   if (healed_) return;
   network_.heal();

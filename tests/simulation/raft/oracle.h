@@ -5,7 +5,7 @@
 //  - one entry per index and term, with one predecessor (log matching follows by induction, §3.5)
 //  - a leader has every entry that was applied in an earlier term (leader completeness, §3.6.3)
 //  - one entry per index is applied anywhere, and one state follows (state machine safety)
-//  - an entry is applied only when it is on the disks of a majority (both quorums while joint)
+//  - an entry is applied only when it is on the disks of a majority (both majorities while joint)
 //  - voters change through a joint configuration only; a snapshot lists the voters (§4.3, §5.1)
 //  - committed means applied, lost means never applied, no command is applied twice
 //  - a read sees every entry that was acknowledged or read before the read began

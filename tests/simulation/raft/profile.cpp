@@ -5,7 +5,7 @@ namespace {
 
 bool percent(base::Random& random, uint64_t chance) { return random.below(100) < chance; }
 
-/// Returns 0 in about half of the worlds, and otherwise a number up to `most`.
+/// Returns 0 in about half of the worlds, and otherwise a number up to `max`.
 uint32_t sometimes(base::Random& random, uint64_t max) {
   return percent(random, 50) ? 0 : static_cast<uint32_t>(random.below(max + 1));
 }

@@ -19,7 +19,7 @@ struct BackendSpec {
   uint16_t database = 0;
   std::string run_id{};
   std::string shard{};    ///< the name on the ring, if it is not the letter
-  bool is_member = true;  ///< false for a server of a shard that does not lead
+  bool is_member = true;  ///< false for a server of a shard that is not primary
 };
 
 /// Returns the configuration's default pool settings.

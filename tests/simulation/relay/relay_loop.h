@@ -90,7 +90,7 @@ class RelayLoop {
   void refused(const Dial& dial);
 
   /// Returns false if the relay is not reading or the socket has no input. Otherwise delivers up to
-  /// `at_most` bytes, or the end of the stream.
+  /// `capped` bytes, or the end of the stream.
   bool read(Socket& socket, size_t capped = SIZE_MAX);
   /// Lets the socket accept `bytes` more bytes.
   void make_room(Socket& socket, size_t bytes);

@@ -12,8 +12,8 @@ using failover::CommandEnd;
 
 constexpr Duration kRequestTimeout = 1s;
 constexpr std::array<const char*, std::variant_size_v<failover::ServerAction>> kActionNames = {
-    "write view", "set limits", "invite", "follow",  "lock",
-    "detach",     "hand over",  "abort",  "release", "kill clients"};
+    "write view", "set limits",  "invite", "replicaof", "lock",
+    "detach",     "failover to", "abort",  "release",   "kill clients"};
 
 }  // namespace
 
@@ -30,7 +30,7 @@ Leader::Leader(Site& site, size_t number)
 }
 
 void Leader::on_commit() {
-  if (is_deposed_ || is_stopped_) return;
+  if (is_former_ || is_stopped_) return;
   hear(scheduler_.latency(), [this, map = site_.map] {
     if (map->index > map_->index) map_ = map;
   });
@@ -61,8 +61,7 @@ void Leader::step() {
 
 void Leader::propose(failover::ShardProposal proposal) {
   // A former leader's proposal may reach its successor. An answer may be lost.
-  const Duration delay =
-      is_deposed_ ? scheduler_.between(1ms, 500ms) : scheduler_.between(1ms, 8ms);
+  const Duration delay = is_former_ ? scheduler_.between(1ms, 500ms) : scheduler_.between(1ms, 8ms);
   scheduler_.after(delay, [this, map = map_, proposal = std::move(proposal)] {
     const auto refusal = cluster::validate(*site_.map, proposal.change);
     if (refusal && map == site_.map) {
@@ -92,11 +91,11 @@ void Leader::send(failover::ServerRequest request) {
   if (command != nullptr) {
     if (const auto* action = std::get_if<failover::ReplicaOf>(&command->action)) {
       named = &site_.server_of(map_, action->primary);
-    } else if (const auto* hand_over = std::get_if<failover::FailoverTo>(&command->action)) {
-      named = &site_.server_of(map_, hand_over->failover_target);
+    } else if (const auto* failover_to = std::get_if<failover::FailoverTo>(&command->action)) {
+      named = &site_.server_of(map_, failover_to->failover_target);
     }
   }
-  const bool is_held = is_deposed_ && command != nullptr && scheduler_.one_in(3);
+  const bool is_held = is_former_ && command != nullptr && scheduler_.one_in(3);
   const Instant deadline = scheduler_.now() + kRequestTimeout;
   scheduler_.after(is_held ? scheduler_.between(1ms, 900ms) : scheduler_.latency(),
                    [this, to = connection, request = std::move(request), named, deadline] {
@@ -146,8 +145,8 @@ void Leader::arrive(Connection& connection, const failover::ServerRequest& reque
   const bool is_overtaken =
       connection.watched != server.touches() && is_conditional(command->action);
   const std::string error = is_overtaken ? "" : server.obey(*command, named);
-  if (is_overtaken) scheduler_.count(kOvertakenOrders);
-  if (is_deposed_) scheduler_.count(kFormerLeadersOrders);
+  if (is_overtaken) scheduler_.count(kOvertakenCommands);
+  if (is_former_) scheduler_.count(kFormerLeadersCommands);
   scheduler_.say("leader %zu to server %zu: %s %s (view %u)", number_, server.number(),
                  kActionNames.at(command->action.index()),
                  is_overtaken ? "overtaken" : error.c_str(), server.view());

@@ -1,5 +1,5 @@
-// Leader: one leader of the group, with the production Failover and its connections to the
-// servers. A deposed leader keeps its old map, and goes on giving orders until it is stopped.
+// Leader: one leader of the group, with the production Failover and its connections to the servers.
+// A former leader keeps its old map, and goes on sending commands until it is stopped.
 #pragma once
 
 #include <deque>
@@ -16,7 +16,7 @@ class Leader {
   Leader(Site& site, size_t number);
 
   void on_commit();
-  void depose() { is_deposed_ = true; }
+  void depose() { is_former_ = true; }
   /// What the leader has sent may still arrive.
   void stop() { is_stopped_ = true; }
   void freeze(Instant until) { frozen_until_ = until; }
@@ -53,7 +53,7 @@ class Leader {
   std::vector<Instant> cut_until_;
   Instant frozen_until_{};
   Instant wake_ = base::kNever;
-  bool is_deposed_ = false;
+  bool is_former_ = false;
   bool is_stopped_ = false;
 };
 

@@ -14,7 +14,7 @@ enum class Fault : uint8_t {
   kKill,  ///< the server comes back empty, or with its file
   kKillPrimary,
   kKillUnseen,          ///< a replica restarts with an old file while its primary is frozen
-  kKillFailoverTarget,  ///< in the middle of a hand-over
+  kKillFailoverTarget,  ///< in the middle of a switchover
   kFreeze,
   kCutLink,  ///< between a replica and its primary
   kBreakLink,
@@ -29,7 +29,7 @@ enum class Fault : uint8_t {
   kReplicaOfStranger,
   kDrain,
   kReplace,        ///< a server is removed, and added again as a new backend
-  kGiveUpPrimary,  ///< an operator lets another server lead with whatever it has
+  kGiveUpPrimary,  ///< an operator promotes another server with whatever it has
   kChangeMode,
   kKillLeader,
   kDeposeLeader,

@@ -69,7 +69,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
           &server != &site_.primary() && !site_.primary().elements()[kOriginalKeys]) {
         site_.oracle.forget_original();
       }
-      // A shard that has never been open has only worked as `none`, which promises nothing.
+      // A shard that has never been open has only worked as `none`, which guarantees nothing.
       if (!shard_in(site_.map).is_open()) site_.oracle.excuse_all();
       server.kill();
       scheduler_.at(until, [this, &server] {
@@ -105,7 +105,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
                                          {cluster::MemberId{1}}});
       return;
     case Fault::kEvictView:
-      // Nobody can know a view of another group that is gone before the first look.
+      // Nobody can know a view of another group that is gone before the first poll.
       if (shard_in(site_.map).is_open() && !server.is_neighbour()) server.evict_view();
       return;
     case Fault::kFillDisk: return server.fill_disk(until);
@@ -152,11 +152,11 @@ void World::drain(const Server& server, Instant until, bool replaces) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr) return;
   const cluster::BackendSerial serial = backend->serial;
-  const bool leads = &server == &site_.primary();
+  const bool is_primary = &server == &site_.primary();
   if (!site_.commit(cluster::DrainBackend{serial})) return;
-  if (mix_.is_one_at_a_time && leads) {
+  if (mix_.is_one_at_a_time && is_primary) {
     scheduler_.run_for(500ms);
-    if (&server == &site_.primary()) scheduler_.violate("a drain has not moved the lead");
+    if (&server == &site_.primary()) scheduler_.violate("a drain has not changed the primary");
     if (!pool_in(site_.map).losses.records.empty() &&
         pool_in(site_.map).losses.records.back().view == shard_in(site_.map).since) {
       scheduler_.violate("a drain has ended as a failover");
@@ -247,10 +247,11 @@ void World::restart(Server& server) {
 }
 
 void World::swap_addresses(Server& server, Server* other, Instant until) {
-  const auto is_at_home = [](const Server& one) {
+  const auto is_at_own_address = [](const Server& one) {
     return one.process() != 0 && !one.is_neighbour();
   };
-  if (!is_at_home(server) || (other != nullptr && (other == &server || !is_at_home(*other))))
+  if (!is_at_own_address(server) ||
+      (other != nullptr && (other == &server || !is_at_own_address(*other))))
     return;
   scheduler_.count(kSwaps);
   server.save();

@@ -3,7 +3,7 @@
 // Each reply shows the whole set of the server that made it. The replies are linearizable if they
 // form one chain of growing sets, and each one has all that was shown before its command began.
 //
-// The promise holds while the map's primary, or a replica that is in sync, is the living process
+// The guarantee holds while the map's primary, or a replica that is in sync, is the living process
 // that the map names. After a moment without such a server it holds again from the next primary
 // term on.
 //
@@ -63,7 +63,7 @@ class Oracle {
   Elements admitted_;
   std::map<std::string, Elements> written_at_;  // by run_id
   bool has_guarantee_ = true;
-  uint32_t broken_in_ = 0;    // the last primary term without a promise
+  uint32_t broken_in_ = 0;    // the last primary term without the guarantee
   uint32_t judged_from_ = 0;  // the first primary term after it
   const Server* protected_ = nullptr;
   bool guards_original_ = true;

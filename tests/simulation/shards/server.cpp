@@ -140,7 +140,7 @@ failover::ServerState Server::poll(const failover::Poll& poll) const {
 
 std::string Server::obey(const failover::ServerCommand& command, Server* named) {
   using namespace cluster;  // NOLINT
-  if (is_neighbour()) scheduler_.violate("a server of another shard has got an order");
+  if (is_neighbour()) scheduler_.violate("a server of another shard has got a command");
   if (const auto* kill = std::get_if<failover::KillClients>(&command.action)) {
     for (const uint64_t id : kill->ids) disconnect(id);
     listeners_.killed_clients(*this);
@@ -154,7 +154,7 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
   const auto change_role = [&](Server* source) -> std::string {
     if (is_loading()) return "LOADING";
     if (failover_target_ != nullptr) return "ERR REPLICAOF not allowed while failing over";
-    source != nullptr ? follow(source) : promote();
+    source != nullptr ? replicate_from(source) : promote();
     return {};
   };
   const auto log_in_with = [&](bool is_ours, Nonce password) {
@@ -171,7 +171,7 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
               return "NOREPLICAS";
             }
             if (action.mark.view < std::exchange(written_view_, action.mark.view)) {
-              scheduler_.violate("an order has set a server's view back");
+              scheduler_.violate("a command has set a server's view back");
             }
             is_spoiled_ = false;
             set_mark({action.mark.view, action.mark.fence});
@@ -195,8 +195,8 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
               return "ERR FAILOVER target HOST and PORT is not a replica";
             }
             failover_target_ = named;
-            continue_hand_over(++hand_overs_,
-                               scheduler_.now() + std::chrono::milliseconds(action.timeout_ms));
+            continue_switchover(++switchovers_,
+                                scheduler_.now() + std::chrono::milliseconds(action.timeout_ms));
             return {};
           },
           [&](const failover::FailoverAbort&) -> std::string {
@@ -209,16 +209,16 @@ std::string Server::obey(const failover::ServerCommand& command, Server* named) 
       command.action);
 }
 
-void Server::continue_hand_over(uint64_t attempt, Instant deadline) {
+void Server::continue_switchover(uint64_t attempt, Instant deadline) {
   scheduler_.at(std::max(frozen_until_, scheduler_.now() + 10ms), [=, this] {
-    if (failover_target_ == nullptr || attempt != hand_overs_) return;
+    if (failover_target_ == nullptr || attempt != switchovers_) return;
     if (failover_target_->config_.source == this && failover_target_->link_ == Link::kUp &&
         failover_target_->data_.offset == data_.offset) {
-      follow(failover_target_);  // from here on there is no timeout
+      replicate_from(failover_target_);  // from here on there is no timeout
     } else if (scheduler_.now() >= deadline) {
       failover_target_ = nullptr;
     } else {
-      continue_hand_over(attempt, deadline);
+      continue_switchover(attempt, deadline);
     }
   });
 }
@@ -234,7 +234,7 @@ void Server::promote() {
   former_end_ = data_.offset;
 }
 
-void Server::follow(Server* source) {
+void Server::replicate_from(Server* source) {
   config_.source = source;
   link_ = Link::kDown;
   ++link_number_;
@@ -359,7 +359,7 @@ void Server::replicate(Server* source) {
   if (source == nullptr) return promote();
   config_.is_ours = false;
   config_.password = {};
-  follow(source);
+  replicate_from(source);
 }
 
 void Server::flush_all() {

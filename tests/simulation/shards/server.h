@@ -162,7 +162,7 @@ class Server {
   void execute(const Entry& entry);
   void replace_data(const Data& data);
   void promote();
-  void follow(Server* source);
+  void replicate_from(Server* source);
   void break_links_of_replicas();
   /// Runs `step` after `delay`, as soon as the link can carry bytes, unless it has broken.
   void on_link(Duration delay, void (Server::*step)());
@@ -171,7 +171,7 @@ class Server {
   void end_load();
   void pull();
   void receive();
-  void continue_hand_over(uint64_t attempt, Instant deadline);
+  void continue_switchover(uint64_t attempt, Instant deadline);
   std::vector<uint64_t> acks() const;  ///< the offsets of the linked replicas
 
   Scheduler& scheduler_;
@@ -197,7 +197,7 @@ class Server {
   std::vector<Entry> backlog_;  // ends at data_.offset
   bool has_backlog_ = false;    // a primary takes a new replication id when it gets one
   uint64_t touches_ = 0;
-  uint32_t written_view_ = 0;  // the last one that an order has written in this process
+  uint32_t written_view_ = 0;  // the last one that a command has written in this process
   bool is_spoiled_ = false;
   uint64_t writes_ = 0;
   uint64_t apply_errors_ = 0;
@@ -209,7 +209,7 @@ class Server {
   Data snapshot_;
   uint64_t pulled_to_ = 0;  // 0 unless bytes are on their way
   Server* failover_target_ = nullptr;
-  uint64_t hand_overs_ = 0;
+  uint64_t switchovers_ = 0;
 
   Instant frozen_until_{};
   Instant cut_until_{};

@@ -13,7 +13,7 @@ void count_change(Scheduler& scheduler, const cluster::Shard& before, const clus
     const cluster::ShardReplica* replica = before.find_replica(after.primary.backend);
     const bool counted = replica != nullptr && replica->stage == ReplicaStage::kInSync;
     scheduler.count(!counted                                          ? kFreshStarts
-                    : before.failover_target == after.primary.backend ? kHandOvers
+                    : before.failover_target == after.primary.backend ? kSwitchovers
                                                                       : kFailovers);
     return;
   }
@@ -29,7 +29,7 @@ std::string text_of(const Map& map) {
   const cluster::Shard& shard = shard_in(map);
   std::string text = std::string(to_string(pool_in(map).rules.consistency)) + ", view " +
                      std::to_string(shard.view) + " since " + std::to_string(shard.since) + ", " +
-                     shard.primary.run_id + " leads";
+                     shard.primary.run_id + " is primary";
   for (const cluster::ShardReplica& replica : shard.replicas) {
     text += ", " + replica.server.run_id + " " + to_string(replica.stage);
     if (replica.server.backend == shard.failover_target) text += " as failover target";

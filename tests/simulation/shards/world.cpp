@@ -108,8 +108,8 @@ void World::on_emptying(const Server& server, const Server& source) {
       !site_.oracle.is_admitted(outside.mapped())) {
     scheduler_.violate("a join has deleted a write that nobody has read back");
   }
-  // A server has the password from its order to follow until its link is up. If an operator saves
-  // the password at the source in that time, and the source restarts, nothing protects the server.
+  // A server has the password from its REPLICAOF until its link is up. If an operator saves the
+  // password at the source in that time, and the source restarts, nothing protects the server.
   const cluster::Backend* backend = site_.backend_of(server);
   const cluster::ShardReplica* replica =
       backend == nullptr ? nullptr : shard_in(site_.map).find_replica(backend->serial);
@@ -184,7 +184,7 @@ void World::run() {
     strike(mix_.faults[scheduler_.below(mix_.faults.size())]);
     if (!mix_.is_one_at_a_time) continue;
     repair();
-    if (!site_.oracle.has_guarantee()) scheduler_.violate("one fault has left no whole copy");
+    if (!site_.oracle.has_guarantee()) scheduler_.violate("one fault has left no complete copy");
   }
   scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}) + 100ms);
   has_clients_ = false;
@@ -250,17 +250,17 @@ const char* World::flaw() {
   const cluster::Shard& shard = shard_in(site_.map);
   const Server& primary = site_.primary();
   if (rules_.consistency == Consistency::kNone) {
-    if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "nobody leads";
+    if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "no server is primary";
     if (!shard.replicas.empty()) return "a pool without copies has replicas";
   } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
              primary.view() != shard.view) {
-    return "nobody leads";
+    return "no server is primary";
   } else if (shard.is_fencing || primary.mark()->fence != shard.fence ||
              std::ranges::count(shard.managed, 0U, &cluster::ManagedServer::fence) !=
                  std::ssize(shard.managed)) {
     return "a fence is not complete";
   }
-  if (shard.failover_target != cluster::BackendSerial{}) return "a hand-over has not ended";
+  if (shard.failover_target != cluster::BackendSerial{}) return "a switchover has not ended";
   if (primary.writes_at() > scheduler_.now()) return "the primary holds writes back";
   for (size_t i = 0; i < server_count_; ++i) {
     if (const char* found = flaw_of(*site_.servers[i])) return found;
@@ -296,7 +296,7 @@ const char* World::flaw_of(const Server& server) {
                       replica->server.run_id == server.run_id();
   return counts && seen.is_linked && seen.replid == site_.primary().poll().replid
              ? nullptr
-             : "a server does not count";
+             : "a server is not in sync";
 }
 
 void World::prove_service() {

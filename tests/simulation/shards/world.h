@@ -1,8 +1,8 @@
 // World: one shard of a Redis pool, with leaders, proxies, clients and faults, from one seed.
 //
 // A world has a time of faults (nemesis.cpp), and then a calm. In the calm the shard must repair by
-// itself: every server counts again, or is released if the pool has no copies any more.
-// The health checks and the reading of lost writes are modelled only by the changes that they make.
+// itself: every server is in sync again, or is released if the pool has no copies any more. The
+// health checks and the reading of lost writes are modelled only by the changes that they make.
 #pragma once
 
 #include <deque>
@@ -36,7 +36,7 @@ class World {
   void check_health();
   void send_command();
   void begin_command(Proxy& proxy);
-  /// Returns what keeps the shard from being whole, or nullptr.
+  /// Returns what keeps the shard from being healthy, or nullptr.
   const char* flaw();
   bool has_own_settings(const Server& server) const;
   const char* flaw_of(const Server& server);

@@ -1,5 +1,6 @@
 // Each command runs on a thread of its own, with blocking calls. One thread at a time waits for the
-// next order; when it has one, another takes its place. The threads are made as they are needed.
+// next operation; when it has one, another takes its place. The threads are made as they are
+// needed.
 #include "proxy/cli/drill/canary/canaries.h"
 
 #include <pthread.h>
@@ -140,7 +141,7 @@ class RunningCanaries final : public Canaries {
   const std::string pool_;
   const bool is_quorate_;
   const std::unique_ptr<canaries::Route> route_;
-  std::mutex turn_;           ///< held by the thread that waits for the next order
+  std::mutex turn_;           ///< held by the thread that waits for the next operation
   mutable std::mutex mutex_;  ///< guards the members below
   std::condition_variable has_changed_;
   canary::Workload workload_;
@@ -173,16 +174,16 @@ base::Result<std::unique_ptr<Canaries>, std::string> Canaries::start(CanaryOptio
   canary::WorkloadOptions workload_options{
       .protocol = protocol,
       .key_prefix = std::move(options.key_prefix),
-      .member_of = std::move(options.member_of),
-      .members = options.members,
+      .node_of = std::move(options.node_of),
+      .node_count = options.node_count,
       .rate = options.rate,
       .watch_for =
           std::chrono::ceil<std::chrono::seconds>(std::min(options.watch_for, kLongestWatch)),
       .is_cache = options.is_cache || protocol == cluster::Protocol::kMemcached,
       .checks_linearizability = options.checks_linearizability};
   if (url) {
-    workload_options.member_of = std::bind_front(&canaries::Route::member_of, route.value().get());
-    workload_options.members = route.value()->members();
+    workload_options.node_of = std::bind_front(&canaries::Route::node_of, route.value().get());
+    workload_options.node_count = route.value()->node_count();
   }
   return std::unique_ptr<Canaries>(std::make_unique<RunningCanaries>(
       std::move(options.pool), std::move(route).value(), std::move(workload_options), !url));

@@ -25,13 +25,14 @@ struct CanaryOptions {
   /// host:port or socket paths. Clients spread over them, and move on when a connection fails.
   std::vector<PoolListener> listeners;
   /// If set, the URL of an endpoint that is not quorate (endpoint_url.h). It replaces `listeners`,
-  /// `protocol` and `member_of`.
+  /// `protocol` and `node_of`.
   std::string endpoint;
   std::string secret;      ///< makes a connection the drill's own; empty for an ordinary client
   std::string key_prefix;  ///< such as "~q:d:14:"
-  /// Returns the ring member of a key, so that each of the `members` gets keys. May be empty.
-  std::function<uint32_t(const std::string& key)> member_of;
-  uint32_t members = 1;
+  /// Returns the ring node of a key, so that each of the `node_count` nodes gets keys. May be
+  /// empty.
+  std::function<uint32_t(const std::string& key)> node_of;
+  uint32_t node_count = 1;
   uint32_t rate = 200;  ///< commands per second, at most; only the last checks are faster
   bool checks_linearizability = false;
   /// Servers may forget whole keys, which then count as missed. Always true for memcached.

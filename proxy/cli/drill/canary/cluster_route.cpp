@@ -52,17 +52,17 @@ ClusterRoute::ClusterRoute(std::vector<config::Address> seeds, std::vector<Hands
 
 std::string ClusterRoute::discover() {
   if (std::string why = read_slots(); !why.empty()) return why;
-  std::map<uint16_t, uint16_t> members;
+  std::map<uint16_t, uint16_t> primaries;
   for (const uint16_t node : node_of_slot_) {
-    member_of_slot_.push_back(
-        members.try_emplace(node, static_cast<uint16_t>(members.size())).first->second);
+    first_primary_of_slot_.push_back(
+        primaries.try_emplace(node, static_cast<uint16_t>(primaries.size())).first->second);
   }
-  members_ = static_cast<uint32_t>(members.size());
+  primary_count_ = static_cast<uint32_t>(primaries.size());
   return {};
 }
 
-uint32_t ClusterRoute::member_of(const std::string& key) const {
-  return member_of_slot_[ring::redis_cluster_slot(key)];
+uint32_t ClusterRoute::node_of(const std::string& key) const {
+  return first_primary_of_slot_[ring::redis_cluster_slot(key)];
 }
 
 uint16_t ClusterRoute::index_of(const config::Address& node) {

@@ -24,8 +24,8 @@ class ClusterRoute final : public Route {
   Answer ask(const std::string& key, const std::vector<std::string>& commands) override;
   void maintain() override;
   void rediscover() override;
-  uint32_t members() const override { return members_; }
-  uint32_t member_of(const std::string& key) const override;
+  uint32_t node_count() const override { return primary_count_; }
+  uint32_t node_of(const std::string& key) const override;
 
  private:
   std::string read_slots();
@@ -36,8 +36,8 @@ class ClusterRoute final : public Route {
 
   Connections connections_;
   // The primaries at the start. They spread the keys, and never change.
-  uint32_t members_ = 1;
-  std::vector<uint16_t> member_of_slot_;
+  uint32_t primary_count_ = 1;
+  std::vector<uint16_t> first_primary_of_slot_;
 
   std::mutex mutex_;
   std::vector<config::Address> nodes_;  ///< all that were ever named; bounded

@@ -1,4 +1,4 @@
-// Connections: opens and greets the canaries' connections, and keeps the idle ones.
+// Connections: opens the canaries' connections, sends their handshake, and keeps the idle ones.
 //
 // An address at which no connection could be made is "failing" until one is made again. Callers
 // prefer other addresses, and reconnect() tries the failing ones without making a command wait. All
@@ -25,7 +25,7 @@ struct HandshakeStep {
 
 class Connections {
  public:
-  /// A greeting also keeps commands away from a server that accepts connections and answers
+  /// The handshake also keeps commands away from a server that accepts connections and answers
   /// nothing.
   Connections(cluster::Protocol protocol, std::vector<HandshakeStep> handshake,
               base::Duration timeout)

@@ -26,8 +26,8 @@ class Route {
   /// Finds the servers anew, so that the last checks do not ask a former primary.
   virtual void rediscover() {}
   /// Returns the number of servers that share the keys, as far as the route knows them.
-  virtual uint32_t members() const { return 1; }
-  virtual uint32_t member_of(const std::string& /*key*/) const { return 0; }
+  virtual uint32_t node_count() const { return 1; }
+  virtual uint32_t node_of(const std::string& /*key*/) const { return 0; }
 };
 
 /// Addresses of which each serves all keys. Requests go to them in turn.

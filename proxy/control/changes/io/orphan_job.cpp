@@ -61,8 +61,9 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
   }
   if (!OrphanFinder::applies_to(*pool, context.map)) {
     return orphan_refusal(
-        "invalid", "pool " + pool->name +
-                       " has no orphans: it has replicas or discovery, or places keys at random");
+        "invalid",
+        "pool " + pool->name +
+            " has no orphaned keys: it has replicas or discovery, or places keys at random");
   }
   if (!is_done_) return orphan_refusal("busy", "another sweep for orphans is under way");
   deletes_ = body["delete"] == true;

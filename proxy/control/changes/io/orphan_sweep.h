@@ -25,7 +25,7 @@ struct SweepOptions {
 struct SweptServer {
   std::string label;
   OrphanCount counts;
-  bool is_partial = false;  ///< true if the server has more keys than `most_keys`
+  bool is_partial = false;  ///< true if the server has more keys than `max_keys`
   std::string problem;      ///< why the sweep failed; `counts` is then incomplete
 };
 

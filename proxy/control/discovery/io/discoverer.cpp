@@ -239,7 +239,7 @@ void Discoverer::send_questions(NodeClient& node_client) {
   send(node_client);
 }
 
-/// Returns false, and fails the node_client, if the write fails.
+/// Returns false, and fails the client, if the write fails.
 bool Discoverer::send(NodeClient& node_client) {
   std::string bytes = unsent_bytes(node_client.link);
   const uv_buf_t buffer = uv_buf_init(bytes.data(), static_cast<unsigned>(bytes.size()));
@@ -265,7 +265,7 @@ void Discoverer::on_read(io::Stream& stream, const char* bytes, size_t count) {
     }
     if (!piece.last) return AfterPiece::kReadOn;
     take(node_client, std::exchange(node_client.partial, {}));
-    // The reply may have closed the connection or removed the node_client.
+    // The reply may have closed the connection or removed the client.
     const bool is_open = node_clients_.contains(number) && node_client.stream == &stream;
     return is_open ? AfterPiece::kReadOn : AfterPiece::kClosed;
   };

@@ -18,7 +18,7 @@ namespace {
 
 constexpr base::Duration kPauseAfterRefusal = std::chrono::seconds(2);
 
-/// Returns true if the two pools give the map the same rules and the same entries.
+/// Returns true if the two pools give the map the same settings and the same entries.
 bool define_alike(const config::PoolSettings& a, const config::PoolSettings& b) {
   return seed_of(a, {}).rules == seed_of(b, {}).rules &&
          std::ranges::equal(a.backends, b.backends, {}, rules_of, rules_of);

@@ -20,7 +20,7 @@ namespace {
 constexpr cluster::BackendId kForeignBackend = 0x8000'0000;
 
 /// Health ejects only without a cluster: in a cluster the voters decide.
-HealthOptions health_rules(const config::PoolSettings& pool, bool alone) {
+HealthOptions health_options(const config::PoolSettings& pool, bool alone) {
   // Discovered servers are never ejected: Redis Cluster or Sentinel does their failover.
   const bool judges = alone && pool.discovery == config::Discovery::kNone;
   return {.eject_after = judges ? pool.eject_after : 0,
@@ -83,7 +83,7 @@ void HealthChecker::update_targets() {
                            .busy_timeout = pool.limits.busy_timeout,
                            .is_large = plan->is_quorum() || plan->has_shard_replicas()});
       }
-      health_.set_pool(plan->id, health_rules(pool, is_alone_), backends);
+      health_.set_pool(plan->id, health_options(pool, is_alone_), backends);
     }
   }
   if (ordered) add_foreign_targets(targets);

@@ -1,7 +1,7 @@
 // HealthChecker: runs the health checks of the backends and passes on the results.
 //
-//   Prober ── results ─────► HealthChecker ──► in a cluster: Membership, where the voters decide
-//   workers ── link events ─►          └─► alone: Health decides; HealthChecker ejects or readmits
+//   Prober ─── results ─────► HealthChecker ─┬─► in a cluster: Membership, where the voters decide
+//   workers ── link events ─►                └─► alone: Health decides on ejection and readmission
 //
 // A link event never ejects a backend; the event only makes the next probe come sooner. An ejection
 // is a change of the map, so it reaches the workers with the next plan (Process::on_map).

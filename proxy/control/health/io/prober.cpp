@@ -26,7 +26,7 @@ constexpr int kRoundsToConnect = 5;
 /// The connection to a failed backend is replaced after this much silence.
 constexpr base::Duration kFailedSilence = std::chrono::seconds(1);
 constexpr std::string_view kUnkillable = "UNKILLABLE: it is busy with a script that has written";
-/// Open connections are given up after this many failed rounds without a successful knock.
+/// Open connections are given up after this many failed rounds in which no TCP check passed.
 constexpr uint64_t kFailuresUntilUnreachable = 2;
 
 /// Returns true if a connection's first bytes are the error for too many clients. Such a server is

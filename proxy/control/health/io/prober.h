@@ -3,8 +3,8 @@
 // Health decides about ejection. A new connection to Redis also reads the run_id from INFO.
 //
 // An unanswered request stays on its connection for several rounds, because a busy server replies
-// later. Meanwhile the prober opens and closes one more connection, the *knock*. The host of a busy
-// server accepts the knock; a dead host does not. More knocks would fill the listen queue.
+// later. Meanwhile the prober makes a *TCP check*: it opens and closes one more connection. The
+// host of a busy server accepts it; a dead host does not. More checks would fill the listen queue.
 // A TCP check never has TLS, because a busy server does not shake hands. For the same reason, a TLS
 // connection that is not made in half a round is followed by a TCP check.
 #pragma once

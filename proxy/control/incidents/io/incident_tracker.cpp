@@ -27,7 +27,7 @@ constexpr uint16_t kUsualAdminPort = 9180;
 /// shows.
 constexpr uint64_t kAssessEveryMs = 400;
 constexpr uint64_t kAssessInIncidentMs = 150;
-/// A proxy that gets no session has caught up when it has been in touch this long, without a lag.
+/// A proxy that gets no session has caught up when it has had a leader this long, without a lag.
 constexpr uint64_t kWithoutSessionMs = 2000;
 /// The cluster needs this long to recover from a drill's fault.
 constexpr uint64_t kAfterFaultMs = 3000;

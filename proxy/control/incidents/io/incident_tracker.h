@@ -1,9 +1,8 @@
-// IncidentTracker: keeps the incident list of what is wrong (control/incidents/incident.h). It
-// gives the pure classes their time and their facts, and writes their news to the log and the
-// timeline.
+// IncidentTracker: keeps the incident list (control/incidents/incident.h). It gives the pure
+// classes their time and their facts, and writes their events to the log and the timeline.
 //
-// A proxy that starts or joins first gets its cluster's history. That is not news: it is logged at
-// level debug, and ends with one line, "caught up".
+// A proxy that starts or joins first gets its cluster's history. These old changes are logged at
+// level debug, and end with one line, "caught up".
 //
 // Runs on the control loop. Process and HealthChecker call it when something happens, so the times
 // in the timeline are exact.

@@ -16,12 +16,12 @@
 
 namespace quorate::control {
 
-/// What decides whether a Redis server can follow another one.
+/// What decides whether a Redis server can be a replica of another one.
 struct ShardServerInfo {
   std::optional<failover::ServerState> seen;  ///< not empty if Inspection::ok()
-  bool follows_with_tls = false;              ///< tls-replication
-  /// Whether the port has TLS at which others follow this server. Unknown with `replicate_from`.
-  std::optional<bool> leads_with_tls;
+  bool replicates_with_tls = false;           ///< tls-replication
+  /// Whether the port has TLS at which others replicate from it. Unknown with `replicate_from`.
+  std::optional<bool> serves_replicas_with_tls;
 };
 
 struct Inspection {

@@ -56,8 +56,9 @@ std::string inspect_shard_server(client::ServerConnection& connection,
                                  const config::PoolSettings& pool,
                                  const config::BackendSettings& backend, ShardServerInfo& facts) {
   const redis::CommandNames names{pool.rename_commands};
-  if (!backend.replicate_from) facts.leads_with_tls = static_cast<bool>(backend.address.tls);
-  facts.follows_with_tls =
+  if (!backend.replicate_from)
+    facts.serves_replicas_with_tls = static_cast<bool>(backend.address.tls);
+  facts.replicates_with_tls =
       connection.ask({names("CONFIG"), "GET", "tls-replication"}).ends_with("\r\nyes\r\n");
   auto poll =
       redis::read_poll({}, ask_all(connection, redis::commands_of(failover::Poll(), names)));

@@ -9,12 +9,12 @@
 namespace quorate::control {
 namespace {
 
-/// Each server of a shard may have to follow each other one.
+/// Each server of a shard may become a replica of each other one.
 std::string why_tls_differs(const Inspection& server, std::span<Inspection* const> shard) {
   for (const Inspection* other : shard) {
-    const std::optional<bool> needed = other->shard.leads_with_tls;
-    if (other == &server || !needed || *needed == server.shard.follows_with_tls) continue;
-    return *needed ? "needs `tls-replication yes` to follow a server with TLS"
+    const std::optional<bool> needed = other->shard.serves_replicas_with_tls;
+    if (other == &server || !needed || *needed == server.shard.replicates_with_tls) continue;
+    return *needed ? "needs `tls-replication yes` to replicate from a server with TLS"
                    : "has `tls-replication yes`, but another server of its shard is listed without "
                      "TLS: give that one its TLS port in replicate_from";
   }

@@ -17,7 +17,7 @@ class StatsCollector {
  public:
   using Listener = std::function<void(const std::vector<relay::WorkerReport>&)>;
 
-  /// Both arguments must outlive the keeper.
+  /// Both arguments must outlive this object.
   StatsCollector(const Topology& topology, WorkerQueries& queries)
       : topology_(topology), queries_(queries) {}
 

@@ -13,8 +13,8 @@ namespace quorate::control {
 
 namespace {
 
-/// A member that is stopping gives the lead away first, and must not get it back at once.
-constexpr base::Duration kLeadBeforeTransfer = std::chrono::seconds(1);
+/// A member that is stopping transfers its leadership first, and must not get it back at once.
+constexpr base::Duration kDelayBeforeTransfer = std::chrono::seconds(1);
 
 std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
                                              const cluster::ClusterMap& map) {
@@ -33,7 +33,7 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
 void FilePools::on_tick(member::Membership& membership, const config::Settings& settings,
                         base::Instant now) {
   const member::MemberStatus member_status = membership.member_status();
-  if (!member_status.leads) next_transfer_ = now + kLeadBeforeTransfer;
+  if (!member_status.leads) next_transfer_ = now + kDelayBeforeTransfer;
   const bool has_log = member_status.role == "voter" || member_status.role == "learner";
   if (!has_log || !member_status.has_leader || is_requesting_) return;
   const auto map = membership.map();
@@ -46,9 +46,9 @@ void FilePools::on_tick(member::Membership& membership, const config::Settings& 
     return;
   }
   if (now < next_transfer_) return;
-  next_transfer_ = now + kLeadBeforeTransfer;
+  next_transfer_ = now + kDelayBeforeTransfer;
   if (const auto better = cluster::better_leader(*map, self->first)) {
-    common::log_info("handing the lead on: this file lacks a pool with TLS",
+    common::log_info("transferring leadership: this file lacks a pool with TLS",
                      {{"to", cluster::name_of(*map, *better)}});
     request(membership, group::TransferLeadership{*better});
   }

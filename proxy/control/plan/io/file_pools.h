@@ -1,5 +1,5 @@
 // FilePools: records in the map which pools this member's file has. A leader whose file lacks a
-// pool that it would have to manage hands the lead on. See consensus/cluster/pool_access.h.
+// pool that it would have to manage transfers its leadership. See consensus/cluster/pool_access.h.
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
 #pragma once

@@ -35,7 +35,7 @@ class Topology {
   /// REQUIRES: build_plan() was called.
   const relay::ServingPlan& plan() const { return *plan_; }
   const std::shared_ptr<const relay::ServingPlan>& shared_plan() const { return plan_; }
-  /// Returns the plan with the pools that the file no longer has; see control/plan/pool_roster.h.
+  /// Returns the plan with the pools that the file no longer has; see pool_registry.h.
   const std::shared_ptr<const relay::ServingPlan>& plan_for_workers() const {
     return builder_.plan_for_workers();
   }

@@ -1,9 +1,9 @@
 // AdmissionClient: connects to a backend of a quorum pool, identifies the server process, and on
-// request makes the server an acceptor. Each order uses one connection and has one result.
+// request makes the server an acceptor. Each task uses one connection and has one result.
 //
-//   dial ─► HELLO 3, INFO, scripts ─► read the marker and the mark ─► the order's action
+//   dial ─► HELLO 3, INFO, scripts ─► read the marker and the mark ─► the task's action
 //
-// ReplicaAdmission gives the orders and acts on the results. A result describes the process at the
+// ReplicaAdmission gives the tasks and acts on the results. A result describes the process at the
 // other end of that one connection. Runs on the control loop.
 #pragma once
 
@@ -62,13 +62,13 @@ class AdmissionClient {
 
   AdmissionClient(uv_loop_t* loop, io::ReadBuffer& buffer, OnResult on_result);
 
-  /// Returns false if the backend has an order in progress. Otherwise calls OnResult once, later.
+  /// Returns false if the backend has a task in progress. Otherwise calls OnResult once, later.
   bool ask(AdmitTask task);
   bool is_asking(cluster::BackendSerial backend) const { return exchanges_.contains(backend); }
   void close() { async_client_.close(); }
 
  private:
-  /// An order in progress.
+  /// A task in progress.
   struct Exchange {
     AdmitTask task;
     AdmitResult result;
@@ -80,7 +80,7 @@ class AdmissionClient {
   void try_commands(Exchange& exchange);
   void write_mark(Exchange& exchange);
   void admit(Exchange& exchange);
-  /// Ends the order with the server's error reply as the refusal.
+  /// Ends the task with the server's error reply as the refusal.
   void refuse(Exchange& exchange, std::string_view what, std::string_view reply);
   void take_admission(Exchange& exchange, std::string_view reply);
   void end(Exchange& exchange, std::string failure);

@@ -111,7 +111,8 @@ bool Forwarding::on_request(uint64_t reply_to, std::string_view bytes, member::P
   forward->more = std::move(more);
   forward->reply_to = reply_to;
   forward->is_restricted = membership_ == nullptr || membership_->is_restricted(reply_to);
-  // A forged term would depose the slot's owner. The owner learns a real term from the servers.
+  // A forged term would take the slot from its owner. The owner learns a real term from the
+  // servers.
   if (forward->is_restricted) forward->header.seen = {};
   if (forward->header.pool == cluster::PoolSerial{} && !forward->is_restricted &&
       calls_.on_question) {

@@ -30,7 +30,8 @@ class Forwarding {
   /// The membership is used on the control loop only.
   void set_membership(member::Membership* membership) { membership_ = membership; }
 
-  /// A forward for no pool is a call between the members themselves (process/upgrade/rest_calls.h).
+  /// A forward for no pool is a call between the members themselves
+  /// (process/upgrade/quiesce_calls.h).
   struct Calls {
     std::function<void(uint64_t reply_to, const relay::ForwardHeader&)> on_question;
     std::function<void(raft::MemberId from, const relay::ForwardHeader&)> on_answer;

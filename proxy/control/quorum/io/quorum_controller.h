@@ -1,9 +1,9 @@
-// QuorumController: drives the control thread's periodic work for pools with replicas.
+// QuorumController: drives the control thread's periodic work for quorum pools.
 //
-//   SlotRequests      proposes the changes that the coordinators need
+//   SlotRequests       proposes the changes that the coordinators need
 //   ReplicaAdmission   decides which servers may hold replicas
-//   SlotMover       moves slots to the backends where they belong
-//   CopyAlarms  reports failed copies and lost keys
+//   SlotMover          moves slots to the backends where they belong
+//   CopyAlarms         reports failed copies and lost keys
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
 #pragma once

@@ -229,9 +229,8 @@ std::vector<cluster::ThawSlots::Returned> ReplicaAdmission::returned(
   return backends;
 }
 
-/// Returns the name of another backend, of any pool, that is the same server process, or "".
-/// ReplicaAdmission would delete that backend's keys. If both are empty, the lower serial is
-/// admitted.
+/// Returns the name of another backend, of any pool, that is the same server process, or "". An
+/// admission would delete that backend's keys. If both are empty, the lower serial is admitted.
 std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
                                            const cluster::Backend& backend,
                                            const std::string& run_id) {

@@ -80,7 +80,7 @@ class ReplicaAdmission {
   void on_result(const AdmitResult& result);
   bool is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
                   const AdmitResult& result, const Seen& seen) const;
-  /// Takes the next step at a server to which nothing objects. REQUIRES: this member leads.
+  /// Takes the next step at a server that is not refused. REQUIRES: this member is the leader.
   void go_on(const cluster::ClusterMap& map, const cluster::Backend& backend,
              const AdmitResult& result, bool holds);
   /// Returns true if the backend may be emptied: a majority of each of its slots was found intact

@@ -23,8 +23,8 @@ class SlotMover {
   /// `moving_slots` limits the slots of one pool that move at the same time.
   void on_tick(member::Membership& membership, uint32_t moving_slots, const Answers& answers,
                base::Instant now);
-  /// Records that a local coordinator has copied the slot's keys to the new members, while the slot
-  /// was kJoint under `configuration`. A repeated call is harmless.
+  /// Records that a local coordinator has copied the slot's keys to the new replicas, while the
+  /// slot was kJoint under `configuration`. A repeated call is harmless.
   void end_move(cluster::PoolSerial pool, uint16_t slot, uint32_t configuration);
 
  private:

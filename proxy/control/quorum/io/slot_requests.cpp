@@ -20,8 +20,8 @@ void SlotRequests::add(const std::vector<relay::PoolSlotRequest>& slot_requests,
     } else {
       const auto [known, is_new] =
           waiting_.try_emplace({one.pool, one.slot_request.slot}, Waiting{one.slot_request, now});
-      // A later wish replaces the waiting wish, except that a new configuration goes first. The
-      // coordinator repeats the dropped wish afterwards.
+      // A later request replaces the waiting one, except that a new configuration goes first. The
+      // coordinator repeats the dropped request afterwards.
       if (!is_new && known->second.slot_request.kind != Kind::kRaiseConfiguration) {
         known->second.slot_request = one.slot_request;
       }

@@ -1,10 +1,10 @@
-// SlotRequests: turns the coordinators' wishes (another owner or configuration for a slot, the end
-// of a move) into requests to the group.
+// SlotRequests: turns the coordinators' slot requests (another owner or configuration for a slot,
+// the end of a move) into proposals to the group.
 //
-// A wish about a slot's owner or configuration waits for a second first. Most such wishes follow
-// the death of a proxy, and the end of its session fulfils them all with one change.
+// A request about a slot's owner or configuration waits for a second first. Most such requests
+// follow the death of a proxy, and the end of its session fulfils them all with one change.
 //
-// Bounds: one wish for each slot. Runs on the control loop. Called by QuorumController.
+// Bounds: one request for each slot. Runs on the control loop. Called by QuorumController.
 #pragma once
 
 #include <map>
@@ -22,7 +22,7 @@ class SlotRequests {
   SlotRequests(const Topology& topology, SlotMover& mover) : topology_(topology), mover_(mover) {}
 
   void add(const std::vector<relay::PoolSlotRequest>& slot_requests, base::Instant now);
-  /// Proposes the wishes that have waited long enough and that the map does not fulfil yet.
+  /// Proposes the requests that have waited long enough and that the map does not fulfil yet.
   void propose_due(member::Membership& membership, base::Instant now);
 
  private:

@@ -10,8 +10,8 @@ namespace quorate::control {
 
 namespace {
 
-constexpr base::Duration kCacheOrderTimeout = std::chrono::seconds(1);
-/// A connection without an command ends after this time.
+constexpr base::Duration kCacheCommandTimeout = std::chrono::seconds(1);
+/// A connection without a command ends after this time.
 constexpr base::Duration kCacheLineIdle = std::chrono::seconds(5);
 
 }  // namespace
@@ -58,10 +58,10 @@ void CacheFailoverDriver::give(const CacheCommand& command) {
   if (line.address != address) async_client_.end(line.connection);
   if (!async_client_.is_open(line.connection)) dial(*topology_.plan().backends[*id], line);
   line.address = address;
-  line.has_order = true;
+  line.has_command = true;
   std::string requests;
   const size_t count = append_data_question(requests, line.command_set);
-  async_client_.set_timeout(line.connection, kCacheOrderTimeout);
+  async_client_.set_timeout(line.connection, kCacheCommandTimeout);
   async_client_.ask(line.connection, requests, count,
                     [this, command](const client::AsyncClient::Replies& replies) {
                       send(command, read_data(replies));
@@ -74,9 +74,9 @@ void CacheFailoverDriver::send(CacheCommand command, const CacheData& data) {
   const auto backend = map->backends.find(command.server);
   if (backend == map->backends.end()) return fail(command.server, "it was removed");
   if (is_foreign(*map, backend->second, data.mark.origin, data.items)) {
-    return end_order(command.server, {.failure = refusal_of_foreign(*map, backend->second,
-                                                                    data.mark, data.items, ""),
-                                      .foreign = data.mark});
+    return end_command(command.server, {.failure = refusal_of_foreign(*map, backend->second,
+                                                                      data.mark, data.items, ""),
+                                        .foreign = data.mark});
   }
   const cluster::DataMark own{.origin = origin_of(*map, backend->second)};
   if (command.flushes || data.mark != own) command.mark = to_text(own);
@@ -85,7 +85,7 @@ void CacheFailoverDriver::send(CacheCommand command, const CacheData& data) {
   async_client_.ask(line.connection, requests, count,
                     [this, command](const client::AsyncClient::Replies& replies) {
                       async_client_.set_timeout(lines_[command.server].connection, kCacheLineIdle);
-                      end_order(command.server, read_result(command, replies));
+                      end_command(command.server, read_result(command, replies));
                     });
 }
 
@@ -99,7 +99,7 @@ void CacheFailoverDriver::dial(const relay::BackendPlan& server, Line& line) {
   const link::Flavor flavor = memcached::flavor_of(line.command_set);
   const cluster::BackendSerial serial = server.serial;
   line.connection =
-      async_client_.open(server, flavor, kCacheOrderTimeout,
+      async_client_.open(server, flavor, kCacheCommandTimeout,
                          [this, serial](const std::string& why) { fail(serial, why); });
   const link::Greeting greeting =
       memcached::greeting(flavor, {.user = server.user, .password = server.password});
@@ -116,12 +116,12 @@ void CacheFailoverDriver::dial(const relay::BackendPlan& server, Line& line) {
 void CacheFailoverDriver::fail(cluster::BackendSerial server, const std::string& why) {
   const Line& line = lines_[server];
   async_client_.end(line.connection);
-  if (line.has_order)
-    end_order(server, {.failure = "does not answer the cluster's leader: " + why});
+  if (line.has_command)
+    end_command(server, {.failure = "does not answer the cluster's leader: " + why});
 }
 
-void CacheFailoverDriver::end_order(cluster::BackendSerial server, const CacheResult& result) {
-  lines_[server].has_order = false;
+void CacheFailoverDriver::end_command(cluster::BackendSerial server, const CacheResult& result) {
+  lines_[server].has_command = false;
   if (!failover_) return;
   failover_->on_result(server, result, common::monotonic_now());
   // A step looks at every shard, so it comes early only if a shard waits for a primary.

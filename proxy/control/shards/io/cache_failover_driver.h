@@ -25,7 +25,7 @@ class CacheFailoverDriver {
       : async_client_(loop, buffer), topology_(topology) {}
 
   void step(member::Membership& membership);
-  /// Returns why the server cannot lead or follow. Only the group's leader knows that.
+  /// Returns why the server can be neither primary nor replica. Only the group's leader knows that.
   failover::ServerReport report_of(cluster::BackendSerial server) const;
   void close();
 
@@ -35,7 +35,7 @@ class CacheFailoverDriver {
     /// A server with a password accepts the login in only one protocol.
     memcached::CommandSet command_set = memcached::CommandSet::kText;
     bool is_greeted = false;
-    bool has_order = false;
+    bool has_command = false;
     std::string address{};  ///< `pool adopt` may give the backend another one
   };
 
@@ -44,7 +44,7 @@ class CacheFailoverDriver {
   void send(CacheCommand command, const CacheData& data);
   void dial(const relay::BackendPlan& server, Line& line);
   void fail(cluster::BackendSerial server, const std::string& why);
-  void end_order(cluster::BackendSerial server, const CacheResult& result);
+  void end_command(cluster::BackendSerial server, const CacheResult& result);
 
   client::AsyncClient async_client_;
   const Topology& topology_;

@@ -2,8 +2,8 @@
 // group.
 //
 //   map, time ─► Failover ─► ServerRequests ─► servers ─► answers ─┐
-//                  ▲     └───► SetShard ─► group ──► outcome ─┤
-//                  └──────────────────────────────────────────┘
+//                  ▲    └──► SetShard ───────► group ───► outcome ─┤
+//                  └───────────────────────────────────────────────┘
 //
 // This class decides nothing. Each term of leadership has a Failover of its own, and answers from
 // an earlier term are dropped. A step always runs from a timer, never within a callback of the

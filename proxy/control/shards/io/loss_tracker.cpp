@@ -17,7 +17,7 @@ namespace {
 
 using cluster::LossStage;
 
-/// The size of a loss stays unknown if the new primary answers no look for this time.
+/// The size of a loss stays unknown if the new primary answers no poll for this time.
 constexpr base::Duration kWaitForSuccessor = std::chrono::seconds(30);
 constexpr base::Duration kLossRetryPause = std::chrono::seconds(1);
 constexpr uint32_t kMaxInterruptions = 5;
@@ -117,7 +117,7 @@ LossTracker::Findings LossTracker::estimate(const cluster::Loss& loss,
   cluster::LossFindings findings{.stage = LossStage::kUnread,
                                  .stream = successor->former_stream,
                                  .offset = successor->former_end};
-  // A replica that counted has copied the former primary, also if this proxy has not seen that.
+  // A replica that was in sync has copied the former primary, also if this proxy has not seen that.
   const bool has_copied = progress_.estimate_tail(loss.former, findings) ||
                           (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
@@ -149,7 +149,7 @@ LossTracker::Findings LossTracker::count(const cluster::Pool& pool, const cluste
     return estimate_stands(loss.findings, "the former primary has restarted");
   }
   if (shard->primary.backend == backend->first) {
-    return estimate_stands(loss.findings, "the former primary leads again");
+    return estimate_stands(loss.findings, "the former primary is the primary again");
   }
   const auto id = topology_.backend_of(backend->first);
   if (seen == nullptr || !id || reading_.valid()) return std::nullopt;
@@ -172,7 +172,7 @@ cluster::LossFindings LossTracker::conclude(const cluster::Pool& pool, const clu
                                             const ReadBack& result) const {
   cluster::LossFindings findings = estimate_stands(loss.findings, result.problem);
   if (result.end != ReadBack::End::kRead) {
-    // The server has answered looks again, so they now show the end of its stream.
+    // The server has answered polls again, so they now show the end of its stream.
     if (loss.cause != cluster::LossCause::kRejoin) {
       progress_.estimate_tail(loss.former, findings, /*has_seen_end=*/true);
     }

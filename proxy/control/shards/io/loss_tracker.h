@@ -1,6 +1,6 @@
 // LossTracker: on the group's leader, finds out what each failover in the map has lost, and
-// proposes the findings. The keeper first estimates, and later counts if the former primary answers
-// again.
+// proposes the findings. The tracker first estimates, and later counts if the former primary
+// answers again.
 //
 // All that must outlive a leader is in the map, so a new leader goes on where the last one stopped.
 // A record that holds a server back (has_unread_writes) ends in bounded time once that server
@@ -26,7 +26,7 @@ namespace quorate::control {
 
 class LossTracker {
  public:
-  /// All arguments must outlive the keeper.
+  /// All arguments must outlive the tracker.
   LossTracker(const config::Settings& settings, const Topology& topology,
               const ProgressTable& progress)
       : settings_(settings), topology_(topology), progress_(progress) {}
@@ -44,7 +44,7 @@ class LossTracker {
   using Key = std::pair<cluster::PoolSerial, uint64_t>;
   struct Measurement {
     base::Instant began;
-    base::Instant next_reading;  ///< the server must have answered a look since then
+    base::Instant next_reading;  ///< the server must have answered a poll since then
     base::Instant next_proposal{};
     uint32_t interruptions = 0;
     std::optional<ReadBack> result{};

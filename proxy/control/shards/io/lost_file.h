@@ -1,7 +1,7 @@
 // LostFile: one file of lost writes in data_dir/lost/. Only the owner may read it, because it holds
-// clients' values. The file gets its name only when it is whole and on the disk.
+// clients' values. The file gets its name only when it is complete and on the disk.
 //
-// The folder keeps at most kMostLostFiles files and kMostLostFolderBytes; the oldest files go
+// The folder keeps at most kMaxLostFiles files and kMaxLostFolderBytes; the oldest files go
 // first. The calls wait for the disk, so no event loop may make them.
 #pragma once
 

@@ -10,11 +10,11 @@ namespace quorate::control {
 
 namespace {
 
-/// A connection ends if a look gets no answer within this time.
+/// A connection ends if a poll gets no answer within this time.
 constexpr base::Duration kWatchTimeout = std::chrono::seconds(5);
 constexpr base::Duration kIdleWatchTimeout = std::chrono::minutes(1);
 constexpr base::Duration kWatchDialPause = std::chrono::milliseconds(250);
-/// Keeps a proxy below 500 looks a second.
+/// Keeps a proxy below 500 polls a second.
 constexpr base::Duration kTimeForOnePoll = std::chrono::milliseconds(2);
 
 }  // namespace

@@ -2,7 +2,7 @@
 // ProgressTable. Every proxy does so: each can then show the lag, and a member that becomes the
 // leader can estimate a loss that happened before.
 //
-// A server has one connection, and at most one unanswered look. Runs on the control loop.
+// A server has one connection, and at most one unanswered poll. Runs on the control loop.
 #pragma once
 
 #include <uv.h>

@@ -3,10 +3,10 @@
 //   WATCH ~q:view ─► INFO ─► min-replicas-to-write 99 ─► INFO ─► PSYNC ─► StreamTail ─► LostFile
 //
 // The setting ends the stream: proxies with an old map, and commands that still lie in the server's
-// sockets, get -NOREPLICAS from then on. The setting stays until the server is a replica, or
-// is fenced (consensus/failover/fencing.h). It is made only
-// at the process of the record, and only while the server's view is older than the failover. So a
-// former leader cannot stop a server that leads again.
+// sockets, get -NOREPLICAS from then on. The setting stays until the server is a replica, or is
+// fenced (consensus/failover/fencing.h). It is made only at the process of the record, and only
+// while the server's view is older than the failover. So a former leader cannot stop a server that
+// is the primary again.
 //
 // The function waits for the server and the disk, so it runs on a thread of its own.
 #pragma once
@@ -31,7 +31,7 @@ struct ReadBack {
     kInterrupted,  ///< another attempt may succeed
   };
   End end = End::kInterrupted;
-  std::string problem;  ///< with kRead: why the file is missing or not whole, or empty
+  std::string problem;  ///< with kRead: why the file is missing or incomplete, or empty
   redis::StreamTail::Count found{};
   bool has_file = false;
   std::vector<std::string> keys{};  ///< the first keys that the tail writes; printable

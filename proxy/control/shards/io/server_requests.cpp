@@ -19,8 +19,8 @@ namespace {
 using failover::CommandEnd;
 
 constexpr base::Duration kTimeout = std::chrono::seconds(1);
-/// A connection without errands is closed after this time.
-constexpr base::Duration kLongestRest = std::chrono::minutes(1);
+/// A connection without requests is closed after this time.
+constexpr base::Duration kLongestIdleTime = std::chrono::minutes(1);
 constexpr base::Duration kBetweenTrials = std::chrono::seconds(1);
 /// Enough for the CLIENT LIST of 100,000 connections.
 constexpr size_t kMaxPollBytes = size_t{64} << 20;
@@ -37,13 +37,13 @@ struct ActionText {
   std::string operator()(const failover::SetReplicaPassword&) const {
     return "accept a new replica password";
   }
-  std::string operator()(const failover::ReplicaOf&) const { return "follow the primary"; }
+  std::string operator()(const failover::ReplicaOf&) const { return "replicate from the primary"; }
   std::string operator()(const failover::ForgetPassword&) const {
     return "forget the replica password";
   }
-  std::string operator()(const failover::Detach&) const { return "stop following"; }
-  std::string operator()(const failover::FailoverTo&) const { return "hand the lead over"; }
-  std::string operator()(const failover::FailoverAbort&) const { return "keep the lead"; }
+  std::string operator()(const failover::Detach&) const { return "stop replicating"; }
+  std::string operator()(const failover::FailoverTo&) const { return "switch over"; }
+  std::string operator()(const failover::FailoverAbort&) const { return "abort the switchover"; }
   std::string operator()(const failover::Release&) const { return "leave the shard"; }
   std::string operator()(const failover::KillClients& action) const {
     return "close " + std::to_string(action.ids.size()) + " connections of proxies with an old map";
@@ -64,9 +64,8 @@ redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
 /// Returns the host under which the server at `replica` knows a present or future primary. Redis
 /// resolves a name on its main thread whenever the link is down. Without DNS, it would hang just
 /// when it must take over.
-std::string host_to_follow(const cluster::Backend& primary,
-                           const redis::ReplicationAddress& address,
-                           const redis::ReplicationAddress& replica) {
+std::string primary_host(const cluster::Backend& primary, const redis::ReplicationAddress& address,
+                         const redis::ReplicationAddress& replica) {
   const auto numeric = [](const redis::ReplicationAddress& one) {
     return io::last_good_address({.host = one.host, .port = one.port});
   };
@@ -99,7 +98,7 @@ ServerRequests::ServerRequests(uv_loop_t* loop, io::ReadBuffer& buffer,
 
 void ServerRequests::run(const failover::ServerRequest& request, const cluster::ClusterMap& map) {
   Server& server = servers_[request.backend];
-  // An errand is still open only if its shard is gone. Its replies must not answer the new errand.
+  // A request is still open only if its shard is gone. Its replies must not answer the new request.
   if (server.is_asked || server.address != request.address) async_client_.end(server.connection);
   server.request = request;
   server.is_asked = true;
@@ -218,15 +217,15 @@ void ServerRequests::command(Server& server, const failover::ServerCommand& comm
   }
   if (is_conditional) server.is_watched = false;  // EXEC ends the WATCH
   if (other.port != 0) {
-    const std::string host = host_to_follow(map.backends.at(named), other, own);
-    if (own.port != 0)
-      own.host = host_to_follow(map.backends.at(server.request.backend), own, other);
-    // FAILOVER TO needs the host that the other server has announced, and then follows that host.
+    const std::string host = primary_host(map.backends.at(named), other, own);
+    if (own.port != 0) own.host = primary_host(map.backends.at(server.request.backend), own, other);
+    // FAILOVER TO needs the host that the other server has announced, and then replicates from that
+    // host.
     const auto failover_target = servers_.find(named);
-    const bool hands_over = std::holds_alternative<failover::FailoverTo>(command.action) &&
-                            failover_target != servers_.end() &&
-                            !failover_target->second.announced_host.empty();
-    other.host = hands_over ? failover_target->second.announced_host : host;
+    const bool is_switchover = std::holds_alternative<failover::FailoverTo>(command.action) &&
+                               failover_target != servers_.end() &&
+                               !failover_target->second.announced_host.empty();
+    other.host = is_switchover ? failover_target->second.announced_host : host;
   }
   const redis::Pipeline commands = redis::commands_of(command, own, other, server.names);
   async_client_.set_timeout(server.connection, kTimeout);
@@ -258,14 +257,14 @@ void ServerRequests::end_command(Server& server, const redis::CommandResult& res
     const bool fences = std::holds_alternative<failover::KillClients>(action);
     (fences ? common::log_warn : common::log_debug)(
         fences ? "proxies fenced" : "server obeyed",
-        {{"pool", server.pool}, {"backend", server.address}, {"order", text}});
+        {{"pool", server.pool}, {"backend", server.address}, {"command", text}});
   } else if (result.end != CommandEnd::kOvertaken &&
              std::exchange(server.last_failure, result.error) != result.error) {
-    common::log_warn(result.end == CommandEnd::kRefused ? "server refused an order"
-                                                        : "server did not answer an order",
+    common::log_warn(result.end == CommandEnd::kRefused ? "server refused a command"
+                                                        : "server did not answer a command",
                      {{"pool", server.pool},
                       {"backend", server.address},
-                      {"order", text},
+                      {"command", text},
                       {"why", result.error}});
   }
   failover_->on_command_end(end_request(server), result.end, result.error, common::monotonic_now());
@@ -273,7 +272,7 @@ void ServerRequests::end_command(Server& server, const redis::CommandResult& res
 }
 
 failover::Ticket ServerRequests::end_request(Server& server) {
-  async_client_.set_timeout(server.connection, kLongestRest);
+  async_client_.set_timeout(server.connection, kLongestIdleTime);
   server.is_asked = false;
   return server.request.ticket;
 }

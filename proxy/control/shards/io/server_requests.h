@@ -1,13 +1,13 @@
-// ServerRequests: takes the looks and orders of Failover to Redis servers, and logs the orders.
+// ServerRequests: takes the polls and commands of Failover to Redis servers, and logs the commands.
 //
-// Each server has one connection. Only a look opens it. An order is sent on the connection of the
-// last look, under the WATCH of that look, or not at all. So an order reaches only the process that
-// was seen, and only while the view is the one that was seen.
+// Each server has one connection. Only a poll opens it. A command is sent on the connection of the
+// last poll, under the WATCH of that poll, or not at all. So a command reaches only the process
+// that was seen, and only while the view is the one that was seen.
 //
-// The first look on a connection also tries the commands that a shard needs (requirements.h), and
+// The first poll on a connection also tries the commands that a shard needs (requirements.h), and
 // so do later ones while the server refuses any.
 //
-// Each errand is answered once, within kTimeout, unless its server is forgotten first. Runs on the
+// Each request is answered once, within kTimeout, unless its server is forgotten first. Runs on the
 // control loop. Called by FailoverDriver.
 #pragma once
 
@@ -49,13 +49,13 @@ class ServerRequests {
     redis::CommandNames names;
     client::ConnectionId connection{};
     failover::Capabilities capabilities;
-    std::string announced_host;  ///< at the last look
+    std::string announced_host;  ///< at the last poll
     base::Instant next_trial{};
-    bool is_watched = false;    ///< the WATCH of the last look still stands
-    bool is_asked = false;      ///< `errand` has no answer yet
-    bool is_postponed = false;  ///< `errand` waits until this proxy may connect
+    bool is_watched = false;    ///< the WATCH of the last poll still stands
+    bool is_asked = false;      ///< `request` has no answer yet
+    bool is_postponed = false;  ///< `request` waits until this proxy may connect
     failover::ServerRequest request;
-    std::string last_failure;  ///< of an order; a repetition is not logged
+    std::string last_failure;  ///< of a command; a repetition is not logged
   };
 
   /// Returns false if this proxy may not connect to the server (cluster/pool_access.h).
@@ -68,7 +68,7 @@ class ServerRequests {
                const cluster::ClusterMap& map);
   void on_failure(Server& server, const std::string& why);
   void end_command(Server& server, const redis::CommandResult& result);
-  /// Returns the ticket of the server's errand, which is over.
+  /// Returns the ticket of the server's request, which is over.
   failover::Ticket end_request(Server& server);
 
   const config::Settings& settings_;

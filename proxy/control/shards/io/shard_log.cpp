@@ -95,10 +95,10 @@ ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const clus
         was->second.failed_joins == backend.join_refusal.failed_joins) {
       continue;
     }
-    common::log_warn("server cannot follow", {{"pool", name},
-                                              {"backend", backend.rules.address},
-                                              {"why", backend.join_refusal.text},
-                                              {"failed_joins", backend.join_refusal.failed_joins}});
+    common::log_warn("server cannot join", {{"pool", name},
+                                            {"backend", backend.rules.address},
+                                            {"why", backend.join_refusal.text},
+                                            {"failed_joins", backend.join_refusal.failed_joins}});
   }
   return now;
 }

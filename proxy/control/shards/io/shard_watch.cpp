@@ -13,7 +13,7 @@ namespace quorate::control {
 
 namespace {
 
-/// The leader looks at each tick, because its last look bounds the error of an estimate.
+/// The leader polls at each tick, because its last poll bounds the error of an estimate.
 constexpr base::Duration kLeaderPollInterval = std::chrono::milliseconds(50);
 constexpr base::Duration kMemberPollInterval = std::chrono::seconds(1);
 /// A cluster may have thousands of observers.

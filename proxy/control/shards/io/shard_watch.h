@@ -1,11 +1,11 @@
-// ShardWatch: drives everything that tells the operator about shards. It decides nothing about who
-// leads or follows.
+// ShardWatch: drives everything that tells the operator about shards. It decides nothing about the
+// servers' roles.
 //
-//   every proxy    ProgressWatch   looks at the servers, for the lag and for estimates
+//   every proxy    ProgressWatch   polls the servers, for the lag and for estimates
 //                  ShardLog        logs what changes in the map
 //                  ShardFacts      go to the workers, for QUORATE STATUS
-//   the leader     LossTracker      finds out what each failover has lost
-//                  refusals       go into the map when they change, so every proxy can show them
+//   the leader     LossTracker     finds out what each failover has lost
+//                  join refusals   go into the map when they change, so every proxy can show them
 //
 // Runs on the control loop. Process calls on_tick() ten times a second.
 #pragma once

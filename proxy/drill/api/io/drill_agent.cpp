@@ -17,12 +17,13 @@ namespace quorate::drill {
 namespace {
 
 constexpr const char* kGossipTopic = "bulletin";
-constexpr const char* kSilentCommand = "its command has given no heartbeat for 10 s";
-/// The lines outlast a drill, because its command still collects the observations.
+constexpr const char* kSilentCommand = "its command has sent no heartbeat for 10 s";
+/// The drill links outlast a drill, because its command still collects the observations.
 constexpr base::Duration kLinksLinger = std::chrono::seconds(60);
 /// A new leader may have been cut off. It listens this long before it believes in silence.
 constexpr base::Duration kNewLeaderListens = std::chrono::seconds(2);
-/// A replica that catches up knows of no commit beyond its own log, so it seems to be current.
+/// A Raft follower that catches up knows of no commit beyond its own log, so it seems to be
+/// current.
 constexpr base::Duration kRestOfLogComes = std::chrono::seconds(2);
 
 }  // namespace
@@ -40,11 +41,11 @@ void DrillAgent::update() {
   const member::MemberStatus member_status = membership_->member_status();
   const base::Instant now = common::monotonic_now();
   is_member_ = member_status.role != "observer";
-  if (!member_status.leads) followed_ = now;
+  if (!member_status.leads) last_not_leader_ = now;
   const bool is_trusted = trusts_map(member_status, now);
   if (is_trusted) drill_state_.on_map(map, now);
   drill_state_.on_time(now);
-  if (drill_state_.is_silent() && now - followed_ >= kNewLeaderListens)
+  if (drill_state_.is_silent() && now - last_not_leader_ >= kNewLeaderListens)
     drill_state_.end(kSilentCommand);
   carry_out();
   keep_links(now);
@@ -94,7 +95,8 @@ void DrillAgent::end(const std::string& ending) {
 }
 
 void DrillAgent::carry_out() {
-  // Each member repeats the news, so it passes a broken line. Observers are too many for that.
+  // Each member repeats what is new, so it gets past a broken link. Observers are too many for
+  // that.
   if (drill_state_.take_news() && is_member_) tell({}, false);
   faults_.update(drill_state_.faults());
   for (const DrillState::Event& event : drill_state_.take_events()) record(event);

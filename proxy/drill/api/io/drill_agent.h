@@ -42,10 +42,10 @@ class DrillAgent {
   /// Called after each map, and ten times a second.
   void update();
   void on_message(const member::DrillMessage& message);
-  /// Tells a proxy to which a drill link has just opened.
+  /// Sends the gossip to a proxy to which a drill link has just opened.
   void on_link(const std::string& proxy);
 
-  // The orders of this proxy's operator. They concern the running drill, and need no quorum.
+  // The requests of this proxy's operator. They concern the running drill, and need no majority.
   void alive();
   void lift();
   void end(const std::string& ending);
@@ -76,9 +76,9 @@ class DrillAgent {
   DrillState drill_state_;
   std::optional<base::Instant> caught_up_;  ///< when the map first seemed to be current
   bool is_member_ = false;
-  base::Instant followed_{};     ///< the last time at which this proxy did not lead
-  base::Instant links_until_{};  ///< the drill links are kept until then
-  uint64_t ended_here_ = 0;      ///< the last drill that this proxy has ended
+  base::Instant last_not_leader_{};  ///< the last time at which this proxy was not the leader
+  base::Instant links_until_{};      ///< the drill links are kept until then
+  uint64_t ended_here_ = 0;          ///< the last drill that this proxy has ended
   std::set<cluster::LeaseId> removing_;
 };
 

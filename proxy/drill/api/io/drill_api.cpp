@@ -98,7 +98,7 @@ std::optional<DrillApi::Reply> DrillApi::refusal_of(const DrillRequest& request)
   return Reply{409, api_refusal(*refusal)};
 }
 
-/// Returns nullopt if the order has to wait. Gives a stop the number of the drill that it has
+/// Returns nullopt if the request has to wait. Gives a stop the number of the drill that it has
 /// ended.
 std::optional<DrillApi::Reply> DrillApi::carry_out(DrillRequest& request) {
   const std::optional<control::RunningDrill>& running = agent_.drill_state().running();

@@ -1,13 +1,13 @@
-// DrillApi: answers POST /api/v1/drill (drill/api/order.h).
+// DrillApi: answers POST /api/v1/drill (drill_request.h).
 //
-// "begin" and "fault" need the cluster's agreement. The desk repeats them with the same nonce while
-// the outcome is open, and also learns of their success from a gossip message: a fault may cut off
-// the leader's answer. All other orders take effect at once, without a quorum.
+// "begin" and "fault" need the cluster's agreement. This class repeats them with the same nonce
+// while the outcome is open, and also learns of their success from a gossip message: a fault may
+// cut off the leader's answer. All other requests take effect at once, without a majority.
 //
 //   200 done   400 invalid body   403 this proxy has only observer_secret   409 refused
 //   503 not done, because there is no leader   504 the outcome is unknown
 //
-// Bounds: kMostWaiting orders wait, each for at most kTimeout. Runs on the control loop.
+// Bounds: kMaxWaiting requests wait, each for at most kTimeout. Runs on the control loop.
 #pragma once
 
 #include <chrono>
@@ -43,7 +43,8 @@ class DrillApi {
         upcalls_(std::move(upcalls)) {}
 
   void take(const std::string& body, Answer answer);
-  /// Goes on with the waiting orders. Called after each update and each note of the DrillAgent.
+  /// Goes on with the waiting requests. Called after each update and each message of the
+  /// DrillAgent.
   void update();
 
  private:

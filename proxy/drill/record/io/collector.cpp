@@ -19,7 +19,7 @@ constexpr const char* kCollectTopic = "testify";
 constexpr std::chrono::milliseconds kBriefCollectionTime{600};
 constexpr std::chrono::milliseconds kFullCollectionTime{4000};
 constexpr std::chrono::milliseconds kAskAgainAfter{1000};
-/// An observer without a session is not in the map. It gets this long to testify unexpectedly.
+/// An observer without a session is not in the map. It gets this long to answer unexpectedly.
 constexpr std::chrono::milliseconds kMinCollectionTime{300};
 constexpr size_t kMaxAskers = 64;
 
@@ -104,7 +104,7 @@ void Collector::on_message(const member::DrillMessage& message) {
        base::parse_integer<uint64_t>(body.substr(0, blank)).value_or(0), body.substr(blank + 1));
 }
 
-/// A observations names clients and keys, so a proxy with only observer_secret gets none.
+/// Observations name clients and keys, so a proxy with only observer_secret gets none.
 void Collector::answer_question(const member::DrillMessage& message) {
   if (!message.is_trusted) return;
   const common::loose::Json question = common::loose::parse(message.body);

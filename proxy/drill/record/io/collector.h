@@ -1,10 +1,10 @@
 // Collector: answers GET /api/v1/drill/observations with the observations of all proxies.
 //
 //   admin port ──► this proxy ── "testify" ──► every other proxy's Recorder
-//                              ◄─ "observations" ─┘
+//                              ◄─ "testimony" ─┘      (the topics of the messages)
 //
-// The notes pass every injected fault, and need no leader. A note may be lost, so a proxy that is
-// missing is asked again until the timeout ends. Requests of one form share one collection.
+// The messages pass every injected fault, and need no leader. A message may be lost, so a proxy
+// that is missing is asked again until the timeout ends. Requests of one form share one collection.
 // Runs on the control loop.
 #pragma once
 
@@ -56,7 +56,7 @@ class Collector {
   uint64_t map_index_ = 0;
   std::set<std::string> expected_;  ///< the proxies that were known at some time of the drill
   uint64_t last_id_;
-  std::array<std::optional<Open>, 2> open_;  ///< the whole form, and the brief form
+  std::array<std::optional<Open>, 2> open_;  ///< the full form, and the brief form
 };
 
 }  // namespace quorate::drill

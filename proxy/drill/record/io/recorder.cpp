@@ -155,7 +155,7 @@ void Recorder::add_events(Observations& observations, int64_t until_ms) const {
                        .is_exact = event.is_exact,
                        .keys = std::move(event.keys),
                        .file = std::move(event.file)};
-    // Only the news about a loss can be the same as an earlier event of this proxy.
+    // Only an event about a loss can be the same as an earlier event of this proxy.
     if (seen.failover != 0) {
       observations.add_event(std::move(seen));
     } else {

@@ -1,5 +1,5 @@
 // Recorder: watches a drill in this proxy. It samples what the real clients see, and takes the
-// events of this proxy's timeline. The observations stays until the next drill begins.
+// events of this proxy's timeline. The observations stay until the next drill begins.
 //
 // The workers time their commands only while the recorder asks them, which ends with the drill.
 // Runs on the control loop.

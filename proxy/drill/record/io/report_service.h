@@ -1,4 +1,4 @@
-// ReportService: this proxy's share in the reports of drills. It joins the recorder, the hearings
+// ReportService: this proxy's part in the reports of drills. It joins the recorder, the collector
 // and the kept reports, and serves their routes of the admin port. Runs on the control loop.
 #pragma once
 

@@ -1,7 +1,7 @@
 // ReportFiles: the kept reports on the disk, as data_dir/drills/NUMBER.json.
 //
 // The writes run in the thread pool, one batch at a time, so the control loop never waits for the
-// disk. A file gets its name only when it is whole. A failure is logged; the report stays in
+// disk. A file gets its name only when it is complete. A failure is logged; the report stays in
 // memory.
 #pragma once
 

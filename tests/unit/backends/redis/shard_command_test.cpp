@@ -1,4 +1,4 @@
-// Tests the commands of orders, and the three ends that their replies can have.
+// Tests the Redis commands of a ServerCommand, and the three ends that their replies can have.
 
 #include "backends/redis/shard_command.h"
 
@@ -12,12 +12,12 @@ namespace {
 
 using failover::CommandEnd;
 
-CommandResult end_of_order(const failover::ServerCommand& command,
-                           const std::vector<std::string>& replies) {
+CommandResult end_of_command(const failover::ServerCommand& command,
+                             const std::vector<std::string>& replies) {
   return read_command_result(command, commands_of(command, {}, {}), replies);
 }
 
-TEST_CASE("an order lifts the limits that would refuse it, and puts them back in the same write") {
+TEST_CASE("a command lifts the limits that would refuse it, and puts them back in the same write") {
   const cluster::DataMark mark{4, 2, {{1, 2}, cluster::PoolSerial{3}, "p", "a"}};
   Pipeline expected;
   expected.add({"CONFIG", "SET", "maxmemory", "0"});
@@ -30,9 +30,9 @@ TEST_CASE("an order lifts the limits that would refuse it, and puts them back in
   CHECK(commands_of({failover::WriteView{mark}, 1000, 1}, {}, {}).bytes == expected.bytes);
 }
 
-TEST_CASE("an order is done, overtaken, refused or unknown") {
+TEST_CASE("a command is done, overtaken, refused or unknown") {
   const auto ending_with = [](const char* reply) {
-    return end_of_order({failover::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
+    return end_of_command({failover::Detach{}}, {"+OK\r\n", "+QUEUED\r\n", reply});
   };
   CHECK(ending_with("*1\r\n+OK\r\n").end == CommandEnd::kDone);
   CHECK(ending_with("*-1\r\n").end == CommandEnd::kOvertaken);
@@ -46,7 +46,7 @@ TEST_CASE("an order is done, overtaken, refused or unknown") {
 TEST_CASE("a refusal names the command that was not queued, and never the password") {
   const failover::ServerCommand command{
       failover::SetReplicaPassword{{0x1111111111111111, 0x1111111111111111}}};
-  const CommandResult result = end_of_order(
+  const CommandResult result = end_of_command(
       command, {"+OK\r\n", "-ERR in '>" + std::string(32, '1') + "'\r\n", "-EXECABORT\r\n"});
   CHECK(result.end == CommandEnd::kRefused);
   CHECK(result.error == "ACL: ERR in '>");

@@ -1,4 +1,4 @@
-// Tests what the replies of a look show, also if they are errors or hostile.
+// Tests what the replies of a poll show, also if they are errors or hostile.
 
 #include "backends/redis/shard_poll.h"
 
@@ -69,7 +69,7 @@ base::Result<Seen, std::string> poll_with(size_t at, std::string reply) {
   return read_poll({}, replies);
 }
 
-TEST_CASE("a look shows the process, its view, its link and its settings") {
+TEST_CASE("a poll shows the process, its view, its link and its settings") {
   const auto seen = read_poll({}, replies_of_a_replica());
   REQUIRE(seen.ok());
   CHECK(seen.value().is_watched);
@@ -107,7 +107,7 @@ TEST_CASE("a value that is no mark counts as missing, and a refused GET hides it
   CHECK(poll_with(kOfView, "-LOADING\r\n").value().server_state.hides_view);
 }
 
-TEST_CASE("a server that refuses MULTI gets no conditional order") {
+TEST_CASE("a server that refuses MULTI gets no conditional command") {
   const Seen seen = poll_with(kOfMulti, "-NOPERM no\r\n").value();
   CHECK_FALSE(seen.is_watched);
   CHECK(seen.server_state.first_error == "MULTI: NOPERM no");
@@ -125,7 +125,7 @@ TEST_CASE("a complaint names the command, and is short and printable") {
   CHECK(first_error(kOfSentinels, '-' + std::string(9000, 'x') + "\r\n").size() < 200);
 }
 
-TEST_CASE("a look without a run_id or without the list of databases shows nothing") {
+TEST_CASE("a poll without a run_id or without the list of databases shows nothing") {
   CHECK(poll_with(kOfServer, "-BUSY script\r\n").error() == "INFO: BUSY script");
   CHECK_FALSE(poll_with(kOfServer, as_bulk("run_id:" + std::string(300, 'a'))).ok());
   CHECK_FALSE(poll_with(kOfKeyspace, "+QUEUED\r\n").ok());

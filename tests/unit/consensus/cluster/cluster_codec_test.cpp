@@ -21,7 +21,7 @@ ClusterMap full_map() {
   return map;
 }
 
-TEST_CASE("a map survives its bytes, under all rules") {
+TEST_CASE("a map survives its bytes, under every cluster version") {
   ClusterMap map = full_map();
   CHECK(decode_map(encode(map)).value() == map);
   done(map, RaiseVersion{2});
@@ -36,7 +36,7 @@ TEST_CASE("a map survives its bytes, under all rules") {
   CHECK(decode_map(encode(map)).value() == map);
 }
 
-TEST_CASE("a change is refused until the cluster uses its rules, and the rules only rise") {
+TEST_CASE("a change is refused until the cluster uses its version, and the version only rises") {
   ClusterMap map = full_map();
   const Change note = NoteRelease{MemberId{1}, "0.2.0"};
   CHECK(validate(map, note).value().kind == RefusalKind::kClusterVersion);

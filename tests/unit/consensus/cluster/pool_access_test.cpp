@@ -1,9 +1,9 @@
-// Members whose files lack a pool: their slots, and the lead.
+// Members whose files lack a pool: their slots, and the leadership.
 #include "consensus/cluster/pool_access.h"
 
 #include <set>
 
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
 namespace {

@@ -1,12 +1,12 @@
 // Admission and state changes of the backends of quorum pools.
 #include <algorithm>
 
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
 namespace {
 
-TEST_CASE("another process behind a replicated backend's address has to be admitted again") {
+TEST_CASE("another process behind a quorum backend's address has to be admitted again") {
   ClusterMap map;
   DefinePool pool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                   .backends = {{.name = "a", .address = "a:1"}}};

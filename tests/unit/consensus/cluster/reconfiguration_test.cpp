@@ -4,7 +4,7 @@
 #include <array>
 
 #include "consensus/cluster/slot_members.h"
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
 namespace {

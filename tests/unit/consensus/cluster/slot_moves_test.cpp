@@ -5,7 +5,7 @@
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/replica_table.h"
 #include "consensus/cluster/slot_members.h"
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
 namespace {

@@ -1,4 +1,4 @@
-// The parts of failover whose words and figures an operator sees. Its decisions are tested in
+// The parts of failover whose words and numbers an operator sees. Its decisions are tested in
 // tests/simulation/shards.
 #include <doctest/doctest.h>
 
@@ -36,7 +36,7 @@ TEST_CASE_FIXTURE(Applicant, "a server with keys joins only if they are a copy o
   CHECK(refusal().empty());
 }
 
-TEST_CASE_FIXTURE(Applicant, "a server is spared if it may have writes that its primary lost") {
+TEST_CASE_FIXTURE(Applicant, "a server is protected if it may have writes that its primary lost") {
   shard.managed.push_back({.server = {kBackend, "s"}, .protected_above = 2});
   CHECK(refusal().empty());
   server.keys = 3;
@@ -100,7 +100,7 @@ TEST_CASE_FIXTURE(Applicant,
   CHECK_FALSE(is_refused_with("FLUSHALL"));
 }
 
-TEST_CASE_FIXTURE(Applicant, "data that a restart has rolled back is spared at any address") {
+TEST_CASE_FIXTURE(Applicant, "data that a restart has rolled back is protected at any address") {
   shard.rollbacks.push_back({.from_view = 3, .to_view = 2, .keys = 3});
   server.keys = 3;
   server.appends = true;
@@ -114,17 +114,17 @@ TEST_CASE_FIXTURE(Applicant, "data that a restart has rolled back is spared at a
 }
 
 TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's release, or a newer one of its kind") {
-  const auto may_follow = [&](Software of_replica, Software of_primary) {
+  const auto may_join = [&](Software of_replica, Software of_primary) {
     server.software = std::move(of_replica);
     primary.software = std::move(of_primary);
     return refusal().empty();
   };
-  CHECK(may_follow({false, 808}, {false, 704}));
-  CHECK_FALSE(may_follow({false, 704}, {false, 808}));
+  CHECK(may_join({false, 808}, {false, 704}));
+  CHECK_FALSE(may_join({false, 704}, {false, 808}));
   CHECK(is_refused_with("runs Redis 7.4, and its primary Redis 8.8"));
-  CHECK(may_follow({true, 901}, {false, 702}));
-  CHECK_FALSE(may_follow({true, 901}, {false, 704}));
-  CHECK_FALSE(may_follow({false, 808}, {true, 800}));
+  CHECK(may_join({true, 901}, {false, 702}));
+  CHECK_FALSE(may_join({true, 901}, {false, 704}));
+  CHECK_FALSE(may_join({false, 808}, {true, 800}));
 }
 
 TEST_CASE_FIXTURE(Applicant, "a replica needs its primary's modules, commands and databases") {

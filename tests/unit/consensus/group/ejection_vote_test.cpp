@@ -159,7 +159,8 @@ TEST_CASE("it is used again only by a majority that has seen it answer steadily"
   CHECK(std::holds_alternative<cluster::ReadyBackend>(verdicts.front().change));
 }
 
-TEST_CASE("how far a session's process is, the leader knows from whichever voter it follows") {
+TEST_CASE(
+    "how far a session's process is, the leader knows from whichever voter it subscribes to") {
   Court court;
   cluster::done(court.map, cluster::OpenSession{.nonce = {1, 1}});
   cluster::done(court.map, cluster::OpenSession{.nonce = {2, 2}});

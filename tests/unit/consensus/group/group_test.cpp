@@ -192,7 +192,7 @@ TEST_CASE("a lease ends when its time is over, unless it is renewed") {
   CHECK_FALSE(alone.group.map().leases.contains(id));
 }
 
-/// Returns a change of a kind that no release has, with the cluster version `rules`.
+/// Returns a change of a kind that no release has, with the cluster version `cluster_version`.
 std::string unknown_change(cluster::ClusterVersion cluster_version) {
   return {static_cast<char>(cluster_version), '\0', '\xff'};
 }
@@ -204,7 +204,7 @@ raft::Durable with_entry(const std::string& change) {
   return durable;
 }
 
-TEST_CASE("a committed change of newer rules than the cluster uses is refused, known or not") {
+TEST_CASE("a committed change of a newer version than the cluster uses is refused, known or not") {
   for (const std::string& change : {unknown_change(cluster::kNewestClusterVersion + 1),
                                     cluster::encode(cluster::NoteRelease{kSelf, "early"})}) {
     Alone alone(with_entry(change));
@@ -242,7 +242,7 @@ TEST_CASE("an outdated voter sends its observers away, with a reason that they c
                     encode(VoterMessage(Goodbye{Goodbye::Reason::kProtocol}))});
 }
 
-TEST_CASE("a damaged snapshot is a reason not to start; a snapshot of newer rules is not") {
+TEST_CASE("a damaged snapshot is a reason not to start; a snapshot of a newer version is not") {
   raft::Durable durable = founded();
   CHECK_FALSE(Group::problem_with(durable).has_value());
   const auto members = std::get<raft::Configuration>(durable.entries.at(0)->data);

@@ -87,7 +87,7 @@ class Three {
   std::optional<MemberId> leader_;
 };
 
-TEST_CASE("what was concluded while the leader was handing over is not done later") {
+TEST_CASE("what was concluded while the leader was transferring its role is not done later") {
   Three three;
   cluster::PoolRules rules{.name = "cache", .min_up = 1};
   rules.detection = {.interval_ms = 20, .deadline_ms = 20, .count = 2};

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "consensus/group/leader_placement.h"
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::group {
 namespace {

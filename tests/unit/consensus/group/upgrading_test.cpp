@@ -1,4 +1,5 @@
-// A group of several releases: when the rules rise, and what happens to a proxy that is too old.
+// A group of several releases: when the cluster version rises, and what happens to a proxy that is
+// too old.
 #include <doctest/doctest.h>
 
 #include <algorithm>
@@ -143,13 +144,13 @@ class Fleet {
   std::optional<Outcome> ended_;
 };
 
-TEST_CASE("a new cluster uses the newest rules at once, and notes the release of each member") {
+TEST_CASE("a new cluster uses the newest version at once, and notes the release of each member") {
   Fleet fleet({kNewProgram, kNewProgram, {2, "newer"}});
   CHECK(fleet.cluster_version() == 2);
   CHECK(fleet[2].map().members.at(MemberId{3}).release == "newer");
 }
 
-TEST_CASE("a new cluster has the newest rules as soon as its last founder has a map") {
+TEST_CASE("a new cluster has the newest version as soon as its last founder has a map") {
   for (const Duration delay : {0ms, 1000ms, 1070ms, 1140ms}) {
     CAPTURE(delay.count());
     Fleet fleet(3);
@@ -172,7 +173,7 @@ TEST_CASE("a new leader takes an operator's raise at once") {
   CHECK(std::holds_alternative<Done>(fleet.ask(2, cluster::RaiseVersion{2})));
 }
 
-TEST_CASE("the rules rise a while after the last voter or learner was upgraded") {
+TEST_CASE("the version rises a while after the last voter or learner was upgraded") {
   for (const uint64_t last : {3u, 4u}) {
     std::vector<Program> programs(4, kNewProgram);
     programs[last - 1] = kOldProgram;
@@ -193,7 +194,7 @@ TEST_CASE("the rules rise a while after the last voter or learner was upgraded")
   }
 }
 
-TEST_CASE("a member that is down or downgraded holds the rules, whatever it ran before") {
+TEST_CASE("a member that is down or downgraded blocks a raise, whatever it ran before") {
   Fleet fleet({kNewProgram, kNewProgram, kOldProgram});
   fleet.start(3, kNewProgram);
   fleet.pass(500ms);
@@ -209,7 +210,7 @@ TEST_CASE("a member that is down or downgraded holds the rules, whatever it ran 
   CHECK(fleet.cluster_version() == 2);
 }
 
-TEST_CASE("an old observer of any member holds the rules, until it leaves or an operator decides") {
+TEST_CASE("an old observer of any member blocks a raise, until it leaves or an operator decides") {
   Fleet fleet({kNewProgram, kNewProgram, kOldProgram});
   fleet.observe(2, Program::first());
   fleet.start(3, kNewProgram);
@@ -255,7 +256,8 @@ TEST_CASE("a proxy that is too old is refused, unless it is a voter that can go 
   CHECK_FALSE(fleet[1].refusal_for(MemberId{}, {3, "future"}));
 }
 
-TEST_CASE("an outdated voter keeps the quorum, gives way as leader, and catches up when upgraded") {
+TEST_CASE(
+    "an outdated voter keeps the majority, gives way as leader, and catches up when upgraded") {
   Fleet fleet(std::vector<Program>(3, kNewProgram));
   fleet.start(2, kOldProgram);
   fleet.stop(3);

@@ -46,7 +46,7 @@ TEST_CASE("a majority is more than half") {
   CHECK(majority(5) == 3);
 }
 
-TEST_CASE("two quorums of one configuration always share a voter") {
+TEST_CASE("two majorities of one configuration always share a voter") {
   CHECK(exceptions([](const Configuration& c) {
           for (uint32_t members = 0; members < 32; ++members) {
             if (quorum_of(c, members) && quorum_of(c, 31 & ~members)) return false;

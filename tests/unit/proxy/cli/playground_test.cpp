@@ -64,14 +64,14 @@ TEST_CASE("no order of the playground's keys takes a majority away") {
   }
 }
 
-TEST_CASE("the playground kills no other zone while a server is being filled") {
+TEST_CASE("the playground kills no other zone while a server is resyncing") {
   Scene scene = healthy_scene(0);
   scene.is_healthy = false;
   scene.instances[2].is_in_service = false;
   CHECK(choose_disruption('k', scene, 0).kills == std::vector<size_t>{2});
   scene.instances[2].runs = false;
   CHECK(choose_disruption('k', scene, 0).text ==
-        "not now: server 3 is away, and a majority must stay; press r first");
+        "not now: server 3 is down, and a majority must stay; press r first");
 }
 
 TEST_CASE("the playground tells an event once, with the time since the key") {

@@ -1,4 +1,4 @@
-// Places: every key and value of a document must point at exactly its own text.
+// Locations: every key and value of a document must point at exactly its own text.
 
 #include "proxy/config/parser/document.h"
 
@@ -24,7 +24,7 @@ size_t byte_of(const std::string& text, uint32_t line, uint32_t column) {
   return byte;
 }
 
-/// Returns the text that a place covers.
+/// Returns the text that a location covers.
 std::string slice(const std::string& text, const Location& location) {
   const size_t begin = byte_of(text, location.line, location.column);
   const size_t end = byte_of(text, location.end_line, location.end_column);

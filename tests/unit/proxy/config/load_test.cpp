@@ -33,6 +33,23 @@ TEST_CASE("a small file gives a pool with every default") {
   CHECK(settings == whole);
 }
 
+TEST_CASE("max_rules is read as max_cluster_version, but not beside it") {
+  const std::string start = std::string(kSmallPool) + R"(
+[cluster]
+member = "a"
+listen = "127.0.0.1:7400"
+data_dir = "/tmp/q"
+bootstrap = ["a=127.0.0.1:7400"]
+max_rules = 2
+)";
+  CHECK(settings_of(start).cluster.max_cluster_version == 2);
+
+  const LoadResult both = load_text(start + "max_cluster_version = 2\n");
+  REQUIRE_FALSE(both.ok());
+  CHECK(both.error().front().message ==
+        R"("max_rules" is the former name of "max_cluster_version"; set only one of them)");
+}
+
 TEST_CASE("every key arrives in its own member") {
   const Settings settings = settings_of(R"(
 workers = 3

@@ -1,5 +1,5 @@
-// Damages the reference file at random. Loading must yield settings or a diagnostic with a place,
-// and must never crash. A failure prints the seed that reproduces it.
+// Damages the reference file at random. Loading must yield settings or a diagnostic with a
+// location, and must never crash. A failure prints the seed that reproduces it.
 
 #include <doctest/doctest.h>
 

@@ -133,7 +133,7 @@ TEST_CASE("the frames of every recorded release are read, and written in the sam
 // A forward names its command by the position in the command table. A table that is generated from
 // a newer Redis has other positions, and another release would then run GETDEL for GET. So the
 // released commands must keep their positions. New commands go to the end, and may be forwarded
-// only under new rules (consensus/cluster/cluster_version.h).
+// only under a new cluster version (consensus/cluster/cluster_version.h).
 TEST_CASE("the numbers of the released commands never change") {
   constexpr size_t kReleasedCommands = 366;
   std::string names;

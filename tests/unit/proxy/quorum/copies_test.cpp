@@ -33,7 +33,7 @@ bool has_all(Scene& scene) {
   return scene.backend(kLagging).value_of("{k}") == scene.backend(0).value_of("{k}");
 }
 
-TEST_CASE("quorum: a large state comes in parts to a member that lags") {
+TEST_CASE("quorum: a large state comes in parts to a replica that lags") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.flow(0, kLagging);
@@ -65,7 +65,7 @@ TEST_CASE("quorum: what is written beside a large state does not make it travel 
   CHECK(scene.counters(0).copies == 1);
 }
 
-TEST_CASE("quorum: clients do not wait for a member to get a large state") {
+TEST_CASE("quorum: clients do not wait for a replica to get a large state") {
   Scene scene(1, 3, 3, kPart);
   write_large(scene);
   scene.flow(0, kLagging);

@@ -12,7 +12,7 @@ bool has_moved(const Scene& scene) {
   return scene.slot_requests(quorum::Output::SlotRequest::Kind::kEndMove) > 0;
 }
 
-TEST_CASE("quorum: a slot has not moved while its one new member refuses a key") {
+TEST_CASE("quorum: a slot has not moved while its one new replica refuses a key") {
   for (const uint64_t part_size : {uint64_t{1}, quorum::limits::kPartSize}) {
     Scene scene(1, 4, 3, part_size);
     REQUIRE(scene.call(0, {"rpush", "{k}", "a", "b", "c"}) == "ok :3");
@@ -30,7 +30,7 @@ TEST_CASE("quorum: a slot has not moved while its one new member refuses a key")
   }
 }
 
-TEST_CASE("quorum: a slot has not moved while its one new member is away") {
+TEST_CASE("quorum: a slot has not moved while its one new replica is away") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 3);
@@ -91,7 +91,7 @@ TEST_CASE("quorum: a key that is torn everywhere is absent for reads and writes"
   }
 }
 
-TEST_CASE("quorum: a torn key is not given up while a member that may have it is away") {
+TEST_CASE("quorum: a torn key is not given up while a replica that may have it is away") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).evict_data("{k}");

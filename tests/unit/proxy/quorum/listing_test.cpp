@@ -8,7 +8,7 @@
 #include <set>
 
 #include "backends/redis/quorum/acceptor.h"
-#include "tests/unit/consensus/cluster/replicated_maps.h"
+#include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::quorum {
 namespace {
@@ -223,7 +223,7 @@ TEST_CASE("a server that falls silent in the middle of a SCAN is an error, and i
   CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("*2"));
 }
 
-TEST_CASE("a SCAN whose slots have other members, or another process, is to begin again") {
+TEST_CASE("a SCAN whose slots have other replicas, or another process, is to begin again") {
   Pool pool(3);
   for (const std::string& key : hundred()) pool.put(key, "abc");
   const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();

@@ -10,7 +10,7 @@ using namespace std::chrono_literals;
 
 bool has_succeeded(const std::string& end) { return end.starts_with("ok "); }
 
-TEST_CASE("quorum: what an owner had sent before it was deposed changes nothing any more") {
+TEST_CASE("quorum: what an owner had sent before it lost its slot changes nothing any more") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "x"}) == "ok +OK");
   for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
@@ -24,7 +24,7 @@ TEST_CASE("quorum: what an owner had sent before it was deposed changes nothing 
   CHECK(scene.call(1, {"append", "{k}", "y"}) == "ok :2");
 }
 
-TEST_CASE("quorum: an owner that was deposed does not answer from what it remembers") {
+TEST_CASE("quorum: an owner that lost its slot does not answer from what it remembers") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.give_to(1);
@@ -100,7 +100,7 @@ TEST_CASE("quorum: an owner that gives a proposal up raises its term") {
   CHECK(has_succeeded(scene.call(0, {"rpush", "{k}a", "z"})));
 }
 
-TEST_CASE("quorum: what one member runs, no other one runs by the same version") {
+TEST_CASE("quorum: what one replica runs, no other one runs by the same version") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   for (uint32_t i = 1; i < 3; ++i) scene.cut(0, i);
@@ -222,7 +222,7 @@ TEST_CASE(
   CHECK(scene.end_of(id).starts_with("failed -TRYAGAIN there was no room"));
 }
 
-TEST_CASE("quorum: a member without its memory does not count") {
+TEST_CASE("quorum: a replica without its memory does not count") {
   Scene scene(1);
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
@@ -372,7 +372,7 @@ TEST_CASE("quorum: what one runs for all is run by the oldest server, whom the o
   }
 }
 
-TEST_CASE("quorum: an owner that reaches no majority wishes that another one had the slot") {
+TEST_CASE("quorum: an owner that reaches no majority offers the slot to another proxy") {
   using quorum::Output;
   Scene scene(3);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
@@ -384,8 +384,7 @@ TEST_CASE("quorum: an owner that reaches no majority wishes that another one had
   const uint64_t in_vain = scene.submit(1, {"set", "{k}other", "w"});
   scene.pass(2s);
   CHECK(scene.end_of(in_vain).starts_with("failed -CLUSTERDOWN"));
-  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) ==
-        1);  // the wish is not repeated yet
+  CHECK(scene.slot_requests(Output::SlotRequest::Kind::kRecordOwner) == 1);  // not repeated yet
   scene.give_to(1);
   scene.tell_all();
   CHECK(scene.call(1, {"append", "{k}", "x"}).starts_with("ok "));

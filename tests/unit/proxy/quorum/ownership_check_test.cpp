@@ -49,7 +49,7 @@ TEST_CASE("quorum: the owner does not wait for a proxy with broken links that ha
   cross_record_and_fences(scene);
   scene.exclude(1);
   scene.tell_all();
-  scene.pass(2100ms);  // the first round of checks finds the fence; a vacancy would wait longer
+  scene.pass(2100ms);  // the first round of checks finds the fence; an unheld slot waits longer
   CHECK(scene.owned_slots(2) == 1);
   CHECK(scene.backend(0).fence_term_of(scene.slot()).session == 3);
 }

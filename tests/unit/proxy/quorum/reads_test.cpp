@@ -59,7 +59,7 @@ TEST_CASE("quorum: a value is not waited for where nobody answers") {
   }
 }
 
-TEST_CASE("quorum: a member that does not answer fails no read of a key that is written") {
+TEST_CASE("quorum: a replica that does not answer fails no read of a key that is written") {
   Scene scene;
   REQUIRE(scene.call(0, {"set", "{k}", "a"}) == "ok +OK");
   for (uint32_t silent = 0; silent < 3; ++silent) {

@@ -1,5 +1,5 @@
-// One of three servers has a damaged fence, floor or meta. The other two servers keep serving, and
-// the damaged server is reported.
+// One of three servers has a damaged fence, watermark or meta. The other two servers keep serving,
+// and the damaged server is reported.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/quorum/scene.h"
@@ -79,7 +79,7 @@ TEST_CASE("quorum: a counter that the owner has not reached stops no write, and 
   CHECK(scene.bad.value_of("{k}new") == scene.backend(1).value_of("{k}new"));
 }
 
-TEST_CASE("quorum: an impossible floor or version deletes nothing while another server is down") {
+TEST_CASE("quorum: an impossible watermark or version deletes nothing while a server is down") {
   DamageScene scene;
   const base::Term later{scene.term.number + 1, 77};
   base::Version version;
@@ -105,7 +105,7 @@ TEST_CASE("quorum: an impossible floor or version deletes nothing while another 
   CHECK(scene.call(0, {"set", "{k}", "w"}) == "ok +OK");
 }
 
-TEST_CASE("quorum: a floor of an earlier owner does not delete what a majority holds") {
+TEST_CASE("quorum: a watermark of an earlier owner does not delete what a majority holds") {
   DamageScene scene;
   scene.lose_key();
   scene.bad.damage_gc_watermark(scene.slot(), {scene.term, 999'999});
@@ -135,7 +135,7 @@ TEST_CASE("quorum: a wrong expiry or type on one server is outvoted and repaired
   CHECK(scene.soon(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("quorum: a false floor does not hold up the reads behind the one that saw it") {
+TEST_CASE("quorum: a false watermark does not hold up the reads behind the one that saw it") {
   DamageScene scene;
   scene.bad.damage_gc_watermark(scene.slot(), {scene.term, 999'999});
   scene.cut(1, 2);

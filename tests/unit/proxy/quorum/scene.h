@@ -127,7 +127,7 @@ class Scene {
   /// Returns the number of writes whose messages were published.
   size_t publications() const { return publications_; }
   uint16_t slot() const { return slot_; }
-  /// Returns the number of wishes of this kind so far.
+  /// Returns the number of slot requests of this kind so far.
   size_t slot_requests(quorum::Output::SlotRequest::Kind kind) const;
   bool is_sweeping(uint32_t proxy) const {
     return proxies_[proxy].coordinator->sweep_progress().is_under_way;

@@ -1,4 +1,4 @@
-// The conditions under which a sweep raises floors, drops tombstones and ends moves.
+// The conditions under which a sweep raises GC watermarks, drops tombstones and ends moves.
 #include <doctest/doctest.h>
 
 #include "tests/unit/proxy/quorum/scene.h"
@@ -24,7 +24,7 @@ TEST_CASE("quorum: what comes late does not bring back what was deleted and forg
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
 }
 
-TEST_CASE("quorum: a member that was not seen to have a key is not told the floor") {
+TEST_CASE("quorum: a replica that was not seen to have a key is not told the watermark") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
@@ -39,24 +39,24 @@ TEST_CASE("quorum: a member that was not seen to have a key is not told the floo
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("quorum: a delete is not forgotten where no floor stands for it") {
+TEST_CASE("quorum: a delete is not forgotten where no watermark stands for it") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
-  // Raising a floor needs memory; dropping a tombstone does not.
+  // Raising a watermark needs memory; dropping a tombstone does not.
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kOutOfMemory);
   scene.pass(1s);
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
   scene.cut(0, 1);
   scene.flow(0, 2);
-  // A floor contradicts a value, so the owner first waits for the server that has just gone.
+  // A watermark contradicts a value, so the owner first waits for the server that has just gone.
   scene.submit(0, {"get", "{k}"});
   scene.pass(1s);
   CHECK(scene.call(0, {"get", "{k}"}) == "ok _");
 }
 
-TEST_CASE("quorum: a delete that a pass has brought to a member is forgotten by the next one") {
+TEST_CASE("quorum: a delete that a pass has brought to a replica is forgotten by the next one") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
@@ -82,7 +82,7 @@ TEST_CASE("quorum: passes keep their pace while there are more tombstones than o
   for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
-TEST_CASE("quorum: a member that has an older state, unnoticed, gets the newest in a while") {
+TEST_CASE("quorum: a replica that has an older state, unnoticed, gets the newest in a while") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   const AcceptorModel before = scene.backend(2);
@@ -106,7 +106,7 @@ TEST_CASE(
   CHECK(scene.backend(1).value_of("{k}") == scene.backend(0).value_of("{k}"));
 }
 
-TEST_CASE("quorum: a floor is above nothing that is under way") {
+TEST_CASE("quorum: a watermark is above nothing that is under way") {
   Scene scene(1);
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
@@ -125,7 +125,7 @@ TEST_CASE("quorum: a floor is above nothing that is under way") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("quorum: a slot has moved once its new members have its keys") {
+TEST_CASE("quorum: a slot has moved once its new replicas have its keys") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});
@@ -138,7 +138,7 @@ TEST_CASE("quorum: a slot has moved once its new members have its keys") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
-TEST_CASE("quorum: a slot has not moved while its new members lack something") {
+TEST_CASE("quorum: a slot has not moved while its new replicas lack something") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});
@@ -149,7 +149,7 @@ TEST_CASE("quorum: a slot has not moved while its new members lack something") {
   CHECK(scene.slot_requests(SlotRequest::kEndMove) == 0);
 }
 
-TEST_CASE("quorum: a key is dropped at a former member, also if it took that long to refuse") {
+TEST_CASE("quorum: a key is dropped at a former replica, also if it took that long to refuse") {
   Scene scene(1, 4);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 1, 3});
@@ -169,7 +169,7 @@ TEST_CASE("quorum: a key is dropped at a former member, also if it took that lon
   CHECK(scene.backend(2).metas().empty());
 }
 
-TEST_CASE("quorum: who has not heard of a move does not read at the old members") {
+TEST_CASE("quorum: who has not heard of a move does not read at the old replicas") {
   Scene scene(2, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.begin_move({0, 3, 4});

@@ -5,7 +5,7 @@
 namespace quorate::cluster {
 namespace {
 
-/// A pool "cache" whose one shard has the primary a and the replica b, which counts.
+/// A pool "cache" whose one shard has the primary a and the replica b, which is in sync.
 struct Pair {
   explicit Pair(Consistency consistency, const std::vector<PrefixRule>& prefixes = {}) {
     done(map, RaiseVersion{3});
@@ -37,7 +37,8 @@ struct Pair {
   ClusterMap map;
 };
 
-TEST_CASE("the change that moves the lead also records the loss, and holds the former primary") {
+TEST_CASE(
+    "the change that promotes a replica also records the loss, and holds the former primary") {
   Pair pair(Consistency::kAsync);
   CHECK(pair.losses().count == 0);
   pair.lead(pair.server("b"));
@@ -65,7 +66,7 @@ TEST_CASE("a count replaces the estimate, is added once, and ends the hold") {
   CHECK_FALSE(has_unread_writes(pair.pool(), pair.server("a")));
 }
 
-TEST_CASE("a primary that leads again after it was a replica leaves a record without a size") {
+TEST_CASE("a server that is primary again after it was a replica leaves a record without a size") {
   Pair pair(Consistency::kAll);
   pair.lead(pair.server("a"));
   REQUIRE(pair.losses().records.size() == 1);

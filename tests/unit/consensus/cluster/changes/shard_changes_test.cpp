@@ -20,7 +20,8 @@ const Shard& shard_named(const ClusterMap& map, const std::string& name) {
   return *map.pools.begin()->second.find_shard(name);
 }
 
-/// Returns the change after which `primary` leads, and `replica` (unless it is empty) counts.
+/// Returns the change after which `primary` is the primary, and `replica` (unless it is empty) is
+/// in sync.
 SetShard led_by(const ClusterMap& map, const std::string& primary, const std::string& replica) {
   Shard next = *shard_of(map, map.backends.at(named(map, primary)));
   next.since = ++next.view;
@@ -62,7 +63,7 @@ TEST_CASE("everything about shards needs cluster version 3, and survives its byt
   CHECK(decode_map(encode(with_shards)).value() == with_shards);
 }
 
-TEST_CASE("the ring hashes the names of the shards, whoever leads and whatever the promise is") {
+TEST_CASE("the ring hashes the names of the shards, whatever their primaries and consistency are") {
   ClusterMap map = map_with_pool(OnEject::kKeep, "--");
   const auto before = ring_of(map);
   done(map, RaiseVersion{3});
@@ -93,8 +94,8 @@ TEST_CASE(
   SetShard change = led_by(map, "a", "");
   SUBCASE("an older view") { change.next.since = change.next.view = 1; }
   SUBCASE("a server of another shard") { change.next.primary.backend = named(map, "b2"); }
-  SUBCASE("a primary that follows itself") { change.next.replicas = {{change.next.primary}}; }
-  SUBCASE("a failover target that does not follow") {
+  SUBCASE("a primary that is its own replica") { change.next.replicas = {{change.next.primary}}; }
+  SUBCASE("a failover target that is not a replica") {
     change.next.failover_target = named(map, "a2");
   }
   CHECK(refused(map, change) == RefusalKind::kInvalid);
@@ -114,7 +115,7 @@ TEST_CASE("a primary cannot leave its shard") {
   CHECK(refused(map, DrainBackend{named(map, "b"), true}) == RefusalKind::kConflict);
 }
 
-TEST_CASE("a replica that is removed follows no more") {
+TEST_CASE("a replica that is removed leaves its shard") {
   ClusterMap map = map_with_shards();
   const SetShard late = led_by(map, "a2", "");
   done(map, DrainBackend{named(map, "a2")});

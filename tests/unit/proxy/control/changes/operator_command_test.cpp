@@ -59,7 +59,7 @@ TEST_CASE("a plan says which share of the keys moves") {
   CHECK(command.value().consequences[0].ends_with("of pool p"));
 }
 
-TEST_CASE("a pool's rules are changed by name, and what is not named stays") {
+TEST_CASE("a pool's settings are changed by name, and what is not named stays") {
   const auto map = two_pools();
   const auto command = parse_operator_command(
       R"({"do":"pool set","pool":"q","probe_interval_ms":50,"min_up":2,"on_eject":"keep"})", map);

@@ -172,7 +172,7 @@ TEST_CASE("one that is behind, or cut off, does not count") {
   CHECK(port_of(discovery) == 2);  // no better answer came: the cluster was rebuilt
 }
 
-TEST_CASE("without anybody in touch what there is serves, and a silent round changes nothing") {
+TEST_CASE("without a healthy node the best answer is used, and a silent round changes nothing") {
   Discovery discovery = three();
   discovery.begin_round(base::Instant{});
   discovery.on_answer({"a", 1}, answer(5, 1, false));

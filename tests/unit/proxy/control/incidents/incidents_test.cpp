@@ -13,7 +13,7 @@ namespace {
 
 using testing::IncidentScene;
 
-/// Makes the pool of a new scene a replicated one, with admitted servers and an owner of its slots.
+/// Makes the pool of a new scene a quorum pool, with admitted servers and an owner of its slots.
 void make_quorum_pool(IncidentScene& scene, int count) {
   cluster::DefinePool pool{scene.map.pools.begin()->second.rules, {}};
   for (const auto& [serial, backend] : scene.map.backends) pool.backends.push_back(backend.rules);
@@ -191,7 +191,7 @@ TEST_CASE("a shard waits for its failover, and is down if the failover does not 
   CHECK(scene.incidents().active.size() == 2);
 }
 
-TEST_CASE("without a quorum, a dead replica stops the writes that wait for it") {
+TEST_CASE("without a leader, a dead replica stops the writes that wait for it") {
   for (const auto consistency : {cluster::Consistency::kAll, cluster::Consistency::kAsync}) {
     IncidentScene scene(2);
     pair_up(scene, consistency);

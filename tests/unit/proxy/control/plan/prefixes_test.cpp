@@ -82,7 +82,7 @@ TEST_CASE("rules need version 3, and the map refuses rules that are out of order
 TEST_CASE("the rules of the map apply, and a proxy without their pool refuses the keys") {
   const cluster::ClusterMap map = seeded_by(with_rules());
   const auto whole = PlanBuilder().build(with_rules(), map);
-  CHECK(whole->pools[0]->prefixes[0].holder == whole->pools[1]->id);
+  CHECK(whole->pools[0]->prefixes[0].target_pool == whole->pools[1]->id);
   CHECK(!whole->pools[0]->prefixes[0].refuser);
   CHECK(differences(with_rules(), map).empty());
 

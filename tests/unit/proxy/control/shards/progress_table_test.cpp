@@ -18,30 +18,30 @@ struct BusyShard {
 
   static base::Instant at(uint64_t ms) { return base::Instant(milliseconds(ms)); }
   void saw(const cluster::ShardServer& server, uint64_t ms, uint64_t offset) {
-    book.saw(server.backend,
-             {.run_id = server.run_id,
-              .stream = "s",
-              .offset = offset,
-              .writes = offset / 100,
-              .keys = 501,
-              .data_bytes = 50'000},
-             at(ms));
+    table.saw(server.backend,
+              {.run_id = server.run_id,
+               .stream = "s",
+               .offset = offset,
+               .writes = offset / 100,
+               .keys = 501,
+               .data_bytes = 50'000},
+              at(ms));
   }
   cluster::LossFindings loss_after(uint64_t shipped) const {
     cluster::LossFindings findings{.stream = "s", .offset = shipped + 1};
-    book.estimate_tail(primary, findings);
+    table.estimate_tail(primary, findings);
     return findings;
   }
   std::optional<failover::Lag> lag() const {
-    return book.lag_of({.primary = primary, .replicas = {{replica}}}, replica.backend);
+    return table.lag_of({.primary = primary, .replicas = {{replica}}}, replica.backend);
   }
 
   const cluster::ShardServer primary{cluster::BackendSerial{1}, "p"};
   const cluster::ShardServer replica{cluster::BackendSerial{2}, "f"};
-  ProgressTable book;
+  ProgressTable table;
 };
 
-TEST_CASE("the lag compares looks of one round, and grows while the replica is silent") {
+TEST_CASE("the lag compares polls of one round, and grows while the replica is silent") {
   BusyShard shard;
   CHECK_FALSE(shard.lag());
   shard.saw(shard.replica, 900, 900'000);
@@ -51,9 +51,9 @@ TEST_CASE("the lag compares looks of one round, and grows while the replica is s
   CHECK(shard.lag().value().time == milliseconds(100));
 }
 
-TEST_CASE("the estimate adds the writes between the last look and the end of the connection") {
+TEST_CASE("the estimate adds the writes between the last poll and the end of the connection") {
   BusyShard shard;
-  shard.book.missed(shard.primary.backend, BusyShard::at(1030));
+  shard.table.missed(shard.primary.backend, BusyShard::at(1030));
   CHECK(shard.loss_after(750'000).writes == 2800);
   CHECK(shard.loss_after(750'000).bytes == 280'000);
   // The replica has about all that the primary can have written.
@@ -73,14 +73,14 @@ TEST_CASE("a former primary that answers again after a long silence has written 
   BusyShard shard;
   shard.saw(shard.primary, 9000, 1'050'000);
   cluster::LossFindings findings{.stream = "s", .offset = 1'000'001};
-  shard.book.estimate_tail(shard.primary, findings, /*has_seen_end=*/true);
+  shard.table.estimate_tail(shard.primary, findings, /*has_seen_end=*/true);
   CHECK(findings.writes == 500);
   CHECK(findings.bytes == 50'000);
 }
 
-TEST_CASE("writes that were all made before the first look are estimated, too") {
+TEST_CASE("writes that were all made before the first poll are estimated, too") {
   BusyShard shard;
-  shard.book = {};
+  shard.table = {};
   shard.saw(shard.primary, 0, 500'000);
   CHECK(shard.loss_after(100'000).writes == 4000);
   shard.saw(shard.primary, 100, 500'014);  // a ping
@@ -88,10 +88,10 @@ TEST_CASE("writes that were all made before the first look are estimated, too") 
   CHECK(shard.loss_after(500'000).writes == 0);
 }
 
-TEST_CASE("the estimate survives a restart of the primary, and many later looks") {
+TEST_CASE("the estimate survives a restart of the primary, and many later polls") {
   BusyShard shard;
   for (uint64_t ms = 1100; ms <= 100'000; ms += 100) shard.saw(shard.primary, ms, ms * 1000);
-  shard.book.missed(shard.primary.backend, BusyShard::at(100'000));
+  shard.table.missed(shard.primary.backend, BusyShard::at(100'000));
   shard.saw({shard.primary.backend, "restarted"}, 100'100, 0);
   CHECK(shard.loss_after(500'000).writes == 995'000);
 }
@@ -99,10 +99,10 @@ TEST_CASE("the estimate survives a restart of the primary, and many later looks"
 TEST_CASE("without a common stream only missing keys give a size") {
   const BusyShard shard;
   cluster::LossFindings findings{.stream = "other", .offset = 1};
-  shard.book.estimate_tail(shard.primary, findings);
-  shard.book.estimate_keys(shard.primary, 501, findings);
+  shard.table.estimate_tail(shard.primary, findings);
+  shard.table.estimate_keys(shard.primary, 501, findings);
   CHECK_FALSE(findings.has_size);
-  shard.book.estimate_keys(shard.primary, 101, findings);
+  shard.table.estimate_keys(shard.primary, 101, findings);
   CHECK(findings.keys == 400);
   CHECK(findings.bytes == 40'000);
 }

@@ -1,4 +1,4 @@
-// The orders of POST /api/v1/drill.
+// The requests of POST /api/v1/drill.
 #include "proxy/drill/api/drill_request.h"
 
 #include <doctest/doctest.h>

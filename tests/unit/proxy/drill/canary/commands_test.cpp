@@ -46,7 +46,7 @@ TEST_CASE("canary commands: a value shows which writes it holds") {
   CHECK(observed(kRedis, KeyType::kCounter, "$2\r\n-1\r\n").is_foreign);
 }
 
-TEST_CASE("canary commands: a write has certainly failed only if the error promises that") {
+TEST_CASE("canary commands: a write has certainly failed only if the error guarantees that") {
   const Operation write = operation_for(KeyType::kCounter, Action::kWrite);
   const auto end = [&](const char* bytes, bool is_quorate) {
     return read_reply(bytes[0] == 'S' ? kMemcached : kRedis, write, bytes, is_quorate).known;
@@ -63,7 +63,7 @@ TEST_CASE("canary commands: a write has certainly failed only if the error promi
   CHECK(read_reply(kRedis, write, "-\x1b[2Jsecret\r\n", true).error == "ERR");
 }
 
-TEST_CASE("canary commands: a reply is whole, incomplete, or no reply at all") {
+TEST_CASE("canary commands: a reply is complete, incomplete, or no reply at all") {
   for (const std::string reply : {"VALUE k 0 7\r\n\r\nEND\r\n\r\nEND\r\n", "STORED\r\n"}) {
     for (size_t size = 0; size < reply.size(); ++size) {
       CHECK(reply_size(kMemcached, reply.substr(0, size)) == size_t{0});

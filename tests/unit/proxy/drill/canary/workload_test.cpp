@@ -31,7 +31,7 @@ Fate silence(const Operation& operation) {
   return {.known = no_reply(operation, "").known, .effects = 0, .reply_after = 2s};
 }
 
-uint32_t member_in_test(const std::string& key) { return std::hash<std::string>()(key) % 5; }
+uint32_t node_in_test(const std::string& key) { return std::hash<std::string>()(key) % 5; }
 
 class Stage {
  public:
@@ -58,8 +58,8 @@ class Stage {
 
  private:
   static WorkloadOptions completed(WorkloadOptions options) {
-    options.member_of = member_in_test;
-    options.members = 5;
+    options.node_of = node_in_test;
+    options.node_count = 5;
     options.checks_linearizability = true;
     return options;
   }
@@ -135,20 +135,20 @@ std::function<bool(const Operation&)> write_of(KeyType shape, uint32_t write) {
 
 constexpr KeyType kShapes[] = {KeyType::kRegister, KeyType::kCounter, KeyType::kSet};
 
-TEST_CASE("canaries: they keep to their rate, reach every member, and leave no key") {
+TEST_CASE("canaries: they keep to their rate, reach every node, and leave no key") {
   Stage stage;
-  std::map<uint32_t, int> by_member;
+  std::map<uint32_t, int> by_node;
   size_t commands = 0;
   stage.fate = [&](const Operation& operation) {
-    ++by_member[member_in_test(operation.key.name)];
+    ++by_node[node_in_test(operation.key.name)];
     commands += request_for(cluster::Protocol::kRedis, operation, 1s).commands.size();
     return Fate();
   };
   stage.run(20s);
   CHECK(commands > 3900);
   CHECK(commands <= 4010);
-  REQUIRE(by_member.size() == 5);
-  for (const auto& [member, count] : by_member) CHECK(count > 400);
+  REQUIRE(by_node.size() == 5);
+  for (const auto& [node, count] : by_node) CHECK(count > 400);
   const drill::CanaryResults found = stage.finish();
   check_no_alarm(found);
   CHECK(found.acknowledged > 1000);
@@ -293,18 +293,18 @@ TEST_CASE("canaries: a key that a cache forgets is missed, but an old value is a
   CHECK(found.lost == 1);
 }
 
-TEST_CASE("canaries: a stalled member stops no other, and its writes are unchecked") {
+TEST_CASE("canaries: a stalled node stops no other, and its writes are unchecked") {
   Stage stage;
   uint64_t stalled_writes = 0;
   stage.fate = [&](const Operation& operation) {
-    if (member_in_test(operation.key.name) == 2 && operation.action == Action::kWrite)
+    if (node_in_test(operation.key.name) == 2 && operation.action == Action::kWrite)
       ++stalled_writes;
     return Fate();
   };
   stage.run(10s);
   const uint64_t before = stage.progress().acknowledged;
   stage.fate = [](const Operation& operation) {
-    return member_in_test(operation.key.name) == 2 ? silence(operation) : Fate();
+    return node_in_test(operation.key.name) == 2 ? silence(operation) : Fate();
   };
   stage.run(10s);
   CHECK(stage.progress().longest_pause > 9800ms);
@@ -318,8 +318,7 @@ TEST_CASE("canaries: a pause of writes is measured closely, although reads succe
   Stage stage;
   stage.run(2s);
   stage.fate = [](const Operation& operation) {
-    const bool is_hit =
-        member_in_test(operation.key.name) == 1 && operation.action == Action::kWrite;
+    const bool is_hit = node_in_test(operation.key.name) == 1 && operation.action == Action::kWrite;
     return is_hit ? refusal() : Fate();
   };
   stage.run(3s);

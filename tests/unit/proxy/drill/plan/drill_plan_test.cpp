@@ -130,7 +130,7 @@ TEST_CASE("a failover keeps the writes of all, and may lose those of async") {
   CHECK(mentions({impact_on(pool, against({"1"})).refusal}, "probe_failures = 0"));
 }
 
-TEST_CASE("a replica that is still being filled cannot lead Redis, but can lead memcached") {
+TEST_CASE("a replica that is still syncing can be promoted in memcached, but not in Redis") {
   FleetPool pool = pool_with("async", {"12"});
   pool.groups[0].holders.pop_back();
   CHECK_FALSE(impact_on(pool, against({"1"})).refusal.empty());
@@ -227,7 +227,7 @@ TEST_CASE("the cluster must keep a majority of voters that hear each other") {
   CHECK(survives({.side_a = {"a"}, .side_b = {"b", "c"}}));
   CHECK(plan_step({.fault = {.side_a = {"b"}, .side_b = {"a"}}}, fleet).proxies == Texts{"b"});
   fleet.proxies[2].is_reachable = false;
-  CHECK(mentions(plan_step({.hits_leader = true}, fleet).refusals, "out of touch already: c"));
+  CHECK(mentions(plan_step({.hits_leader = true}, fleet).refusals, "unreachable already: c"));
   CHECK_FALSE(survives({.proxies = {"b"}}));
   CHECK(survives({.proxies = {"c"}}));
   CHECK_FALSE(survives({.side_a = {"a"}, .side_b = {"b", "c"}}));
@@ -292,7 +292,7 @@ TEST_CASE("all is healthy when what was in use is in use again") {
   now.pools[0].backends[0].in_use = false;
   CHECK(still_missing(before, now) == "1 is not in use");
   now.proxies[1].is_reachable = false;
-  CHECK(still_missing(before, now) == "proxy b is out of touch");
+  CHECK(still_missing(before, now) == "proxy b is unreachable");
 }
 
 }  // namespace

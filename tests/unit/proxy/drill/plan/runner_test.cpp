@@ -18,14 +18,14 @@ Step lasting(base::Duration length, Step::Kind kind = Step::Kind::kFault) {
   return {.kind = kind, .fault = {.length = length}};
 }
 
-/// Runs a runner in steps of a second, against a fleet that is whole `heals` after each fault.
+/// Runs a runner in steps of a second, against a fleet that is healthy `heals` after each fault.
 struct Rehearsal {
   explicit Rehearsal(std::vector<Step> all)
       : steps(std::move(all)), runner({.warm_up = 3s, .steps = steps}, 20s) {
     runner.start(now);
   }
 
-  /// Returns the orders up to the second `last`, each with its second.
+  /// Returns the actions up to the second `last`, each with its second.
   std::string until(int last) {
     for (; second() <= last && !finished; now += 1s) {
       runner.on_health_poll(now >= healthy_from, now);
@@ -64,7 +64,7 @@ struct Rehearsal {
   bool finished = false;
 };
 
-TEST_CASE("a drill warms up, holds its fault, and ends when all has been whole for a while") {
+TEST_CASE("a drill warms up, holds its fault, and ends when all has been healthy for a while") {
   Rehearsal drill({lasting(10s)});
   CHECK(drill.until(100) == "begin 3, end 13, finish 18");
   CHECK(drill.runner.healthy_since() == base::Instant(17s));
@@ -79,7 +79,7 @@ TEST_CASE("the next step waits until all is healthy, unless the step says otherw
   CHECK(Rehearsal({hasty, hasty}).until(100) == "begin 3, end 13, begin 13, end 23, finish 28");
 }
 
-TEST_CASE("a pause keeps the time at which all was whole") {
+TEST_CASE("a pause keeps the time at which all was healthy") {
   Rehearsal drill({lasting(1s, Step::Kind::kPause), lasting(9s), lasting(5s, Step::Kind::kPause)});
   CHECK(drill.until(100) == "begin 3, end 4, begin 4, end 13, begin 18, end 23, finish 23");
   CHECK(drill.runner.healthy_since() == base::Instant(17s));
@@ -94,7 +94,7 @@ TEST_CASE("a fleet that does not recover gets no further fault") {
   CHECK_FALSE(drill.runner.healthy_since());
 }
 
-TEST_CASE("a fleet that looks whole before a late ejection is not healthy yet") {
+TEST_CASE("a fleet that looks healthy before a late ejection has not recovered yet") {
   Rehearsal drill({lasting(10s)});
   drill.heals = 0s;
   drill.until(14);
@@ -129,7 +129,7 @@ TEST_CASE("who asks for the end waits only briefly for the recovery, and can ski
   CHECK(hurried.until(100) == "begin 3, end 5, finish 5");
 }
 
-TEST_CASE("errors are judged over the last seconds, for each kind of traffic by itself") {
+TEST_CASE("errors are evaluated over the last seconds, for each kind of traffic by itself") {
   AbortMonitor evaluate(
       {{.metric = AbortCondition::Metric::kErrors, .is_share = true, .limit = 0.01}});
   base::Instant now;

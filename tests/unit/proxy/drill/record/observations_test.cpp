@@ -137,7 +137,7 @@ TEST_CASE("a flood of one kind of event leaves the rare kinds") {
   CHECK(observations.lacks_events);
 }
 
-TEST_CASE("a observations is the same after its journey as JSON") {
+TEST_CASE("observations survive a round trip through JSON") {
   Observations observations = observations_of("a", 10);
   observations.silent = {"z"};
   observations.pools["p"].add_errors("timeout", 2);
@@ -146,7 +146,7 @@ TEST_CASE("a observations is the same after its journey as JSON") {
   CHECK(decode_observations(encode(observations)) == observations);
 }
 
-TEST_CASE("a observations of 256 pools gives up detail to fit, and keeps its totals") {
+TEST_CASE("observations of 256 pools give up detail to fit, and keep their totals") {
   Observations observations;
   for (size_t pool = 0; pool < Observations::kMaxPools; ++pool) {
     for (int64_t i = 0; i < 20; ++i) {
@@ -161,7 +161,7 @@ TEST_CASE("a observations of 256 pools gives up detail to fit, and keeps its tot
   for (const auto& [name, traffic] : decoded.pools) CHECK(traffic.total().commands == 100);
 }
 
-TEST_CASE("hostile bytes are no observations, or a bounded one") {
+TEST_CASE("hostile bytes are refused, or give bounded observations") {
   std::string wide = R"({"pools":{"p":{})";
   for (int i = 0; i < 1000; ++i) wide += ",\"" + std::to_string(i) + "\":0";
   for (const std::string& text : {std::string(), std::string("[]"), std::string(R"({"pools":3})"),

@@ -21,7 +21,7 @@ nlohmann::json report_with_every_field() {
                 "seen": [{"proxy": "a"}]}],
     "pools": [{
       "name": "p", "consistency": "async", "plan": "p", "verdict": "failed",
-      "expectations": [{"wanted": "w", "found": "f", "outcome": "held"}],
+      "expectations": [{"wanted": "w", "found": "f", "outcome": "passed"}],
       "writes_lost": [{"count": 2, "keys": ["k"], "file": "f", "proxy": "a"}],
       "clients": {
         "commands": 9, "during": {"commands": 1204331, "p50_us": 300, "p99_us": 2700000},

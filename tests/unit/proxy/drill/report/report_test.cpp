@@ -64,29 +64,29 @@ TEST_CASE("the report of a good drill reads like this") {
         R"(Drill 14: backend 10.0.1.1:6379 dead for 60s   PASSED
   by         ops@host, 24 Dec 2026 14:00:03 UTC
   fault      backend 10.0.1.1:6379 dead: began after 5 s, lasted 60 s
-  noticed    10.0.1.1:6379: after 48 ms by b, 52 ms by a and c
-  ejected    sessions: 10.0.1.1:6379 was out after 61 ms
+  detected   10.0.1.1:6379: after 48 ms by b, 52 ms by a and c
+  ejected    sessions: 10.0.1.1:6379 was ejected after 61 ms
   ring       sessions: epoch 18 after 61 ms; 2 proxies had it within 4 ms by their own clocks
-  back       sessions: 10.0.1.1:6379 answered after 20 ms, was filled in 2.6 s and was in use after 2.7 s (epoch 21)
-  whole      2.7 s after the last fault ended
+  rejoined   sessions: 10.0.1.1:6379 answered after 20 ms, was resynced in 2.6 s and was in use after 2.7 s (epoch 21)
+  healthy    2.7 s after the last fault ended
   data from  a, b and c
 
 Pool sessions (quorum)   PASSED
   plan       every key keeps 2 of 3 copies
-  held       no write lost: 0 of 12,212 acknowledged writes lost
-  held       no pause over 500 ms: a real client waited 75 ms
-  held       at most 0.1 % errors: real clients 0.00025 % (3 of 1,204,331), canaries 0 % (0 of 16,000)
-  held       healthy again within 60 s: healthy after 2.7 s
-  held       a linearizable history: 16,000 commands checked
+  passed     no write lost: 0 of 12,212 acknowledged writes lost
+  passed     no pause over 500 ms: a real client waited 75 ms
+  passed     at most 0.1 % errors: real clients 0.00025 % (3 of 1,204,331), canaries 0 % (0 of 16,000)
+  passed     healthy again within 60 s: healthy after 2.7 s
+  passed     a linearizable history: 16,000 commands checked
   clients    1,204,331 commands; 0 errors; 3 unknown; longest pause 75 ms
   latency    p50 / p99: before 1 ms / 1 ms; during 2 ms / 2 ms; after 0.51 ms / 0.51 ms
   worst hit  app-7 (10.2.0.7:4711) at proxy b: 0 errors, 3 unknown, longest pause 75 ms; 61 commands took over 50 ms
-  canaries   12,212 writes acknowledged, 12,212 there, 0 lost
+  canaries   12,212 writes acknowledged, 12,212 found, 0 lost
              16,000 commands; 0 errors; 0 unknown; longest pause 71 ms
 )");
 }
 
-TEST_CASE("a failed expectation is named with its stats") {
+TEST_CASE("a failed expectation is named with its numbers") {
   CHECK(verdict_after([](DrillRecord&) {}) == "passed");
   CHECK(verdict_after([](DrillRecord& record) { canaries(record).lost = 1; }) ==
         "failed | sessions: expected no write lost; found: 1 of 12,212 acknowledged writes lost");
@@ -191,20 +191,21 @@ TEST_CASE("a backend's return is told even if it came before the command saw the
   DrillRecord record = records::record();
   record.windows[0].ended_ms += 500;
   CHECK(has(flat_text(record),
-            "answered after 0 ms, was filled in 2.6 s and was in use after 2.2 s"));
+            "answered after 0 ms, was resynced in 2.6 s and was in use after 2.2 s"));
 }
 
-TEST_CASE("a pass says first what was lost or not checked, and what it does not judge") {
+TEST_CASE("a pass says first what was lost or not checked, and what has no limit") {
   DrillRecord record = records::record();
   record.pools[0].hypothesis = {.healthy_within = 60s};
   canaries(record).lost = 2;
   canaries(record).linearizable = false;
   canaries(record).unchecked = 3;
   const std::string text = flat_text(record);
-  CHECK(has(text,
-            "PASSED by ops@host, 24 Dec 2026 14:00:03 UTC but sessions: 2 writes lost; 3 writes "
-            "not checked. The hypothesis does not forbid that"));
-  CHECK(has(text, "no limit lost writes, pauses and errors are not judged"));
+  CHECK(
+      has(text,
+          "PASSED by ops@host, 24 Dec 2026 14:00:03 UTC warning sessions: 2 writes lost; 3 writes "
+          "not checked. The hypothesis allows that"));
+  CHECK(has(text, "skipped the hypothesis sets no limit for lost writes, pauses and errors"));
 }
 
 TEST_CASE("the async keys of an all pool may lose writes, and a pass says so") {
@@ -214,7 +215,7 @@ TEST_CASE("the async keys of an all pool may lose writes, and a pass says so") {
   CHECK(has(flat_text(record), "60s INCONCLUSIVE"));
   record.pools[0].has_async_keys = true;
   CHECK(has(flat_text(record), "60s PASSED"));
-  CHECK(has(flat_text(record), "but sessions: a failover may have lost writes"));
+  CHECK(has(flat_text(record), "warning sessions: a failover may have lost writes"));
 }
 
 TEST_CASE("a loss that nobody has counted is not compared as 0") {
@@ -236,7 +237,8 @@ TEST_CASE("the errors of a pool outside the plan are told, but not a failure of 
       {.kind = "member_down", .member = "c", .seen = {{"a", records::kFaultBegan + 9}}});
   record.observations = encode(observations);
   const std::string text = flat_text(record);
-  CHECK(has(text, "the real clients of front are not judged: 100 commands; 7 errors"));
+  CHECK(has(text,
+            "pool front was hit too, which does not change the verdict: 100 commands; 7 errors"));
   CHECK_FALSE(has(text, "quiet"));
   CHECK_FALSE(has(text, "proxy c"));
 }
@@ -262,7 +264,7 @@ TEST_CASE("a pool without replicas is told what the outage cost, and what would 
   observations.pools["sessions"].errors_by_kind = {{"unavailable", 18'019},
                                                    {"client_wrongtype", 4}};
   record.observations = encode(observations);
-  CHECK_FALSE(has(flat_text(record), "cost"));
+  CHECK_FALSE(has(flat_text(record), "impact"));
   record.pools[0].consistency = "none";
   const std::string text = flat_text(record);
   CHECK(has(text, "18,019 errors (unavailable 18,019);"));
@@ -313,9 +315,9 @@ TEST_CASE("a drill is compared with the last one of its kind") {
   earlier.number = 9;
   canaries(earlier).longest_pause = 90ms;
   const std::string text = flat_text(records::record(), make_report(earlier));
-  CHECK(has(text, "compare drill 9 of 24 Dec 2026 14:00:03 UTC"));
-  CHECK(has(text, "compare drill 9: longest pause 90 ms → 75 ms; lost writes 0 → 0"));
-  CHECK_FALSE(has(flat_text(records::record(), "{damaged"), "compare"));
+  CHECK(has(text, "previous drill 9 of 24 Dec 2026 14:00:03 UTC"));
+  CHECK(has(text, "previous drill 9: longest pause 90 ms → 75 ms; lost writes 0 → 0"));
+  CHECK_FALSE(has(flat_text(records::record(), "{damaged"), "previous"));
 }
 
 TEST_CASE("hostile names cannot steer a terminal, widen a line, or break XML and Markdown") {
@@ -385,7 +387,7 @@ TEST_CASE("a report of 256 pools that all lost writes stays within its bound") {
   CHECK(read_summary(report).value_or(ReportSummary{}).verdict == "failed");
 }
 
-TEST_CASE("stats are rounded, but never to nothing or to all") {
+TEST_CASE("numbers are rounded, but never to nothing or to all") {
   CHECK(wording::percent(0) == "0 %");
   CHECK(wording::percent(1e-7) == "0.00001 %");
   CHECK(wording::percent(0.015) == "1.5 %");

@@ -52,7 +52,7 @@ TEST_CASE("a missing or newer view releases nothing, and the round is repeated a
 }
 
 TEST_CASE("the ack of a round with a newer view releases no earlier round") {
-  // The replica had taken the lead before round 1. Then it has followed the same primary again.
+  // The replica was promoted before round 1. Then it became a replica of the same primary again.
   AckTracker tracker = waiting_ledger({kReplica});
   tracker.on_view(1, 3);
   tracker.on_ack(kReplica, tracker.begin_round(kStart));

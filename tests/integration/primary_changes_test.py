@@ -1,4 +1,4 @@
-"""What clients see of a pool with shards on real servers: while the lead moves, when a primary
+"""What clients see of a pool with shards on real servers: during a switchover, when a primary
 dies, and of the view key. tests/conversation/relay/primary_changes.txt has each race in its order."""
 
 import threading
@@ -58,7 +58,7 @@ class Case(ShardsTest):
         self.assertEqual([worker.failure for worker in workers if worker.failure], [])
 
 
-class HandOver(Case):
+class Switchover(Case):
     def clients_of_every_kind(self):
         same = self.assertEqual
         name = self.client().ask("SCRIPT", "LOAD", SCRIPT)
@@ -141,8 +141,8 @@ class HandOver(Case):
             if cursor == b"0":
                 break
         self.assertLessEqual(keys, set(found))
-        successor = self.client(self.primary_of(self.members[0], self.servers[0]).address)
-        wait_until(lambda: b"cmd=monitor" in successor.ask("CLIENT", "LIST"), "the monitor to move")
+        new_primary = self.client(self.primary_of(self.members[0], self.servers[0]).address)
+        wait_until(lambda: b"cmd=monitor" in new_primary.ask("CLIENT", "LIST"), "the monitor to move")
         other.ask("GET", "the end")
         self.assertTrue(any(b"the end" in monitor.read() for _ in range(100_000)))
         direct = self.client(former.address)
@@ -150,7 +150,7 @@ class HandOver(Case):
 
 
 class Failure(Case):
-    def test_commands_wait_for_the_successor_of_a_killed_primary(self):
+    def test_commands_wait_for_the_new_primary_of_a_killed_primary(self):
         self.pool(busy_timeout="30s")
         client, reader, listener = self.client(), self.client(), self.client()
         listener.ask("SUBSCRIBE", "news")
