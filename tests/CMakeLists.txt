@@ -1,13 +1,10 @@
 # README.md in this folder describes the kinds of tests.
 
-if(QUORATE_LTO)
-  add_compile_options(-fno-lto)
-  add_link_options(-fno-lto)
-endif()
-
+# Builds a program from the given sources. HEADERS names the precompiled headers (proxy/units.cmake).
 function(quorate_test_program name)
-  add_executable(${name} ${ARGN})
-  quorate_by_folder(${name})
+  cmake_parse_arguments(PARSE_ARGV 1 program "" HEADERS "")
+  add_executable(${name} ${program_UNPARSED_ARGUMENTS})
+  quorate_units(${name} ${program_HEADERS})
 endfunction()
 
 add_subdirectory(simulation)

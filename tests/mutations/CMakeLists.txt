@@ -10,7 +10,7 @@ file(GLOB unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/raft/*.cpp
 list(REMOVE_ITEM simulation_sources ${tests}/simulation/raft/simulated_disk.cpp)
 
 add_library(raft_mutant STATIC ${raft_sources} ${tests}/simulation/raft/simulated_disk.cpp)
-quorate_by_folder(raft_mutant)
+quorate_units(raft_mutant)
 target_compile_definitions(raft_mutant PUBLIC QUORATE_MUTATIONS)
 quorate_test_program(simulation_mutant ${simulation_sources} ${tests}/conversation/raft/words.cpp)
 quorate_test_program(raft_conversations_mutant ${conversation_sources})
@@ -26,7 +26,7 @@ file(GLOB group_simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/group/*
 file(GLOB group_unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/cluster/cluster_*.cpp
      ${tests}/unit/consensus/group/*.cpp)
 add_library(group_mutant STATIC ${group_sources})
-quorate_by_folder(group_mutant)
+quorate_units(group_mutant)
 target_link_libraries(group_mutant PUBLIC raft_mutant)
 quorate_test_program(group_simulation_mutant ${group_simulation_sources}
   ${tests}/simulation/raft/network.cpp)

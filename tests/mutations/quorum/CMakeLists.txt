@@ -9,7 +9,7 @@ list(REMOVE_ITEM simulation_sources ${tests}/simulation/quorum/acceptor_model.cp
 
 add_library(quorum_mutant STATIC ${quorum_sources}
   ${tests}/simulation/quorum/acceptor_model.cpp ${tests}/simulation/quorum/keyspace.cpp)
-quorate_by_folder(quorum_mutant)
+quorate_units(quorum_mutant)
 target_compile_definitions(quorum_mutant PUBLIC QUORATE_MUTATIONS)
 target_link_libraries(quorum_mutant PUBLIC quorate_canary PkgConfig::LUA51)
 quorate_test_program(quorum_simulation_mutant ${simulation_sources})

@@ -5,7 +5,7 @@ target_link_libraries(acceptor_model PUBLIC quorate_backends)
 
 # The checker for transactions. It has unit tests.
 add_library(serial_history STATIC serial_history.cpp single_server.cpp)
-quorate_by_folder(serial_history)
+quorate_units(serial_history)
 target_link_libraries(serial_history PUBLIC acceptor_model)
 
 # A simulated server that runs the real scripts.

@@ -1,0 +1,107 @@
+# How sources become units of compilation. Headers and templates take most of the compile time, so
+# several sources are compiled as one unit, and the common headers are compiled once.
+#
+# QUORATE_UNITS=folder gives small units, so that an edit is compiled in seconds. The builds that are
+# made once, such as the release, take `library`. So two sources of a library must not use one name
+# for two things, even in an unnamed namespace.
+
+# Each folder is a unit, but the folders of a line below share one. The first match counts.
+# No unit may have more than 8,000 lines (tests/docs/layers_test.py).
+set(SHARED_UNITS
+  "consensus/(base|ring)"
+  "consensus/cluster.*"
+  "consensus/(raft|failover)"
+  "backends/wire.*"
+  "backends/redis.*"
+  "backends/(link|memcached)"
+  "proxy/quorum/(repair|transactions)"
+  "proxy/quorum.*"
+  "proxy/relay/(backends|clients)"
+  "proxy/(relay.*|session)"
+  "proxy/redis/(connection|pushes)"
+  "proxy/redis/(blocking|busy|quorum)"
+  "proxy/redis.*"
+  "proxy/memcached.*"
+  "proxy/config.*"
+  "backends/io|proxy/(client.*|common|worker)"
+  "proxy/member.*"
+  "proxy/admin.*"
+  "proxy/control/(changes|faults|inspection|plan)/io|proxy/drill/.*/io"
+  "proxy/control.*/io"
+  "proxy/control/(incidents|metrics)"
+  "proxy/control.*"
+  "proxy/drill.*"
+  "proxy/process.*"
+  "proxy/cli/drill.*"
+  "proxy/cli/(backup|playground)"
+  "proxy/cli.*"
+  "tests/unit/consensus/(cluster|ring|failover).*"
+  "tests/unit/backends/redis.*"
+  "tests/unit/backends/wire.*"
+  "tests/unit/proxy/(relay|session|redis|memcached).*"
+  "tests/unit/proxy/control.*"
+  "tests/unit/proxy/drill.*"
+  "tests/unit/proxy/cli.*"
+  "tests/unit/proxy/process.*")
+
+# Precompiles the headers in ARGN, on top of those that `below` names.
+function(quorate_precompile name below)
+  if(NOT QUORATE_PCH)
+    return()
+  endif()
+  set(folder ${CMAKE_BINARY_DIR}/CMakeFiles)
+  file(CONFIGURE OUTPUT empty.cpp CONTENT "")
+  add_library(${name}_headers OBJECT ${CMAKE_BINARY_DIR}/empty.cpp)
+  target_precompile_headers(${name}_headers PRIVATE ${ARGN})
+  if(below)
+    set(lower ${folder}/${below}_headers.dir/cmake_pch.hxx.pch)
+    set_source_files_properties(${folder}/${name}_headers.dir/cmake_pch.hxx.cxx PROPERTIES
+      COMPILE_FLAGS "-Xclang -include-pch -Xclang ${lower}" OBJECT_DEPENDS ${lower})
+  endif()
+endfunction()
+
+quorate_precompile(standard "" proxy/precompiled.h)
+quorate_precompile(cluster standard consensus/cluster/cluster_change.h)
+quorate_precompile(relay cluster proxy/relay/relay.h proxy/redis/common/command.h)
+quorate_precompile(control relay proxy/config/settings.h proxy/member/membership.h
+  proxy/control/plan/io/topology.h)
+
+# Divides the sources of `target` into units. A second argument names its precompiled headers.
+function(quorate_units target)
+  if(QUORATE_PCH)
+    set(headers ${ARGN} standard)
+    list(GET headers 0 headers)
+    target_precompile_headers(${target} REUSE_FROM ${headers}_headers)
+  endif()
+  if(NOT QUORATE_UNITS)
+    return()
+  endif()
+  set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0
+    UNITY_BUILD_CODE_BEFORE_INCLUDE "// NOLINTNEXTLINE(bugprone-suspicious-include)")
+  if(QUORATE_UNITS STREQUAL library)
+    return()
+  endif()
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source ${sources})
+    cmake_path(ABSOLUTE_PATH source NORMALIZE OUTPUT_VARIABLE folder)
+    cmake_path(GET folder PARENT_PATH folder)
+    cmake_path(RELATIVE_PATH folder BASE_DIRECTORY ${CMAKE_SOURCE_DIR})
+    foreach(unit IN LISTS SHARED_UNITS)
+      if(folder MATCHES "^(${unit})$")
+        set(folder ${unit})
+        break()
+      endif()
+    endforeach()
+    string(REGEX REPLACE "[^a-z]+" _ group ${folder})
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
+  endforeach()
+endfunction()
+
+# The preset "asan" is unoptimized, except for targets that take much longer to run than to optimize.
+function(quorate_optimize_under_asan target)
+  if(QUORATE_PCH AND QUORATE_SANITIZE MATCHES address)
+    target_compile_options(${target} PRIVATE -O1)
+    set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+  endif()
+endfunction()
