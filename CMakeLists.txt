@@ -25,6 +25,10 @@ if(CCACHE AND NOT QUORATE_PCH)
        ${CCACHE})
 endif()
 
+# A thin archive only names its objects.
+set(CMAKE_CXX_ARCHIVE_CREATE "<CMAKE_AR> qcT <TARGET> <OBJECTS>")
+set(CMAKE_CXX_ARCHIVE_FINISH "")
+
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual
                     -Wimplicit-fallthrough -Wundef -Wno-missing-field-initializers -Werror)
 # gcc 12 warns falsely about "text" + std::to_string(…) (gcc bug 105651).
@@ -91,7 +95,7 @@ embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/report/style.inc)
 # The pure libraries.
 quorate_library(quorate_base consensus/base consensus/ring)
 quorate_library(quorate_consensus consensus/raft consensus/cluster consensus/failover
-  consensus/group)
+  consensus/group HEADERS cluster)
 target_link_libraries(quorate_consensus PUBLIC quorate_base)
 quorate_library(quorate_backends backends EXCEPT "io|tls" HEADERS cluster)
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)

@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
-.PHONY: help run build install deb tarball image test check soak format sim group-sim quorum-sim mutations suites \
+.PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls deps deps-test clean
+  bench-partitions bench-upgrade bench-tls deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -9,7 +9,9 @@ make build          build the optimized program, build/quorate
 make install        install it with man pages, completion and a systemd unit (PREFIX, DESTDIR)
 make deb            build a Debian package in build/; make tarball: an archive for any Linux;
                     make image: a container image. See conf/installing.md
-make test           run every kind of test once (ONLY=relay: one part; ONLY=list lists the parts)
+make test           run every kind of test, without optimization (ONLY=relay: one part;
+                    ONLY=integration/pubsub: one file; ONLY=list lists the parts)
+make test-all       make test, and then the slow tests with the optimized program (ONLY=slow: only these)
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
 make soak           long simulations and fault injection, for hours (ONLY: a part, within an hour)
 make format         format the sources
@@ -62,11 +64,13 @@ image: $(BUILT)
 	@conf/container/image $(PROGRAM) build
 	BUILDAH_FORMAT=docker $(or $(IMAGE_BUILDER),$(error install docker, podman or buildah)) build \
 	  -t $(IMAGE) -f build/image/Containerfile build/image
-test: deps-test
-	@tests/run $(ONLY)
-check soak: deps-test
-	@tests/$@ $(ONLY)
-format:
+test test-all: %: deps-%
+	@tests/run $@ $(ONLY)
+check: deps-check
+	@tests/check $(ONLY)
+soak: deps-test-all deps-check
+	@tests/soak $(ONLY)
+format: deps-check
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
@@ -84,17 +88,19 @@ suites: deps-test build
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
-bench: deps-test
+bench: deps-bench
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
-bench-cluster bench-quorum bench-shards: bench-%: deps-test
+bench-cluster bench-quorum bench-shards: bench-%: deps-bench
 	$(RELEASE) quorate quorum_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
-bench-drills bench-partitions bench-upgrade: bench-%: deps-test
+bench-drills bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
-bench-tls: deps-test
+bench-tls: deps-bench
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)
 deps:
 	@.ci/install build
 deps-test: deps
 	@.ci/install test
+deps-test-all deps-check deps-bench: deps-%: deps-test
+	@.ci/install $*
 clean:
 	rm -rf build build-*

@@ -61,10 +61,9 @@ function(quorate_precompile name below)
 endfunction()
 
 quorate_precompile(standard "" proxy/precompiled.h)
-quorate_precompile(cluster standard consensus/cluster/cluster_change.h)
+quorate_precompile(cluster standard proxy/precompiled_cluster.h)
 quorate_precompile(relay cluster proxy/relay/relay.h proxy/redis/common/command.h)
-quorate_precompile(control relay proxy/config/settings.h proxy/member/membership.h
-  proxy/control/plan/io/topology.h)
+quorate_precompile(control relay proxy/control/health/io/health_checker.h)
 
 # Divides the sources of `target` into units. A second argument names its precompiled headers.
 function(quorate_units target)

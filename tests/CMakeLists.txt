@@ -1,4 +1,4 @@
-# README.md in this folder describes the kinds of tests.
+# docs/internals/testing.md describes the kinds of tests.
 
 # Builds a program from the given sources. HEADERS names the precompiled headers (proxy/units.cmake).
 function(quorate_test_program name)
@@ -16,16 +16,25 @@ add_subdirectory(mutations EXCLUDE_FROM_ALL)
 if(NOT QUORATE_SANITIZE AND NOT QUORATE_FUZZ)
   add_subdirectory(fuzz)
 endif()
-# The mutations take too long in a debug build or under a sanitizer.
-if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
+# The planted faults need many seeds. So a debug build tries only those of the smallest simulation.
+add_subdirectory(mutations/quorum EXCLUDE_FROM_ALL)
+add_subdirectory(mutations/shards EXCLUDE_FROM_ALL)
+if(QUORATE_SANITIZE)
   add_subdirectory(mutations/memcached EXCLUDE_FROM_ALL)
-  add_subdirectory(mutations/quorum EXCLUDE_FROM_ALL)
-  add_subdirectory(mutations/shards EXCLUDE_FROM_ALL)
-else()
+elseif(CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_subdirectory(mutations/memcached)
   add_test(NAME mutations/memcached COMMAND memcached_mutations)
-  add_subdirectory(mutations/quorum)
+else()
+  add_subdirectory(mutations/memcached EXCLUDE_FROM_ALL)
   add_test(NAME mutations/quorum COMMAND quorum_mutations --quick)
-  add_subdirectory(mutations/shards)
   add_test(NAME mutations/shards COMMAND shards_mutations --quick)
+endif()
+
+# These tests read the sources and the documents.
+if(NOT QUORATE_SANITIZE)
+  file(GLOB programs CONFIGURE_DEPENDS docs/*_test.py)
+  foreach(program ${programs})
+    string(REGEX REPLACE ".*/(.*)_test.py" "\\1" name ${program})
+    add_test(NAME docs/${name} COMMAND /usr/bin/python3 -B ${program})
+  endforeach()
 endif()

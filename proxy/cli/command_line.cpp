@@ -35,7 +35,8 @@
 #include "proxy/config/parser/nearest.h"
 #include "proxy/config/units.h"
 #include "proxy/exit_code.h"
-#include "proxy/process/process.h"
+#include "proxy/process/run.h"
+#include "proxy/process/upgrade/new_program.h"
 #include "proxy/version.h"
 
 namespace quorate::cli {
@@ -519,7 +520,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   run->add_option(std::string(process::upgrade::kTakeOverOption), run_options.take_over)->group("");
   run->callback([&]() noexcept {
     run_options.command = process::upgrade::own_command({argv, argv + argc});
-    result = process::Process(run_options).run();
+    result = process::run(run_options);
   });
 
   PlaygroundOptions playground_options;

@@ -800,4 +800,6 @@ void Process::stop(std::string_view why) {
   mailbox_.close();
 }
 
+int run(RunOptions options) { return Process(std::move(options)).run(); }
+
 }  // namespace quorate::process

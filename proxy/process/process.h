@@ -54,6 +54,7 @@
 #include "proxy/process/listeners.h"
 #include "proxy/process/memory_monitor.h"
 #include "proxy/process/reload_reader.h"
+#include "proxy/process/run.h"
 #include "proxy/process/service/service_manager.h"
 #include "proxy/process/status/admin_pages.h"
 #include "proxy/process/upgrade/client_transfer.h"
@@ -63,13 +64,6 @@
 #include "proxy/process/upgrade/successor.h"
 
 namespace quorate::process {
-
-struct RunOptions {
-  std::string config_file;
-  std::string ready_file;            ///< optional; receives the addresses once clients are accepted
-  std::vector<std::string> command;  ///< starts the new program of an upgrade
-  int take_over = -1;  ///< the channel to the old process, if an upgrade has started this one
-};
 
 class Process final : private admin::Commands {
  public:

@@ -163,7 +163,7 @@ void Worker::set_drain_stage(quorum::DrainStage drain_stage) {
   });
 }
 
-void Worker::report_rest(quorum::OwnerWork work, std::function<void(bool)> answer) {
+void Worker::report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer) {
   mailbox_.post([this, work, answer = std::move(answer)] {
     answer(redis_.quorum_driver().pools().is_quiescent(work));
   });

@@ -69,7 +69,7 @@ class Worker {
   void inject(std::shared_ptr<const link::FaultTable> faults);
   void set_drain_stage(quorum::DrainStage drain_stage);
   /// Calls `answer` on the worker's thread, with Coordinator::is_quiescent() of all quorum pools.
-  void report_rest(quorum::OwnerWork work, std::function<void(bool)> answer);
+  void report_quiescence(quorum::OwnerWork work, std::function<void(bool)> answer);
   /// Stops accepting, and passes each client to `take` when it can move to another process. `take`
   /// runs on the worker's thread. A client leaves only within the sum of allow_transfers().
   void give_clients(std::function<void(TransferBatch)> take);

@@ -22,32 +22,27 @@ endforeach()
 set_tests_properties(integration/quorum_moves integration/quorum integration/hostile
   PROPERTIES COST 100)
 
-# Tests find these libraries beside quorate, and preload them into proxies or servers.
-foreach(library wrong_clock fake_dns silent_openssl stalled_disk)
+# Tests find these libraries beside quorate, and load them into proxies or servers.
+add_custom_target(integration_modules)
+foreach(library wrong_clock fake_dns silent_openssl stalled_disk probe_module)
   add_library(${library} MODULE ${library}.cpp)
   set_target_properties(${library} PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
     COMPILE_OPTIONS "" LINK_OPTIONS "")
-  add_dependencies(quorate ${library})
+  add_dependencies(integration_modules ${library})
 endforeach()
-
-# newer_servers_test.py finds this module beside quorate and loads it into servers.
-add_library(probe_module MODULE probe_module.cpp)
-set_target_properties(probe_module PROPERTIES LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}
-  COMPILE_OPTIONS "" LINK_OPTIONS "")
-add_dependencies(quorate probe_module)
 
 # These tests check single parts of the program. Each test starts its own real servers.
 add_compile_options(${COMPILE_QUICKLY})
 add_subdirectory(redis_commands)
 add_subdirectory(placement)
-quorate_test_program(memcached_differential_test memcached_differential_test.cpp memcached_server.cpp)
+quorate_test_program(memcached_differential_test memcached_differential_test.cpp memcached_server.cpp HEADERS cluster)
 target_link_libraries(memcached_differential_test PRIVATE quorate_backends)
 add_test(NAME integration/memcached_differential COMMAND memcached_differential_test)
 set_tests_properties(integration/memcached_differential PROPERTIES TIMEOUT ${time_limit})
 
 # Compares the simulator's model of a backend with a real Redis.
 quorate_test_program(acceptor_differential_test acceptor_differential_test.cpp
-  redis_commands/own_server.cpp)
+  redis_commands/own_server.cpp HEADERS cluster)
 target_link_libraries(acceptor_differential_test PRIVATE quorate_backends acceptor_model
   PkgConfig::HIREDIS)
 add_test(NAME integration/acceptor_differential COMMAND acceptor_differential_test)

@@ -27,7 +27,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-QUORATE = os.path.abspath(os.environ.get("QUORATE", "build/quorate"))
+QUORATE = os.path.abspath(os.environ.get("QUORATE", "build-unoptimized/quorate"))
 TIME_FACTOR = float(os.environ.get("QUORATE_TIME_FACTOR", "1"))
 EFFORT = float(os.environ.get("QUORATE_EFFORT", "1"))
 SANITIZED = EFFORT < 1
@@ -42,6 +42,13 @@ REPORTS = re.compile(r"assertion failed|Sanitizer|runtime error:|pure virtual|te
 def effort(count):
     """Returns `count` scaled by QUORATE_EFFORT, and at least 1."""
     return max(1, int(count * EFFORT))
+
+
+def slow(test):
+    """Marks a case or a class that `make test` leaves to `make test-all`. A case is slow if it takes
+    more than a few seconds, or needs root or the optimized program."""
+    test.is_slow = True
+    return test
 
 
 def wait_until(condition, what, seconds=20):
@@ -534,6 +541,7 @@ class _Sentences(unittest.TextTestResult):
     def _say(self, how, test):
         self.stream.writeln(f"{how:5} {sentence(test)} ({time.monotonic() - self.began:.1f} s)")
         self.stream.flush()
+        open("/tmp/w/cases.log", "a").write(f"{sys.argv[0]} {test.id()} {how} {time.monotonic() - self.began:.1f}\n")  # TEMPORARY
 
     def addSuccess(self, test):
         self._say("ok", test)
@@ -561,17 +569,23 @@ class _Sentences(unittest.TextTestResult):
 
 
 def main():
-    """Runs the tests of the main module. Command-line words select tests by name."""
+    """Runs the tests of the main module. Command-line words select tests by name, and QUORATE_CASES
+    selects the "quick" or the "slow" ones."""
     suite = unittest.defaultTestLoader.loadTestsFromModule(sys.modules["__main__"])
     words = sys.argv[1:]
     if limit := os.environ.get("QUORATE_TIME_LIMIT"):  # shows where a test hangs, before ctest ends it
         faulthandler.dump_traceback_later(int(limit) - 5)
 
+    def is_wanted(test):
+        is_slow = any(getattr(owner, "is_slow", False) for owner in (test, getattr(test, test._testMethodName)))
+        return (os.environ.get("QUORATE_CASES") != ("quick" if is_slow else "slow")
+                and (not words or any(word.replace(" ", "_") in test.id() for word in words)))
+
     def chosen(tests):
         for one in tests:
             if isinstance(one, unittest.TestSuite):
                 yield from chosen(one)
-            elif not words or any(word.replace(" ", "_") in one.id() for word in words):
+            elif is_wanted(one):
                 yield one
 
     runner = unittest.TextTestRunner(stream=sys.stdout, resultclass=_Sentences)

@@ -11,13 +11,14 @@ add_custom_target(unit_tests)
 file(GLOB_RECURSE remaining CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} *.cpp)
 list(REMOVE_ITEM remaining main.cpp)
 
-# Builds PART_unit_tests from the remaining folders that match `pattern`. ARGN names the libraries.
-function(quorate_unit_tests part pattern)
+# Builds PART_unit_tests from the remaining folders that match `pattern`. `headers` names the
+# precompiled headers, and ARGN the libraries.
+function(quorate_unit_tests part pattern headers)
   set(sources ${remaining})
   list(FILTER sources INCLUDE REGEX "^(${pattern})/")
   list(REMOVE_ITEM remaining ${sources})
   set(remaining ${remaining} PARENT_SCOPE)
-  quorate_test_program(${part}_unit_tests ${sources})
+  quorate_test_program(${part}_unit_tests ${sources} HEADERS ${headers})
   target_link_libraries(${part}_unit_tests PRIVATE unit_main ${ARGN})
   add_dependencies(unit_tests ${part}_unit_tests)
 
@@ -29,11 +30,11 @@ function(quorate_unit_tests part pattern)
   endforeach()
 endfunction()
 
-quorate_unit_tests(consensus consensus simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
-quorate_unit_tests(backends backends quorate_backends quorate_tls)
-quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" quorate_relay)
-quorate_unit_tests(quorum "proxy/quorum|simulation" quorate_quorum serial_history)
-quorate_unit_tests(canary "proxy/drill/canary" quorate_canary)
-quorate_unit_tests(control ".*" quorate_cli simulated_disk)
+quorate_unit_tests(consensus consensus cluster simulated_disk PkgConfig::LIBMEMCACHED OpenSSL::Crypto)
+quorate_unit_tests(backends backends cluster quorate_backends quorate_tls)
+quorate_unit_tests(relay "proxy/(relay|session|redis|memcached)" relay quorate_relay)
+quorate_unit_tests(quorum "proxy/quorum|simulation" cluster quorate_quorum serial_history)
+quorate_unit_tests(canary "proxy/drill/canary" cluster quorate_canary)
+quorate_unit_tests(control ".*" control quorate_cli simulated_disk)
 # The configuration tests read conf/.
 target_compile_definitions(control_unit_tests PRIVATE QUORATE_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

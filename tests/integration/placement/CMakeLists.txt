@@ -1,5 +1,5 @@
 # Writes keys through a real nutcracker, and checks that Placement names the servers that got them.
-quorate_test_program(twemproxy_owners twemproxy_owners.cpp)
+quorate_test_program(twemproxy_owners twemproxy_owners.cpp HEADERS cluster)
 target_link_libraries(twemproxy_owners PRIVATE quorate_config)
 
 add_test(NAME integration/placement

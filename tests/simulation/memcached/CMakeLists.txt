@@ -6,7 +6,7 @@ else()
   set(seeds 10000)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-quorate_test_program(memcached_simulation ${sources})
+quorate_test_program(memcached_simulation ${sources} HEADERS relay)
 target_link_libraries(memcached_simulation PRIVATE quorate_control)
 add_test(NAME simulation/memcached COMMAND memcached_simulation --seeds ${seeds})
 # A proxy got the new map while it still waited for the view mark, and then reported nothing.

@@ -5,7 +5,7 @@ target_link_libraries(acceptor_model PUBLIC quorate_backends)
 
 # The checker for transactions. It has unit tests.
 add_library(serial_history STATIC serial_history.cpp single_server.cpp)
-quorate_units(serial_history)
+quorate_units(serial_history cluster)
 target_link_libraries(serial_history PUBLIC acceptor_model)
 
 # A simulated server that runs the real scripts.
@@ -31,7 +31,7 @@ file(GLOB sources CONFIGURE_DEPENDS *.cpp)
 foreach(library acceptor_model keyspace scripted_server serial_history single_server)
   list(REMOVE_ITEM sources ${CMAKE_CURRENT_SOURCE_DIR}/${library}.cpp)
 endforeach()
-quorate_test_program(quorum_simulation ${sources})
+quorate_test_program(quorum_simulation ${sources} HEADERS cluster)
 target_link_libraries(quorum_simulation PRIVATE quorate_quorum scripted_server
   serial_history quorate_canary)
 add_test(NAME simulation/quorum COMMAND quorum_simulation --seeds ${seeds})

@@ -8,7 +8,7 @@ else()
   set(again 500)
 endif()
 file(GLOB sources CONFIGURE_DEPENDS *.cpp)
-quorate_test_program(shards_simulation ${sources})
+quorate_test_program(shards_simulation ${sources} HEADERS relay)
 target_link_libraries(shards_simulation PRIVATE quorate_relay)
 add_test(NAME simulation/shards COMMAND shards_simulation --seeds ${seeds})
 add_test(NAME simulation/shards/twice

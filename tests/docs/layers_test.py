@@ -1,0 +1,62 @@
+"""The includes of the program keep the order of docs/internals/architecture.md."""
+
+import re
+import unittest
+from collections import Counter
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+
+# From the ground up. A folder includes only itself and the folders before it.
+LAYERS = """
+    consensus/base consensus/raft consensus/storage consensus/ring consensus/cluster
+    consensus/failover consensus/group
+    backends/wire backends/tls backends/link backends/redis backends/memcached backends/io
+    proxy/session proxy/quorum proxy/relay proxy/redis proxy/memcached proxy/peer
+    proxy/config proxy/common proxy/client proxy/worker proxy/member proxy/admin
+    proxy/control proxy/drill proxy/process proxy/cli
+""".split()
+
+# These folders do I/O, and so does every folder with the name io. All other code is pure.
+IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
+# These headers lie in such folders, but do no I/O.
+PURE_HEADERS = re.compile(r"proxy/(common/(untrusted|loose)_json|admin/replies)\.h")
+MAX_FILES_IN_FOLDER = 42
+
+SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("consensus", "backends", "proxy")
+                 for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp"))
+
+
+def layer_of(path):
+    return "/".join(path.split("/")[:2])
+
+
+def includes():
+    """Yields each source with each header of a layer that it includes."""
+    for source in SOURCES:
+        for header in re.findall(r'^#include "(\w+/\w+/.*)"', (ROOT / source).read_text(), re.M):
+            yield source, header
+
+
+class Layers(unittest.TestCase):
+    maxDiff = None
+
+    def test_every_folder_has_its_place(self):
+        self.assertEqual({layer_of(source) for source in SOURCES}, set(LAYERS))
+
+    def test_no_include_points_upwards(self):
+        self.assertEqual([f"{source} includes {header}" for source, header in includes()
+                          if LAYERS.index(layer_of(header)) > LAYERS.index(layer_of(source))], [])
+
+    def test_pure_code_includes_nothing_that_does_io(self):
+        self.assertEqual([f"{source} includes {header}" for source, header in includes()
+                          if IMPURE.match(header) and not PURE_HEADERS.match(header)
+                          and not IMPURE.match(source)], [])
+
+    def test_no_folder_is_too_large_to_survey(self):
+        sizes = Counter(str(Path(source).parent) for source in SOURCES)
+        self.assertEqual({name: size for name, size in sizes.items() if size > MAX_FILES_IN_FOLDER}, {})
+
+
+if __name__ == "__main__":
+    unittest.main()
