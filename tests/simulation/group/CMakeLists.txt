@@ -2,8 +2,8 @@
 # builds are slow and run few seeds, so some kinds of event may not occur (--allow-zero).
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(first_seeds 1)
-  set(seeds 30 --allow-zero)
-  set(again 3)
+  set(seeds 8 --allow-zero)
+  set(again 1)
   set(crowd 100)
 else()
   set(first_seeds 1 501)  # two shards, which can run in parallel

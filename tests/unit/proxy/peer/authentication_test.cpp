@@ -12,14 +12,14 @@ std::string record_from(Connection& from, std::string_view payload) {
 }
 
 Local voter_with(const std::string& secret) {
-  Local local = member(1, secret);
+  Local local = member_options(1, secret);
   local.observer_secret = "for observers";
   local.private_key = voters_private_key(secret);
   return local;
 }
 
 Local observer_of(const Local& voter) {
-  Local local = member(0, "");
+  Local local = member_options(0, "");
   local.observer_secret = voter.observer_secret;
   local.voter_key = key_text(public_key_of(voter.private_key));
   return local;
@@ -29,7 +29,7 @@ Local observer_of(const Local& voter) {
 
 TEST_CASE("no frame comes out of a record with any bit flipped") {
   for (size_t bit = 0; bit < 8 * (2 * kFrameHeaderBytes + 1 + kTagBytes); ++bit) {
-    Pair pair(member(1), member(2));
+    Pair pair(member_options(1), member_options(2));
     pair.settle();
     std::string record = record_from(pair.dialer, "x");
     record[bit / 8] = static_cast<char>(record.at(bit / 8) ^ (1 << bit % 8));
@@ -43,7 +43,7 @@ TEST_CASE("no frame comes out of a record with any bit flipped") {
 }
 
 TEST_CASE("a record counts once, in its place, in its direction and on its connection") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   const std::string first = record_from(pair.dialer, "1");
   std::string forged;
@@ -56,7 +56,7 @@ TEST_CASE("a record counts once, in its place, in its direction and on its conne
   SUBCASE("reflected") { forged = record_from(pair.listener, "1"); }
   SUBCASE("without a tag") { forged = encode_frame(FrameKind::kMember, "1"); }
   SUBCASE("of another connection") {
-    forged = dialers_seal(member(3), member(2)).close(encode_frame(FrameKind::kMember, "1"));
+    forged = dialers_seal(member_options(3), member_options(2)).close(encode_frame(FrameKind::kMember, "1"));
   }
   pair.listener.on_bytes(forged, {});
   CHECK_FALSE(pair.listener.next_frame());

@@ -23,7 +23,7 @@ void check_refused(Pair& pair, std::string_view by_listener) {
 
 TEST_CASE("two members of one cluster with one secret find each other, however bytes are cut") {
   for (const size_t piece : {1, 2, 3, 7, 100, 10000}) {
-    Pair pair(member(1), member(2));
+    Pair pair(member_options(1), member_options(2));
     pair.settle(piece);
     REQUIRE(pair.dialer.established());
     REQUIRE(pair.listener.established());
@@ -39,7 +39,7 @@ TEST_CASE("two members of one cluster with one secret find each other, however b
 }
 
 TEST_CASE("members without a secret find each other") {
-  Pair pair(member(1, ""), member(2, ""));
+  Pair pair(member_options(1, ""), member_options(2, ""));
   pair.settle();
   CHECK(pair.dialer.established());
   CHECK(pair.listener.established());
@@ -47,24 +47,24 @@ TEST_CASE("members without a secret find each other") {
 
 TEST_CASE("a dialer with another secret, or none, is refused before it gets a proof") {
   for (const std::string secret : {"another secret", ""}) {
-    Pair pair(member(1, secret), member(2));
+    Pair pair(member_options(1, secret), member_options(2));
     check_refused(pair, "the cluster secrets differ, or one side has none");
   }
 }
 
 TEST_CASE("a listener without a secret does not serve a dialer that has one") {
-  Pair pair(member(1), member(2, ""));
+  Pair pair(member_options(1), member_options(2, ""));
   check_refused(pair, "the cluster secrets differ, or one side has none");
 }
 
 TEST_CASE("a listener that does not know the secret is found out by the dialer") {
   // The listener reflects the dialer's proof.
-  Local local = member(1);
+  Local local = member_options(1);
   Connection dialer(Side::kDialer, local, nonce(1), {}, {});
   FrameDecoder heard;
   heard.add(Pair::take(dialer, 10000));
   REQUIRE(heard.next()->kind == FrameKind::kHello);
-  Hello impostor = member(2).hello;
+  Hello impostor = member_options(2).hello;
   impostor.nonce = nonce(9);
   dialer.on_bytes(encode_frame(FrameKind::kHello, encode(impostor)), {});
   heard.add(Pair::take(dialer, 10000));
@@ -88,50 +88,50 @@ TEST_CASE("a proof fits one connection only: another nonce makes another") {
 }
 
 TEST_CASE("members of clusters with different names or ids refuse each other") {
-  Local stranger = member(1);
+  Local stranger = member_options(1);
   stranger.hello.cluster = "bakery";
-  Pair names(stranger, member(2));
+  Pair names(stranger, member_options(2));
   check_refused(names, "belongs to cluster \"bakery\", not to \"shop\"");
 
-  Local first = member(1);
-  Local second = member(2);
+  Local first = member_options(1);
+  Local second = member_options(2);
   first.hello.cluster_id.fill(1);
   second.hello.cluster_id.fill(2);
   Pair ids(first, second);
   check_refused(ids, "another cluster of the same name: its id differs");
 
   // A peer that does not know the cluster id yet is accepted.
-  Pair founding(member(1), second);
+  Pair founding(member_options(1), second);
   founding.settle();
   CHECK(founding.dialer.established());
 }
 
 TEST_CASE("a member with this member's own id is refused; two without any are not") {
-  Pair same(member(3), member(3));
+  Pair same(member_options(3), member_options(3));
   check_refused(
       same,
       "has the id of this member: the peer is this proxy itself, or uses a copy of its data_dir");
-  Pair unknown(member(0), member(0));
+  Pair unknown(member_options(0), member_options(0));
   unknown.settle();
   CHECK(unknown.dialer.established());
 }
 
 TEST_CASE("a version that is not spoken here is refused with both versions named") {
-  Local future = member(1);
+  Local future = member_options(1);
   future.hello.min_version = 7;
   future.hello.version = 9;
-  Pair pair(future, member(2));
+  Pair pair(future, member_options(2));
   check_refused(pair, "speaks versions 7 to 9 of the peer protocol, expected 3 to 3");
   // A newer peer that still supports this version is accepted.
-  Local newer = member(1);
+  Local newer = member_options(1);
   newer.hello.version = 9;
-  Pair both(newer, member(2));
+  Pair both(newer, member_options(2));
   both.settle();
   CHECK(both.dialer.established());
 }
 
 TEST_CASE("whoever speaks another protocol is cut off, and is owed no memory") {
-  Local local = member(1);
+  Local local = member_options(1);
   Connection listener(Side::kListener, local, nonce(1), {}, {});
   listener.on_bytes("GET / HTTP/1.1\r\n\r\n", {});
   CHECK(listener.over());
@@ -146,7 +146,7 @@ TEST_CASE("whoever speaks another protocol is cut off, and is owed no memory") {
 }
 
 TEST_CASE("a handshake that does not end is ended") {
-  Local local = member(1);
+  Local local = member_options(1);
   Connection listener(Side::kListener, local, nonce(1), {}, {});
   CHECK(listener.next_deadline() == base::Instant{} + 2s);
   listener.on_time(base::Instant{} + 1999ms);
@@ -157,7 +157,7 @@ TEST_CASE("a handshake that does not end is ended") {
 }
 
 TEST_CASE("a connection with nothing to say pings; one that hears nothing ends") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   for (int turn = 0; turn < 20; ++turn) {
     pair.now = std::min(pair.dialer.next_deadline(), pair.listener.next_deadline());
@@ -181,7 +181,7 @@ TEST_CASE("a connection with nothing to say pings; one that hears nothing ends")
 }
 
 TEST_CASE("beyond the queue's bound Raft's messages are dropped, and a stream is closed") {
-  Pair pair(member(1), member(2), {.queue_bytes = 1000});
+  Pair pair(member_options(1), member_options(2), {.queue_bytes = 1000});
   pair.settle();
   const std::string message(400, 'm');
   CHECK(pair.dialer.send(FrameKind::kMember, message, pair.now) == SendResult::kQueued);
@@ -196,7 +196,7 @@ TEST_CASE("beyond the queue's bound Raft's messages are dropped, and a stream is
 }
 
 TEST_CASE("small frames that wait are one part, but never with what may be on its way") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   const auto parts = [&] {
     std::vector<std::string_view> found;
@@ -223,17 +223,17 @@ TEST_CASE("small frames that wait are one part, but never with what may be on it
 }
 
 TEST_CASE("a frame larger than the bound ends an established connection") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   std::string header("\xff\xff\xff\x7f\x10", 5);
-  pair.listener.on_bytes(dialers_seal(member(1), member(2)).close(header), pair.now);
+  pair.listener.on_bytes(dialers_seal(member_options(1), member_options(2)).close(header), pair.now);
   CHECK(!pair.listener.next_frame());
   CHECK(pair.listener.problem() == "sent a frame that is too long");
 }
 
 TEST_CASE("a hello with control characters in a name is refused") {
-  Local odd = member(1);
+  Local odd = member_options(1);
   odd.hello.name = "m\n1";
-  Pair pair(odd, member(2));
+  Pair pair(odd, member_options(2));
   check_refused(pair, "sent an invalid hello");
 }

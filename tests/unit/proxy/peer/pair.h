@@ -15,7 +15,7 @@ struct Received {
   bool operator==(const Received&) const = default;
 };
 
-inline Local member(uint64_t id, std::string secret = "a secret of some length") {
+inline Local member_options(uint64_t id, std::string secret = "a secret of some length") {
   Local local;
   local.hello.member = raft::MemberId{id};
   local.hello.cluster = "shop";

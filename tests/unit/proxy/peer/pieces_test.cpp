@@ -49,7 +49,7 @@ void send(Connection& from, FrameKind kind, std::vector<std::string> pieces) {
 
 TEST_CASE("long messages arrive whole however bytes are cut, and small frames overtake them") {
   for (const size_t bytes : {size_t{999}, kPieceBytes, size_t{1} << 20}) {
-    Pair pair(member(1), member(2));
+    Pair pair(member_options(1), member_options(2));
     pair.settle();
     const auto large = cut(size_t{9} << 20, 'l');
     const auto middle = cut(kPieceBytes * 3 + 1, 'm');
@@ -68,7 +68,7 @@ TEST_CASE("long messages arrive whole however bytes are cut, and small frames ov
 }
 
 TEST_CASE("more long messages than there are lanes wait for one, and none is lost") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   std::vector<std::string> sent;
   for (size_t number = 0; number < 3 * kLanes; ++number) {
@@ -86,7 +86,7 @@ TEST_CASE("more long messages than there are lanes wait for one, and none is los
 }
 
 TEST_CASE("long messages beyond the room of the lanes travel one by one, beside short ones") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   pair.dialer.limit_lanes(size_t{2} << 20);
   const auto first = cut(size_t{4} << 20, 'f');
@@ -101,7 +101,7 @@ TEST_CASE("long messages beyond the room of the lanes travel one by one, beside 
 }
 
 TEST_CASE("a reply for which the queue has no room waits, and the connection goes on") {
-  Pair pair(member(1), member(2), {.queue_bytes = 1000});
+  Pair pair(member_options(1), member_options(2), {.queue_bytes = 1000});
   pair.settle();
   for (int number = 0; number < 100; ++number) {
     CHECK(
@@ -183,7 +183,7 @@ TEST_CASE("pieces that cannot be are told from others") {
 }
 
 TEST_CASE("a piece that cannot be ends the connection; what was not whole is never seen") {
-  Pair pair(member(1), member(2));
+  Pair pair(member_options(1), member_options(2));
   pair.settle();
   pair.dialer.send(FrameKind::kPiece, piece(0, FrameKind::kForward, 9, "abc"), {});
   pair.listener.on_bytes(Pair::take(pair.dialer, 1000), {});
