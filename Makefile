@@ -8,7 +8,7 @@ make run            build without optimization, and start the playground: three 
 make build          build the optimized program, build/quorate
 make install        install it with man pages, completion and a systemd unit (PREFIX, DESTDIR)
 make deb            build a Debian package in build/; make tarball: an archive for any Linux;
-                    make image: a container image. See conf/installing.md
+                    make image: a container image. See docs/operating/install.md
 make test           run every kind of test, without optimization (ONLY=relay: one part;
                     ONLY=integration/pubsub: one file; ONLY=list lists the parts)
 make test-all       make test, and then the slow tests with the optimized program (ONLY=slow: only these)

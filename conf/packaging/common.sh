@@ -42,7 +42,7 @@ put_shared() {
   "$PROGRAM" completion zsh > "$share/zsh/site-functions/_quorate"
   "$PROGRAM" completion fish > "$share/fish/vendor_completions.d/quorate.fish"
   tar -C "$SOURCE" --exclude={conf/packaging,conf/container} --mode=u=rwX,go=rX -c \
-    README.md CHANGELOG.md LICENSE conf | tar -C "$guides" --no-same-owner -x
+    README.md CHANGELOG.md LICENSE conf docs | tar -C "$guides" --no-same-owner -x
 }
 
 # put_service FOLDER PREFIX SYSCONFDIR: the unit and its user, for a program in PREFIX/bin.

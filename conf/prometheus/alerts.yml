@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. conf/runbook/README.md says how to use them.
+# Alert rules for Prometheus. docs/operating/runbook/README.md says how to use them.
 # The label `job` tells clusters apart, so give each cluster its own job, with "quorate" in its name.
 groups:
   - name: quorate
@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Pool {{ $labels.pool }} refuses some or all commands (proxies that see it: {{ $value }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuoratePoolDown.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuoratePoolDown.md
 
       - alert: QuorateCommandsFail
         expr: |
@@ -25,7 +25,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: '{{ $value | humanizePercentage }} of the commands of pool {{ $labels.pool }} fail'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCommandsFail.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCommandsFail.md
 
       - alert: QuorateNoLeader
         expr: count by (job) (quorate_cluster_incidents{kind="no_leader"} > 0)
@@ -33,7 +33,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'No leader answers, so nothing fails over (proxies that see it: {{ $value }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoLeader.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateNoLeader.md
 
       - alert: QuorateProxyDown
         expr: up{job=~".*quorate.*"} == 0
@@ -41,7 +41,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Proxy {{ $labels.instance }} does not answer Prometheus'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateProxyDown.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateProxyDown.md
 
       - alert: QuorateDataDamaged
         expr: count by (job, pool, backend) (quorate_backend_damaged == 1)
@@ -49,7 +49,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has damaged data'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDataDamaged.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDataDamaged.md
 
       - alert: QuorateWritesLost
         expr: |
@@ -58,7 +58,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: 'A failover in pool {{ $labels.pool }} has lost about {{ $value }} writes'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateWritesLost.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
 
       - alert: QuorateBackendDown
         expr: count by (job, pool, backend) (quorate_backend_up == 0 unless quorate_backend_draining == 1)
@@ -66,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} is out (proxies that see it: {{ $value }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendDown.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendDown.md
 
       - alert: QuorateBackendErrorReplies
         expr: |
@@ -76,7 +76,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} answers {{ $value | humanizePercentage }} of its requests with {{ $labels.code }}'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendErrorReplies.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendErrorReplies.md
 
       - alert: QuorateBackendSlow
         expr: |
@@ -87,7 +87,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Backend {{ $labels.backend }} of pool {{ $labels.pool }} has a p99 of {{ $value | humanizeDuration }}, ten times that of a neighbour'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendSlow.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendSlow.md
 
       - alert: QuorateCopiesMissing
         expr: count by (job, pool) (quorate_pool_incident{kind=~"one_copy|fewer_copies"} > 0)
@@ -95,7 +95,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Pool {{ $labels.pool }} has lacked copies for 10 minutes'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCopiesMissing.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCopiesMissing.md
 
       - alert: QuorateReplicaLags
         expr: max by (job, pool, backend) (quorate_replica_lag_seconds) > 5
@@ -103,7 +103,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Replica {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateFollowerLags.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateFollowerLags.md
 
       - alert: QuorateDiscoveryFails
         expr: count by (job, pool) (quorate_pool_incident{kind="discovery"} > 0)
@@ -111,7 +111,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Pool {{ $labels.pool }} cannot learn its servers from Sentinel, Redis Cluster or DNS'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDiscoveryFails.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDiscoveryFails.md
 
       - alert: QuorateMemberDown
         expr: max by (job) (quorate_cluster_incidents{kind="member_down"}) > 0
@@ -119,7 +119,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The leader does not hear all members (missing: {{ $value }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemberDown.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemberDown.md
 
       - alert: QuorateMemberUnfit
         expr: quorate_cluster_incidents{kind=~"outdated|stopped|removed|disk_stalled"} > 0
@@ -127,14 +127,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Proxy {{ $labels.instance }} no longer follows its cluster: {{ $labels.kind }}'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemberUnfit.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemberUnfit.md
 
       - alert: QuorateLeaderUnstable
         expr: max by (job) (quorate_raft_term) - max by (job) (quorate_raft_term offset 15m) > 5
         labels: {severity: warning}
         annotations:
           summary: 'The cluster has had {{ $value }} elections in 15 minutes'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateLeaderUnstable.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateLeaderUnstable.md
 
       - alert: QuorateHostOverloaded
         expr: quorate_cluster_incidents{kind="overloaded"} > 0
@@ -142,7 +142,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'The host of proxy {{ $labels.instance }} is overloaded'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHostOverloaded.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHostOverloaded.md
 
       - alert: QuorateClientsRefused
         expr: |
@@ -151,7 +151,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Clients of pool {{ $labels.pool }} are refused or closed at a limit'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateClientsRefused.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateClientsRefused.md
 
       - alert: QuorateMemoryHigh
         expr: process_resident_memory_bytes / quorate_memory_limit_bytes > 0.7
@@ -159,7 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Proxy {{ $labels.instance }} uses {{ $value | humanizePercentage }} of max_memory'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemoryHigh.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemoryHigh.md
 
       - alert: QuorateDescriptorsLow
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) quorate_build_info
@@ -167,14 +167,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Proxy {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDescriptorsLow.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDescriptorsLow.md
 
       - alert: QuorateCertificateExpires
         expr: quorate_tls_certificate_expiry_seconds < 14 * 86400
         labels: {severity: warning}
         annotations:
           summary: 'The {{ $labels.file }} of [tls.{{ $labels.profile }}] at {{ $labels.instance }} has {{ $value | humanizeDuration }} left'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCertificateExpires.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCertificateExpires.md
 
       - alert: QuorateHandshakesFail
         # A health check that connects and closes is left out.
@@ -185,11 +185,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'TLS handshakes of proxy {{ $labels.instance }} keep failing (party: {{ $labels.party }})'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHandshakesFail.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHandshakesFail.md
 
       - alert: QuorateDrillRuns
         expr: max by (job) (quorate_drill_active) == 1
         labels: {severity: info}
         annotations:
           summary: 'A drill runs, so other alerts may come from injected failures'
-          runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDrillRuns.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDrillRuns.md

@@ -1,5 +1,6 @@
 // `quorate upgrade`: makes a running proxy start the program that now lies at its path, and hand
-// over its sockets and clients (conf/upgrading.md). The proxy replies when the outcome is known.
+// over its sockets and clients (docs/operating/upgrade.md). The proxy replies when the outcome is
+// known.
 #pragma once
 
 #include <iosfwd>

@@ -15,7 +15,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
             exp_annotations:
               summary: 'Pool p refuses some or all commands (proxies that see it: 2)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuoratePoolDown.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuoratePoolDown.md
 
   - interval: 1m
     input_series:
@@ -32,7 +32,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
             exp_annotations:
               summary: '2% of the commands of pool p fail'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCommandsFail.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCommandsFail.md
 
   - interval: 1m
     input_series:
@@ -47,7 +47,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate"}
             exp_annotations:
               summary: 'No leader answers, so nothing fails over (proxies that see it: 1)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateNoLeader.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateNoLeader.md
 
   - interval: 1m
     input_series:
@@ -62,7 +62,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate", instance: "a:9180"}
             exp_annotations:
               summary: 'Proxy a:9180 does not answer Prometheus'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateProxyDown.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateProxyDown.md
 
   - interval: 1m
     input_series:
@@ -76,7 +76,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
               summary: 'Backend r1:6379 of pool p has damaged data'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDataDamaged.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDataDamaged.md
 
   - interval: 1m
     input_series:
@@ -92,7 +92,7 @@ tests:
           - exp_labels: {severity: "critical", job: "quorate", pool: "p"}
             exp_annotations:
               summary: 'A failover in pool p has lost about 7 writes'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateWritesLost.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
 
   - interval: 1m
     input_series:
@@ -109,7 +109,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
               summary: 'Backend r1:6379 of pool p is out (proxies that see it: 1)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendDown.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendDown.md
 
   - interval: 1m
     input_series:
@@ -125,7 +125,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379", code: "OOM"}
             exp_annotations:
               summary: 'Backend r1:6379 of pool p answers 30% of its requests with OOM'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendErrorReplies.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendErrorReplies.md
 
   - interval: 1m
     input_series:
@@ -149,7 +149,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
               summary: 'Backend r1:6379 of pool p has a p99 of 99.01ms, ten times that of a neighbour'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateBackendSlow.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateBackendSlow.md
 
   - interval: 1m
     input_series:
@@ -164,7 +164,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
             exp_annotations:
               summary: 'Pool p has lacked copies for 10 minutes'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCopiesMissing.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCopiesMissing.md
 
   - interval: 1m
     input_series:
@@ -178,7 +178,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
               summary: 'Replica r1:6379 of pool p is 8s behind its primary'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateFollowerLags.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateFollowerLags.md
 
   - interval: 1m
     input_series:
@@ -192,7 +192,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
             exp_annotations:
               summary: 'Pool p cannot learn its servers from Sentinel, Redis Cluster or DNS'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDiscoveryFails.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDiscoveryFails.md
 
   - interval: 1m
     input_series:
@@ -206,7 +206,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate"}
             exp_annotations:
               summary: 'The leader does not hear all members (missing: 1)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemberDown.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemberDown.md
 
   - interval: 1m
     input_series:
@@ -221,7 +221,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", kind: "stopped"}
             exp_annotations:
               summary: 'Proxy a:9180 no longer follows its cluster: stopped'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemberUnfit.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemberUnfit.md
 
   - interval: 1m
     input_series:
@@ -235,7 +235,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate"}
             exp_annotations:
               summary: 'The cluster has had 7 elections in 15 minutes'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateLeaderUnstable.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateLeaderUnstable.md
 
   - interval: 1m
     input_series:
@@ -248,7 +248,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", kind: "overloaded"}
             exp_annotations:
               summary: 'The host of proxy a:9180 is overloaded'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHostOverloaded.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHostOverloaded.md
 
   - interval: 1m
     input_series:
@@ -262,7 +262,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
             exp_annotations:
               summary: 'Clients of pool p are refused or closed at a limit'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateClientsRefused.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateClientsRefused.md
 
   - interval: 1m
     input_series:
@@ -278,7 +278,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180"}
             exp_annotations:
               summary: 'Proxy a:9180 uses 90% of max_memory'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateMemoryHigh.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMemoryHigh.md
 
   - interval: 1m
     input_series:
@@ -295,7 +295,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180"}
             exp_annotations:
               summary: 'Proxy a:9180 uses 90% of its file descriptors'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDescriptorsLow.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDescriptorsLow.md
 
   - interval: 1m
     input_series:
@@ -309,7 +309,7 @@ tests:
           - exp_labels: {severity: "info", job: "quorate"}
             exp_annotations:
               summary: 'A drill runs, so other alerts may come from injected failures'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateDrillRuns.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDrillRuns.md
 
   - interval: 1m
     input_series:
@@ -323,7 +323,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", profile: "site", file: "certificate"}
             exp_annotations:
               summary: 'The certificate of [tls.site] at a:9180 has 13d 23h 59m 0s left'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateCertificateExpires.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCertificateExpires.md
 
   - interval: 1m
     input_series:
@@ -340,4 +340,4 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", instance: "a:9180", party: "backend"}
             exp_annotations:
               summary: 'TLS handshakes of proxy a:9180 keep failing (party: backend)'
-              runbook_url: file:///usr/share/doc/quorate/conf/runbook/QuorateHandshakesFail.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHandshakesFail.md

@@ -19,7 +19,7 @@ from backups import BINARY, LATER, BackupTest, fill, must, picture
 
 
 def crafted(commands, label=b"quorate-backup 1 redis p 0\n"):
-    """Returns a file with the right checksums, made as conf/backup.md describes it."""
+    """Returns a file with the right checksums, made as docs/operating/backup.md describes it."""
     def skippable(content):
         return struct.pack("<II", 0x184D2A50, len(content)) + content
     start = skippable(label) + subprocess.run(["zstd"], input=commands, capture_output=True, check=True).stdout

@@ -1,4 +1,4 @@
-"""Follows the pages in conf/coming-from: their files and their commands, on real servers."""
+"""Follows the pages in docs/coming-from: their files and their commands, on real servers."""
 
 import glob
 import os
@@ -13,7 +13,7 @@ from harness import HERE, HOST, QUORATE, Server, free_port, run, wait_until
 from backups import BackupTest, must, picture
 from shard_faults import ask
 
-PAGES = os.path.join(HERE, "..", "..", "conf", "coming-from")
+PAGES = os.path.join(HERE, "..", "..", "docs", "coming-from")
 KEYS = [f"key:{number}" for number in range(100)]
 
 

@@ -15,10 +15,11 @@ from cluster import ClusterTest
 from harness import HERE, HOST, TIME_FACTOR, QUORATE, Test, connect, free_port, listens, main, run, tls_listener, wait_until
 
 CONF = os.path.join(HERE, "..", "..", "conf")
+RUNBOOK = os.path.join(HERE, "..", "..", "docs", "operating", "runbook")
 ALERTS = os.path.join(CONF, "prometheus", "alerts.yml")
 ALERT_TESTS = os.path.join(HERE, "alerts_test.yml")
 REFERENCE = os.path.join(HERE, "..", "..", "docs", "reference", "metrics.md")
-PAGES = glob.glob(os.path.join(CONF, "runbook", "*.md"))
+PAGES = glob.glob(os.path.join(RUNBOOK, "*.md"))
 
 
 def read(*path):
@@ -43,13 +44,13 @@ class Files(Test):
                          {"README.md", *(f"{name}.md" for name in ALERT_RULES)})
         for name, rule in ALERT_RULES.items():
             self.assertTrue(rule["annotations"]["runbook_url"].endswith(f"/runbook/{name}.md"), name)
-            self.assertEqual(re.findall(r"^## (.*)", read(CONF, "runbook", f"{name}.md"), re.M),
+            self.assertEqual(re.findall(r"^## (.*)", read(RUNBOOK, f"{name}.md"), re.M),
                              ["What it means", "What to look at", "What to do"])
             self.assertIn(f"({name}.md) | {rule['labels']['severity']} | {rule.get('for', 'at once')} |",
-                          read(CONF, "runbook", "README.md"))
+                          read(RUNBOOK, "README.md"))
         for page in PAGES:
             for target in re.findall(r"\]\(([^)#]+)", read(page)):
-                self.assertTrue(os.path.exists(os.path.join(CONF, "runbook", target)), f"{page}: {target}")
+                self.assertTrue(os.path.exists(os.path.join(RUNBOOK, target)), f"{page}: {target}")
 
     def test_the_commands_of_the_runbook_exist_with_their_options(self):
         commands = {found for page in PAGES for found in re.findall(r"(?:^ {4,}|`)quorate ([^`\n]+)", read(page), re.M)}

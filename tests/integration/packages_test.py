@@ -51,7 +51,7 @@ class Packages(PackageTest):
         for name in ("share/man/man1/quorate.1", "share/man/man1/quorate-backend.1",
                      "share/bash-completion/completions/quorate", "share/zsh/site-functions/_quorate",
                      "share/fish/vendor_completions.d/quorate.fish", "share/doc/quorate/LICENSE",
-                     "share/doc/quorate/conf/installing.md", "lib/sysusers.d/quorate.conf"):
+                     "share/doc/quorate/docs/operating/install.md", "lib/sysusers.d/quorate.conf"):
             self.assertTrue(read(prefix, name), name)
         self.assertIn("ExecStart=/usr/local/bin/quorate run --config /etc/quorate/quorate.toml\n",
                       read(prefix, "lib/systemd/system/quorate.service"))

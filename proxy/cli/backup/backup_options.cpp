@@ -86,7 +86,7 @@ void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int&
           "memory for the names of changed keys; if they need more,\n"
           "every key is copied again (default: 64MiB)")
       ->type_name("SIZE");
-  redis->footer("conf/coming-from/redis.md has the steps.");
+  redis->footer("docs/coming-from/redis.md has the steps.");
 }
 
 }  // namespace
@@ -97,7 +97,8 @@ void add_backup_commands(CLI::App& app, int& result) {
                                  backup::run_backup, options, result);
   backup->add_option("file", options->file, "the file to write; replaced only by a complete backup")
       ->required();
-  backup->footer("Each key is saved at a moment of its own. conf/backup.md has the details.");
+  backup->footer(
+      "Each key is saved at a moment of its own. docs/operating/backup.md has the details.");
 
   auto* restore = add_backup_verb(app, "restore", "check a backup, and write its keys into a pool",
                                   backup::run_restore, options, result);

@@ -71,7 +71,7 @@ std::string examine_source(const Endpoint& source, const PoolAccess& pool) {
   if (info_field(info, "cluster_enabled") == "1") {
     throw Error(source.name +
                 " is a node of a Redis Cluster, and has only a part of the keys; import from a "
-                "pool with discovery = \"cluster\" (conf/coming-from/redis-cluster.md)");
+                "pool with discovery = \"cluster\" (docs/coming-from/redis-cluster.md)");
   }
   std::string run_id = info_field(info, "run_id");
   for (const auto& [address, id] : pool.run_ids) {

@@ -12,7 +12,7 @@ namespace {
 constexpr const char* kDrillFooter =
     "Exit codes: 0 the drill passed, 1 it was refused, stopped or inconclusive, 2 usage,\n"
     "3 an error in the drill file, 4 unreachable, 5 no leader, 6 the hypothesis did not hold\n"
-    "or --abort-if ended the drill. conf/drills.md explains drills.";
+    "or --abort-if ended the drill. docs/operating/drills.md explains drills.";
 
 using SharedDrillOptions = std::shared_ptr<DrillOptions>;
 using DrillCommand = int (*)(const DrillOptions&, std::ostream& out, std::ostream& err);

@@ -1,4 +1,4 @@
-// Reads a drill file (conf/drills.md describes it). The text may come from a kept report.
+// Reads a drill file (docs/operating/drills.md describes it). The text may come from a kept report.
 #pragma once
 
 #include <string_view>
