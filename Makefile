@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
   memcached-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls deps deps-test deps-test-all deps-check deps-bench clean
+  bench-partitions bench-upgrade bench-tls screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -15,6 +15,7 @@ make test-all       make test, and then the slow tests with the optimized progra
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
 make soak           long simulations and fault injection, for hours (ONLY: a part, within an hour)
 make format         format the sources
+make screenshots    make the pictures in docs/images from a playground and a drill
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, quorum-sim (MIX=name)
 make memcached-sim SEED=n  replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
@@ -86,6 +87,8 @@ suites: deps-test build
 	  $(PYTHON) tests/suites/$${suite}_suite.py --sources build/suites || failed=1; done; \
 	for suite in applications queues quorum_queues; do QUORATE=$(CURDIR)/build/quorate \
 	  $(PYTHON) tests/suites/$${suite}_suite.py || failed=1; done; exit $$failed
+screenshots: deps-test $(BUILT)
+	QUORATE=$(PROGRAM) $(PYTHON) tests/integration/screenshots.py
 record-release: deps-test build
 	QUORATE=build/quorate $(PYTHON) tests/integration/record_release.py
 bench: deps-bench

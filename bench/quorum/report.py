@@ -131,7 +131,7 @@ def _times_set(name, by_proxies):
 def _transactions(_, it):
     found = it.transactions
     columns = "one proxy: p50 ms | times SET | three proxies: p50 ms | times SET"
-    lines = ["One client sends each command as soon as it has the last answer. With three proxies, it does not use the home, so "
+    lines = ["One client sends each command as soon as it has the last answer. With three proxies, it does not use the transaction coordinator, so "
              "commands of several keys are forwarded; so are the scripts and two thirds of the SETs. "
              "The script sets one field. Round trips to the servers are counted until the answer, "
              "with one proxy whose servers answer 50 ms late. Targets are in brackets.", "",
@@ -145,7 +145,7 @@ def _transactions(_, it):
               "each answer. A pause also makes SET slower, which lowers all ratios.", "",
               f"| command | {columns} |", "|---|---|---|---|---|"]
     lines += [f"| {name} | {_times_set(name, found['paused'])} |" for name in found["round_trips"]]
-    lines += ["", "50 clients send MSETs of 10 out of 10,000 keys. One worker of one proxy, the home, "
+    lines += ["", "50 clients send MSETs of 10 out of 10,000 keys. One worker of one proxy, the transaction coordinator, "
               "runs them all.", "",
               "| proxies | MSET/s | p50 ms | p99 ms | CPU µs of proxies | CPU µs of servers |",
               "|---|---|---|---|---|---|"]

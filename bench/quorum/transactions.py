@@ -48,14 +48,14 @@ def exchange(client, commands):
 
 @contextlib.contextmanager
 def connect(on):
-    """Connects to a proxy that is not the home, if there is one. Yields the client and a hash tag
+    """Connects to a proxy that is not the transaction coordinator, if there is one. Yields the client and a hash tag
     whose writes that proxy forwards, as it does with most writes."""
     with Resp(on.members[0].proxy.address()) as client:
         wait_until(lambda: client.ask("MSET", "a", 1, "b", 2) == b"OK", "the cluster version for MSET")
-        home = route(client, "~q:t:0")[b"owner"]
+        coordinator = route(client, "~q:t:0")[b"owner"]
         tag = next(tag for tag in map("{{{}}}".format, itertools.count())
-                   if route(client, tag)[b"owner"] == home)
-    member = next((one for one in on.members if one.name.encode() != home), on.members[0])
+                   if route(client, tag)[b"owner"] == coordinator)
+    member = next((one for one in on.members if one.name.encode() != coordinator), on.members[0])
     with Resp(member.proxy.address()) as client:
         client.address = member.proxy.address()
         yield client, tag

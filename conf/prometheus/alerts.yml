@@ -103,7 +103,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: 'Replica {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
-          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateFollowerLags.md
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateReplicaLags.md
 
       - alert: QuorateDiscoveryFails
         expr: count by (job, pool) (quorate_pool_incident{kind="discovery"} > 0)

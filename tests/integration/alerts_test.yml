@@ -178,7 +178,7 @@ tests:
           - exp_labels: {severity: "warning", job: "quorate", pool: "p", backend: "r1:6379"}
             exp_annotations:
               summary: 'Replica r1:6379 of pool p is 8s behind its primary'
-              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateFollowerLags.md
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateReplicaLags.md
 
   - interval: 1m
     input_series:

@@ -165,8 +165,9 @@ class Tab:
                 [f"{one['entry']['text']} {one['entry'].get('url', '')}"
                  for one in self.events("Log.entryAdded") if one["entry"]["level"] == "error"])
 
-    def screenshot(self, path):
+    def screenshot(self, path, **clip):
+        """`clip` may limit the width or the height."""
         size = self.call("Page.getLayoutMetrics")["cssContentSize"]
-        shot = self.call("Page.captureScreenshot", captureBeyondViewport=True, clip={**size, "scale": 1})
+        shot = self.call("Page.captureScreenshot", captureBeyondViewport=True, clip={**size, "scale": 1, **clip})
         with open(path, "wb") as file:
             file.write(base64.b64decode(shot["data"]))

@@ -1,4 +1,4 @@
-"""Founding, growing and recovering a cluster, and replacing members, as README.md describes."""
+"""Founding, growing and recovering a cluster, and replacing members, as docs/concepts/cluster.md describes."""
 
 import os
 import resource

@@ -32,7 +32,7 @@ class ReplicaSoftware(FaultsTest):
             self.assertIsInstance(client.ask("HGET", "acct", "balance"), Error)
 
     def upgrade(self, member, server, release):
-        """The steps of docs/concepts/shards.md."""
+        """The steps of docs/operating/servers.md."""
         self.ok(member.cli("backend", "drain", server.address, "--yes"))
         server.kill()
         server.command[0] = newer_redis(release)

@@ -1,5 +1,5 @@
 """pylibmc and php-memcached store keys on several servers by themselves. A pool with the settings
-of docs/reference/commands.md then finds every key."""
+of docs/reference/memcached.md then finds every key."""
 
 import json
 import re

@@ -380,7 +380,7 @@ class Strangers(TlsTest):
             wait_until(lambda: bool(self.incident(first, "b")) == (pool is None), "the status to follow")
         self.assert_no_stranger_came(servers)
 
-    def test_a_leader_that_lacks_the_pool_hands_the_lead_on_and_the_shard_fails_over(self):
+    def test_a_leader_that_lacks_the_pool_transfers_the_leadership_and_the_shard_fails_over(self):
         servers = [self.secured(*MUTUAL) for _ in range(2)]
         members = self.found_with_strangers({"consistency": "async", "backends": [[one.address for one in servers]]})
         self.wait_for_copies(members[0], [servers])

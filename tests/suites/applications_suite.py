@@ -1,6 +1,6 @@
 """Runs real applications against redis-server and through quorate: with one backend, with three
 backends, and in a quorum pool. Prints a table, and the error of each trial that failed. Fails if a
-result differs from TRIALS, which the table in docs/reference/commands.md repeats.
+result differs from TRIALS, which the table in docs/reference/applications.md repeats.
 
     applications_suite.py [--name NAME …] [--target direct one three quorum]
 """

@@ -1,6 +1,6 @@
 """Runs the workers of real job queues on a pool with consistency = "all" while its primaries are
 killed, and counts the jobs that were accepted but never done. Prints a table, which
-docs/concepts/shards.md repeats.
+docs/reference/applications.md repeats.
 
     queues_suite.py [--name NAME …] [--shards 1 3] [--kills 10]
 
