@@ -9,21 +9,17 @@ import pylibmc
 
 import discovery_test
 import harness
-from harness import HERE, HOST, QUORATE, Server, free_port, run, wait_until
 from backups import BackupTest, must, picture
+from guides import DOCS, Guide
+from harness import HOST, QUORATE, Server, free_port, run, wait_until
 from shard_faults import ask
 
-PAGES = os.path.join(HERE, "..", "..", "docs", "coming-from")
+PAGES = os.path.join(DOCS, "coming-from")
 KEYS = [f"key:{number}" for number in range(100)]
 
 
-def page(name):
-    with open(os.path.join(PAGES, name)) as file:
-        return file.read()
-
-
 def blocks(name, language="toml"):
-    return re.findall(rf"```{language}\n(.*?)```", page(name), re.S)
+    return Guide(PAGES, name).blocks(language)
 
 
 class ComingFrom(BackupTest):
@@ -47,7 +43,7 @@ class ComingFrom(BackupTest):
 
     def imports(self, proxy, name):
         """Runs the page's import and its way back, with a change at the source of each."""
-        commands = re.findall(r"`quorate (import redis .*?)`", self.translated(page(name)))
+        commands = re.findall(r"`quorate (import redis .*?)`", self.translated(Guide(PAGES, name).text))
         self.assertEqual(len(commands), 2)
         for number, words in enumerate(command.split() for command in commands):
             source, target = self.client(words[2]), self.client(proxy.address(words[4]))
