@@ -33,7 +33,17 @@ put_symbols() {
   chmod 644 "$file"
 }
 
-# put_shared FOLDER: man pages, completion and guides. The links between the guides stay valid.
+# unlink_sources FOLDER: a link from a guide to a file that only the source tree has becomes plain text.
+unlink_sources() (
+  cd "$1"
+  { grep -r --include='*.md' -oP '\]\(\K[^)#:]+(?=[)#])' . || true; } | sort -u | while IFS=: read -r page target; do
+    if [[ ! -e ${page%/*}/$target && -e $SOURCE/${page%/*}/$target ]]; then
+      sed -i -zE "s,\[([^][]*)\]\(${target//./[.]}(#[^)]*)?\),\1,g" "$page"
+    fi
+  done
+)
+
+# put_shared FOLDER: man pages, completion and guides. The guides keep the layout of the source tree.
 put_shared() {
   local share=$1 guides=$1/doc/quorate
   mkdir -p "$share"/{bash-completion/completions,zsh/site-functions,fish/vendor_completions.d} "$guides"
@@ -41,8 +51,9 @@ put_shared() {
   "$PROGRAM" completion bash > "$share/bash-completion/completions/quorate"
   "$PROGRAM" completion zsh > "$share/zsh/site-functions/_quorate"
   "$PROGRAM" completion fish > "$share/fish/vendor_completions.d/quorate.fish"
-  tar -C "$SOURCE" --exclude={conf/packaging,conf/container} --mode=u=rwX,go=rX -c \
-    README.md CHANGELOG.md LICENSE conf docs | tar -C "$guides" --no-same-owner -x
+  tar -C "$SOURCE" --exclude={conf/packaging,conf/container,'*.tsv'} --mode=u=rwX,go=rX -c \
+    README.md CHANGELOG.md LICENSE conf docs bench/results | tar -C "$guides" --no-same-owner -x
+  unlink_sources "$guides"
 }
 
 # put_service FOLDER PREFIX SYSCONFDIR: the unit and its user, for a program in PREFIX/bin.

@@ -1,8 +1,10 @@
 """`make install`, the Debian package, the tarball and the image. debian_soak.py installs the package."""
 
+import glob
 import json
 import os
 import re
+import sys
 import unittest
 
 from harness import HOST, QUORATE, SANITIZED, free_port, main, run, wait_until
@@ -10,6 +12,9 @@ from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
 from resp import Resp
 from upgrades import UpgradeTest, upgrade
+
+sys.path.append(os.path.join(SOURCE, "tests", "docs"))
+from markdown_links import dead_links
 
 
 def size_of(folder):
@@ -64,6 +69,14 @@ class Packages(PackageTest):
         self.install(f"DESTDIR={self.path('root')}")
         self.assertEqual(read(config), text)
         self.check_serves(proxy, address)
+
+    def test_the_installed_guides_have_no_dead_link(self):
+        self.install(f"PREFIX={self.folder}")
+        guides = self.path("share/doc/quorate")
+        self.assertEqual(dead_links(guides, glob.glob("**/*.md", root_dir=guides, recursive=True)), [])
+        self.assertIn("](../../bench/results/tls.md)", read(guides, "docs/operating/tls.md"))
+        for page in re.findall(r"file:///usr/share/doc/quorate/(\S+)", read(guides, "conf/prometheus/alerts.yml")):
+            self.assertTrue(read(guides, page))
 
     def test_systemd_accepts_the_units_and_finds_the_service_well_confined(self):
         self.install(f"PREFIX={self.folder}")
