@@ -1,4 +1,5 @@
-"""`make screenshots`: makes the pictures of README.md from a real playground and a real drill."""
+"""`make screenshots`: makes the pictures of README.md from a real playground and a real drill.
+Run it on a quiet machine, or the page reports an overloaded host."""
 
 import json
 import os
@@ -15,7 +16,7 @@ class Screenshots(Test):
     def shoot(self, tab, name, last):
         """Saves the page from its top to the end of the element `last`."""
         bottom = tab.run(f"Math.ceil(document.querySelector({json.dumps(last)}).getBoundingClientRect().bottom)")
-        tab.screenshot(os.path.join(DOCS, "images", name), height=bottom + 8)
+        tab.screenshot(os.path.join(DOCS, "images", name), height=bottom)
 
     def open(self, url):
         tab = Tab(self.browser, url)
