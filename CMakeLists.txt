@@ -60,12 +60,12 @@ find_package(OpenSSL REQUIRED)
 find_package(fmt REQUIRED)
 find_package(spdlog REQUIRED)
 find_package(yaml-cpp REQUIRED)
+find_library(HASHKIT hashkit REQUIRED)  # libmemcached's hash functions
 find_library(HTTP_PARSER http_parser REQUIRED)
 find_library(MINIZIP minizip REQUIRED)
 find_library(ZSTD zstd REQUIRED)
 pkg_check_modules(LIBUV REQUIRED IMPORTED_TARGET libuv)
 pkg_check_modules(HIREDIS REQUIRED IMPORTED_TARGET hiredis)
-pkg_check_modules(LIBMEMCACHED REQUIRED IMPORTED_TARGET libmemcached)
 
 include(proxy/units.cmake)
 
@@ -94,6 +94,7 @@ embed_report_style(${CMAKE_BINARY_DIR}/proxy/drill/report/style.inc)
 
 # The pure libraries.
 quorate_library(quorate_base consensus/base consensus/ring)
+target_link_libraries(quorate_base PUBLIC ${HASHKIT})
 quorate_library(quorate_consensus consensus/raft consensus/cluster consensus/failover
   consensus/group HEADERS cluster)
 target_link_libraries(quorate_consensus PUBLIC quorate_base)
@@ -125,7 +126,7 @@ target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fm
 # The I/O layer.
 quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker HEADERS relay)
 target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config PkgConfig::LIBUV
-  PkgConfig::HIREDIS PkgConfig::LIBMEMCACHED spdlog::spdlog Threads::Threads)
+  PkgConfig::HIREDIS spdlog::spdlog Threads::Threads)
 quorate_library(quorate_member proxy/member HEADERS control)
 target_link_libraries(quorate_member PUBLIC quorate_io quorate_peer quorate_storage)
 quorate_library(quorate_admin proxy/admin HEADERS cluster)
@@ -190,6 +191,7 @@ if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
 endif()
 
 if(QUORATE_TESTS)
+  pkg_check_modules(LIBMEMCACHED REQUIRED IMPORTED_TARGET libmemcached)
   pkg_check_modules(LUA51 REQUIRED IMPORTED_TARGET lua5.1)
   enable_testing()
   add_subdirectory(tests)

@@ -1,15 +1,13 @@
 #include "consensus/ring/hash.h"
 
 #define XXH_INLINE_ALL
+#include <libhashkit-1.0/hashkit.h>
 #include <xxhash.h>
 
 #include <array>
-#include <bit>
 #include <cstddef>
-#include <cstring>
 
 #include "consensus/base/assert.h"
-#include "consensus/base/little_endian.h"
 #include "consensus/ring/md5.h"
 
 namespace quorate::ring {
@@ -129,59 +127,8 @@ uint32_t hsieh(std::string_view key) {
   return hash;
 }
 
-/// MurmurHash2, seeded with 0xdeadbeef times the length.
-uint32_t murmur(std::string_view key) {
-  constexpr uint32_t kMultiplier = 0x5bd1e995;
-  const auto length = static_cast<uint32_t>(key.size());
-  uint32_t hash = (0xdeadbeef * length) ^ length;
-  for (; key.size() >= 4; key.remove_prefix(4)) {
-    uint32_t word = base::load_u32(key.data()) * kMultiplier;
-    word = (word ^ (word >> 24)) * kMultiplier;
-    hash = (hash * kMultiplier) ^ word;
-  }
-  if (!key.empty()) {
-    for (size_t i = 0; i < key.size(); ++i) hash ^= as_unsigned(key[i]) << (8 * i);
-    hash *= kMultiplier;
-  }
-  hash = (hash ^ (hash >> 13)) * kMultiplier;
-  return hash ^ (hash >> 15);
-}
-
-/// Bob Jenkins' lookup3 in its little-endian form, with the initial value 13.
-uint32_t jenkins(std::string_view key) {
-  constexpr uint32_t kInitialValue = 13;
-  uint32_t a = 0xdeadbeef + static_cast<uint32_t>(key.size()) + kInitialValue;
-  uint32_t b = a;
-  uint32_t c = a;
-  const auto add_block = [&](const char* bytes) {
-    a += base::load_u32(bytes);
-    b += base::load_u32(bytes + 4);
-    c += base::load_u32(bytes + 8);
-  };
-
-  for (; key.size() > 12; key.remove_prefix(12)) {
-    add_block(key.data());
-    a = (a - c) ^ std::rotl(c, 4), c += b;
-    b = (b - a) ^ std::rotl(a, 6), a += c;
-    c = (c - b) ^ std::rotl(b, 8), b += a;
-    a = (a - c) ^ std::rotl(c, 16), c += b;
-    b = (b - a) ^ std::rotl(a, 19), a += c;
-    c = (c - b) ^ std::rotl(b, 4), b += a;
-  }
-  if (key.empty()) return c;
-  std::array<char, 12> last{};
-  std::memcpy(last.data(), key.data(), key.size());
-  add_block(last.data());
-  c = (c ^ b) - std::rotl(b, 14);
-  a = (a ^ c) - std::rotl(c, 11);
-  b = (b ^ a) - std::rotl(a, 25);
-  c = (c ^ b) - std::rotl(b, 16);
-  a = (a ^ c) - std::rotl(c, 4);
-  b = (b ^ a) - std::rotl(a, 14);
-  c = (c ^ b) - std::rotl(b, 24);
-  return c;
-}
-
+/// libhashkit gives md5, murmur and jenkins. Its one_at_a_time and fnv* depend on the sign of char,
+/// so they would place keys differently on ARM.
 uint32_t twemproxy_hash(HashKind kind, std::string_view key) {
   switch (kind) {
     case HashKind::kXxh3: break;
@@ -195,8 +142,8 @@ uint32_t twemproxy_hash(HashKind kind, std::string_view key) {
     case HashKind::kFnv1_32: return fnv1(key, kFnv32Basis, kFnv32Prime);
     case HashKind::kFnv1a_32: return fnv1a(key, kFnv32Basis, kFnv32Prime);
     case HashKind::kHsieh: return hsieh(key);
-    case HashKind::kMurmur: return murmur(key);
-    case HashKind::kJenkins: return jenkins(key);
+    case HashKind::kMurmur: return libhashkit_murmur(key.data(), key.size());
+    case HashKind::kJenkins: return libhashkit_jenkins(key.data(), key.size());
   }
   ASSERT(false && "not a hash of twemproxy's");
 }

@@ -1,5 +1,5 @@
-# A seed determines a whole simulation. The programs link neither libuv nor hiredis nor libmemcached,
-# so the linker checks that the pure libraries do not use them.
+# A seed determines a whole simulation. The programs do not link libuv, so the linker checks that
+# the pure libraries do not use it.
 add_subdirectory(memcached)
 add_subdirectory(raft)
 add_subdirectory(group)

@@ -6,6 +6,7 @@ file(GLOB_RECURSE sources CONFIGURE_DEPENDS ${root}/consensus/base/*.cpp
      ${root}/consensus/raft/*.cpp ${root}/tests/simulation/shards/*.cpp)
 quorate_test_program(shards_simulation_mutant ${sources} ${root}/proxy/relay/shards/ack_tracker.cpp)
 target_compile_definitions(shards_simulation_mutant PRIVATE QUORATE_MUTATIONS)
+target_link_libraries(shards_simulation_mutant PRIVATE ${HASHKIT})
 
 quorate_test_program(shards_mutations main.cpp)
 add_dependencies(shards_mutations shards_simulation_mutant)
