@@ -124,15 +124,18 @@ quorate_library(quorate_config proxy/config HEADERS cluster)
 target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
 
 # The I/O layer.
-quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker HEADERS relay)
+quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys HEADERS relay)
 target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config PkgConfig::LIBUV
   PkgConfig::HIREDIS spdlog::spdlog Threads::Threads)
+quorate_library(quorate_keys proxy/client/keys HEADERS relay)
+target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
 target_link_libraries(quorate_member PUBLIC quorate_io quorate_peer quorate_storage)
 quorate_library(quorate_admin proxy/admin HEADERS cluster)
 target_link_libraries(quorate_admin PUBLIC quorate_io ${HTTP_PARSER})
 quorate_library(quorate_control_io proxy/control proxy/drill ONLY io HEADERS control)
-target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quorate_drill)
+target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quorate_drill
+  quorate_keys)
 quorate_library(quorate_process proxy/process HEADERS control)
 target_link_libraries(quorate_process PUBLIC quorate_control_io)
 quorate_library(quorate_cli proxy/cli HEADERS control)
@@ -144,7 +147,8 @@ target_link_libraries(quorate PRIVATE quorate_cli)
 set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay)
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
-    quorate_drill quorate_member quorate_admin quorate_control_io quorate_process quorate_cli quorate)
+    quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process
+    quorate_cli quorate)
 if(QUORATE_LTO)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
   foreach(part ${DATA_PATH})

@@ -23,7 +23,7 @@ set(SHARED_UNITS
   "proxy/redis.*"
   "proxy/memcached.*"
   "proxy/config.*"
-  "backends/io|proxy/(client.*|common|worker)"
+  "backends/io|proxy/(client|common|worker)"
   "proxy/member.*"
   "proxy/admin.*"
   "proxy/control/(changes|faults|inspection|plan)/io|proxy/drill/.*/io"

@@ -8,7 +8,7 @@
 #include <sstream>
 
 #include "consensus/base/assert.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

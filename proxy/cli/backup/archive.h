@@ -14,8 +14,8 @@
 #include <string_view>
 
 #include "proxy/cli/backup/file.h"
-#include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/retry_policy.h"
+#include "proxy/client/keys/input.h"
+#include "proxy/client/keys/retry_policy.h"
 
 namespace quorate::backup {
 

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -7,10 +7,10 @@
 #include <string>
 #include <unordered_set>
 
-#include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/record.h"
-#include "proxy/cli/backup/retry_policy.h"
-#include "proxy/cli/backup/server.h"
+#include "proxy/client/keys/input.h"
+#include "proxy/client/keys/record.h"
+#include "proxy/client/keys/retry_policy.h"
+#include "proxy/client/keys/server.h"
 
 namespace quorate::backup {
 

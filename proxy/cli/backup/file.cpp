@@ -11,7 +11,7 @@
 #include <system_error>
 #include <utility>
 
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

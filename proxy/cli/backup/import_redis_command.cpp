@@ -13,12 +13,12 @@
 
 #include "consensus/cluster/topology.h"
 #include "proxy/cli/backup/commands.h"
-#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/mirror.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/drill/canary/endpoint_url.h"
 #include "proxy/cli/tls_flags.h"
+#include "proxy/client/keys/error.h"
 #include "proxy/config/address.h"
 #include "proxy/exit_code.h"
 

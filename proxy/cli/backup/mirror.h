@@ -14,10 +14,10 @@
 
 #include "proxy/cli/backup/change_feed.h"
 #include "proxy/cli/backup/commands.h"
-#include "proxy/cli/backup/key_reader.h"
-#include "proxy/cli/backup/keyspace.h"
 #include "proxy/cli/backup/progress.h"
 #include "proxy/cli/backup/stream_names.h"
+#include "proxy/client/keys/key_reader.h"
+#include "proxy/client/keys/keyspace.h"
 
 namespace quorate::backup {
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "proxy/cli/backup/commands.h"
-#include "proxy/cli/backup/server.h"
+#include "proxy/client/keys/server.h"
 
 namespace quorate::backup {
 

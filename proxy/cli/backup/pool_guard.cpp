@@ -7,9 +7,9 @@
 #include <thread>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/backup/error.h"
-#include "proxy/cli/backup/keyspace.h"
 #include "proxy/client/blocking_socket.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/client/keys/keyspace.h"
 #include "proxy/config/address.h"
 
 namespace quorate::backup {

@@ -4,7 +4,7 @@
 
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/pool_access.h"
-#include "proxy/cli/backup/retry_policy.h"
+#include "proxy/client/keys/retry_policy.h"
 
 namespace quorate::backup {
 

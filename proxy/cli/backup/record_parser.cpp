@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

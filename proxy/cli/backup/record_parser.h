@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/record.h"
+#include "proxy/client/keys/input.h"
+#include "proxy/client/keys/record.h"
 
 namespace quorate::backup {
 

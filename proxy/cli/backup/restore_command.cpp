@@ -11,12 +11,12 @@
 
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
-#include "proxy/cli/backup/error.h"
-#include "proxy/cli/backup/item_store.h"
-#include "proxy/cli/backup/keyspace.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/client/keys/item_store.h"
+#include "proxy/client/keys/keyspace.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {

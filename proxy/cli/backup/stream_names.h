@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/record.h"
+#include "proxy/client/keys/record.h"
 
 namespace quorate::backup {
 

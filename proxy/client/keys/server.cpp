@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/server.h"
+#include "proxy/client/keys/server.h"
 
 #include <fmt/format.h>
 
@@ -6,8 +6,8 @@
 #include <array>
 #include <chrono>
 
-#include "proxy/cli/backup/error.h"
 #include "proxy/cli/pool_listeners.h"
+#include "proxy/client/keys/error.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {

@@ -1,11 +1,11 @@
-#include "proxy/cli/backup/retry_policy.h"
+#include "proxy/client/keys/retry_policy.h"
 
 #include <chrono>
 #include <optional>
 #include <string>
 #include <thread>
 
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::backup {

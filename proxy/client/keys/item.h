@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "proxy/cli/backup/input.h"
+#include "proxy/client/keys/input.h"
 
 namespace quorate::backup {
 

@@ -10,9 +10,9 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/record.h"
 #include "proxy/client/blocking_socket.h"
+#include "proxy/client/keys/input.h"
+#include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::backup {

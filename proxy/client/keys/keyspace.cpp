@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/keyspace.h"
+#include "proxy/client/keys/keyspace.h"
 
 #include <cstddef>
 #include <sstream>
@@ -6,7 +6,7 @@
 
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 #include <fmt/format.h>
 

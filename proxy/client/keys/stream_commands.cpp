@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/stream_commands.h"
+#include "proxy/client/keys/stream_commands.h"
 
 #include <cstddef>
 #include <cstdint>
@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/record.h"
+#include "proxy/client/keys/record.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "backends/wire/resp_write.h"
-#include "proxy/cli/backup/stream_commands.h"
+#include "proxy/client/keys/stream_commands.h"
 
 namespace quorate::backup {
 

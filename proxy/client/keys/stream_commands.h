@@ -1,8 +1,8 @@
 // The commands that make a stream, with its ids, groups, consumers and pending entries. Pure.
 #pragma once
 
-#include "proxy/cli/backup/input.h"
-#include "proxy/cli/backup/record.h"
+#include "proxy/client/keys/input.h"
+#include "proxy/client/keys/record.h"
 
 namespace quorate::backup {
 

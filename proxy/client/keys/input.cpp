@@ -1,11 +1,11 @@
-#include "proxy/cli/backup/input.h"
+#include "proxy/client/keys/input.h"
 
 #include <sys/resource.h>
 
 #include <algorithm>
 
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 #include "proxy/control/io/process_usage.h"
 
 namespace quorate::backup {

@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/item.h"
+#include "proxy/client/keys/item.h"
 
 #include <fmt/format.h>
 
@@ -11,7 +11,7 @@
 #include "backends/wire/memcached/memcached_text.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/cli/backup/record.h"
-#include "proxy/cli/backup/retry_policy.h"
-#include "proxy/cli/backup/server.h"
+#include "proxy/client/keys/record.h"
+#include "proxy/client/keys/retry_policy.h"
+#include "proxy/client/keys/server.h"
 
 namespace quorate::backup {
 

@@ -1,11 +1,11 @@
-#include "proxy/cli/backup/key_reader.h"
+#include "proxy/client/keys/key_reader.h"
 
 #include <algorithm>
 #include <cstddef>
 #include <iterator>
 #include <utility>
 
-#include "proxy/cli/backup/error.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -7,10 +7,10 @@
 #include <span>
 
 #include "proxy/cli/backup/file.h"
-#include "proxy/cli/backup/item.h"
-#include "proxy/cli/backup/record.h"
-#include "proxy/cli/backup/retry_policy.h"
-#include "proxy/cli/backup/server.h"
+#include "proxy/client/keys/item.h"
+#include "proxy/client/keys/record.h"
+#include "proxy/client/keys/retry_policy.h"
+#include "proxy/client/keys/server.h"
 
 namespace quorate::backup {
 

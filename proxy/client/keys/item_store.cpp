@@ -1,4 +1,4 @@
-#include "proxy/cli/backup/item_store.h"
+#include "proxy/client/keys/item_store.h"
 
 #include <fmt/format.h>
 
@@ -7,8 +7,8 @@
 #include <string>
 
 #include "backends/memcached/own_requests.h"
-#include "proxy/cli/backup/error.h"
 #include "proxy/cli/backup/progress.h"
+#include "proxy/client/keys/error.h"
 
 namespace quorate::backup {
 

@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/cli/backup/input.h"
+#include "proxy/client/keys/input.h"
 
 namespace quorate::backup {
 
