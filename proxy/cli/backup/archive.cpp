@@ -8,7 +8,8 @@
 #include <sstream>
 
 #include "consensus/base/assert.h"
-#include "proxy/client/keys/error.h"
+#include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/value_limit.h"
 
 namespace quorate::backup {
 
@@ -108,7 +109,7 @@ Input ArchiveReader::commands() {
   ZSTD_DCtx_reset(zstd_.get(), ZSTD_reset_session_only);
   offset_ = 0;
   unread_ = {};
-  return Input([this](std::string& out) { return decompress(out); });
+  return Input([this](std::string& out) { return decompress(out); }, max_value_bytes());
 }
 
 bool ArchiveReader::decompress(std::string& out) {

@@ -14,8 +14,7 @@
 #include <string_view>
 
 #include "proxy/cli/backup/file.h"
-#include "proxy/client/keys/input.h"
-#include "proxy/client/keys/retry_policy.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

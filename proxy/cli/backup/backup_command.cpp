@@ -6,26 +6,71 @@
 #include <functional>
 #include <map>
 #include <new>
-#include <optional>
 #include <ostream>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "backends/memcached/own_requests.h"
+#include "backends/wire/resp_write.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
-#include "proxy/client/keys/error.h"
-#include "proxy/client/keys/item_store.h"
-#include "proxy/client/keys/key_reader.h"
-#include "proxy/client/keys/keyspace.h"
+#include "proxy/cli/backup/stop_signals.h"
+#include "proxy/cli/backup/value_limit.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
 
 namespace {
+
+/// The names of keys, in a scratch file.
+class KeyList {
+ public:
+  explicit KeyList(const std::string& path) : file_(path, File::Mode::kScratch) {}
+
+  uint64_t size() const { return size_; }
+
+  void add(const std::string& key) {
+    wire::append_bulk(unwritten_, key);
+    ++size_;
+    if (unwritten_.size() >= kPieceBytes) flush();
+  }
+
+  void clear() {
+    file_.truncate();
+    unwritten_.clear();
+    size_ = 0;
+  }
+
+  /// Passes the keys to `visit`, at most `page_size` at a time.
+  void visit_pages(size_t page_size, const std::function<void(Words&)>& visit) {
+    flush();
+    uint64_t offset = 0;
+    const auto read = [&](std::string& bytes) {
+      const std::string piece = file_.read(offset, kPieceBytes);
+      offset += piece.size();
+      bytes += piece;
+      return !piece.empty();
+    };
+    for (Input input(read, max_value_bytes()); !input.at_end();) {
+      Words page;
+      while (page.size() < page_size && !input.at_end()) page.push_back(input.reply().text);
+      visit(page);
+    }
+  }
+
+ private:
+  static constexpr size_t kPieceBytes = size_t{64} << 10;
+
+  void flush() { file_.append(std::exchange(unwritten_, {})); }
+
+  File file_;
+  std::string unwritten_;
+  uint64_t size_ = 0;
+};
 
 class Backup {
  public:
@@ -94,28 +139,14 @@ class Backup {
   /// Lists all keys first, so that a scan that begins again saves and counts no key twice.
   void list_then_visit(Keyspace& keyspace, uint32_t database,
                        const std::function<bool(Words&)>& visit) const {
-    constexpr size_t kPiece = size_t{64} << 10;
-    std::optional<File> listing(std::in_place, options_.file, File::Mode::kScratch);
+    constexpr size_t kKeysAtOnce = 500;
+    KeyList listing(options_.file);
     const auto add = [&](const Words& keys) {
-      std::string bytes;
-      if (!keys.empty()) append_words(bytes, keys);
-      listing->append(bytes);
+      for (const std::string& key : keys) listing.add(key);
       return true;
     };
-    keyspace.scan(database, add, [&] { listing.emplace(options_.file, File::Mode::kScratch); });
-    uint64_t offset = 0;
-    Input pages([&](std::string& bytes) {
-      const std::string piece = listing->read(offset, kPiece);
-      offset += piece.size();
-      bytes += piece;
-      return !piece.empty();
-    });
-    while (!pages.at_end()) {
-      Words keys;
-      for (Reply page = pages.reply(); Reply & key : page.elements)
-        keys.push_back(std::move(key.text));
-      visit(keys);
-    }
+    keyspace.scan(database, add, [&] { listing.clear(); });
+    listing.visit_pages(kKeysAtOnce, visit);
   }
 
   void save(uint32_t database, const Record& record) {
@@ -132,28 +163,16 @@ class Backup {
   }
 
   void save_items() {
-    constexpr size_t kKeysAtOnce = 32;  // their values fit into a pool's max_client_output
-    constexpr size_t kPiece = size_t{64} << 10;
+    constexpr size_t kKeysAtOnce = 32;   // their values fit into a pool's max_client_output
     if (pool_.entrance != pool_.name) {  // a dump lists only the client's own pool
       throw Error("pool " + pool_.name + " needs a `listen` address to list its keys");
     }
     ItemStore store(pool_.endpoint, retry_policy_);
-    File listing(options_.file, File::Mode::kScratch);
-    progress_.begin("saving", store.list(listing));
-    uint64_t offset = 0;
-    Input lines([&](std::string& bytes) {
-      const std::string piece = listing.read(offset, kPiece);
-      offset += piece.size();
-      bytes += piece;
-      return !piece.empty();
-    });
-    while (!lines.at_end()) {
-      Words keys;
-      while (keys.size() < kKeysAtOnce && !lines.at_end()) {
-        if (std::string key = listed_key(lines.line()); !leaves_out(key)) {
-          keys.push_back(std::move(key));
-        }
-      }
+    KeyList listing(options_.file);
+    store.list([&](const std::string& key) { listing.add(key); }, [&] { listing.clear(); });
+    progress_.begin("saving", listing.size());
+    listing.visit_pages(kKeysAtOnce, [&](Words& keys) {
+      std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
       store.read(keys, [this](const Item& item) {
         std::string bytes;
         append_item(bytes, item, false);
@@ -161,7 +180,7 @@ class Backup {
         ++saved_;
       });
       progress_.advance(keys.size());
-    }
+    });
   }
 
   const Options& options_;
@@ -179,7 +198,8 @@ class Backup {
 
 int run_backup(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  RetryPolicy retry_policy(options.retry_for, progress);
+  const StopSignals signals;
+  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
   std::signal(SIGXFSZ, SIG_IGN);  // so that a write fails, and the partial file is removed
   try {
     const std::string report = Backup(options, progress, retry_policy).run();

@@ -3,7 +3,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/client/keys/error.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

@@ -7,10 +7,7 @@
 #include <string>
 #include <unordered_set>
 
-#include "proxy/client/keys/input.h"
-#include "proxy/client/keys/record.h"
-#include "proxy/client/keys/retry_policy.h"
-#include "proxy/client/keys/server.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

@@ -11,7 +11,7 @@
 #include <system_error>
 #include <utility>
 
-#include "proxy/client/keys/error.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

@@ -13,12 +13,15 @@
 
 #include "consensus/cluster/topology.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/mirror.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/stop_signals.h"
+#include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/drill/canary/endpoint_url.h"
+#include "proxy/cli/pool_listeners.h"
 #include "proxy/cli/tls_flags.h"
-#include "proxy/client/keys/error.h"
 #include "proxy/config/address.h"
 #include "proxy/exit_code.h"
 
@@ -26,13 +29,17 @@ namespace quorate::backup {
 
 namespace {
 
+constexpr const char* kSourcePrefix = "source-";  // of the options for TLS
+
 Endpoint source_of(const Options& options) {
   Endpoint source{
       .user = options.source_login.user,
       .password = password_of(options.source_login, "QUORATE_SOURCE_PASSWORD"),
       .login_advice =
           "log in with --source-user, and --source-password-file or QUORATE_SOURCE_PASSWORD",
-      .option_prefix = "source-"};
+      .with_tls_advice =
+          [](const std::string& why) { return cli::with_tls_advice(why, kSourcePrefix); },
+      .max_value_bytes = max_value_bytes()};
   bool has_tls = options.source_tls != cli::TlsFlags();
   if (options.source.starts_with("unix:")) {
     const auto address = config::parse_address(options.source);
@@ -53,7 +60,7 @@ Endpoint source_of(const Options& options) {
     if (!url.password.empty()) source.password = url.password;
   }
   if (has_tls) {
-    const auto choice = cli::choice_of(options.source_tls, source.option_prefix);
+    const auto choice = cli::choice_of(options.source_tls, kSourcePrefix);
     if (!choice) throw Error(choice.error(), kExitUsage);
     source.address.tls = choice.value();
   }
@@ -112,7 +119,7 @@ class EnterKey {
   pollfd input_{STDIN_FILENO, POLLIN, 0};
 };
 
-void follow_until_the_end(Mirror& mirror, Progress& progress, RetryPolicy& retry_policy) {
+void follow_until_the_end(Mirror& mirror, Progress& progress, StopSignals& signals) {
   constexpr int kPauseMs = 50;
   const auto show_lag = [&] {
     const int64_t lag_ms = std::max<int64_t>(unix_ms() - mirror.current_as_of_ms(), 0);
@@ -120,15 +127,15 @@ void follow_until_the_end(Mirror& mirror, Progress& progress, RetryPolicy& retry
                               static_cast<double>(lag_ms) / 1000, keys_text(mirror.changes())));
   };
   EnterKey enter;
-  retry_policy.tolerate_one_signal();
+  signals.tolerate_one();
   progress.note(
       "following the changes. To switch over: stop the writers, press Enter or Ctrl-C, wait for "
       "the result, and start the clients on the pool");
   do {
     mirror.follow(show_lag);
     show_lag();
-  } while (!enter.is_pressed_within(kPauseMs) && !retry_policy.is_asked_to_end());
-  retry_policy.tolerate_no_more();
+  } while (!enter.is_pressed_within(kPauseMs) && !signals.is_asked_to_end());
+  signals.tolerate_no_more();
 }
 
 void require_equal(const Comparison& comparison, const std::string& source) {
@@ -150,7 +157,8 @@ void require_equal(const Comparison& comparison, const std::string& source) {
 
 int run_import(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  RetryPolicy retry_policy(options.retry_for, progress);
+  StopSignals signals;
+  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
   const auto report = [&](const std::string& line) {
     progress.clear();
     out << line << "\n" << std::flush;
@@ -176,7 +184,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
     aftermath = "the pool may lack the last changes; import again with --replace";
-    if (!options.is_once) follow_until_the_end(mirror, progress, retry_policy);
+    if (!options.is_once) follow_until_the_end(mirror, progress, signals);
     mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",
                        utc_text(mirror.current_as_of_ms())));

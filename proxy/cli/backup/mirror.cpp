@@ -9,7 +9,7 @@
 #include <string_view>
 #include <vector>
 
-#include "proxy/client/keys/error.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {

@@ -14,10 +14,9 @@
 
 #include "proxy/cli/backup/change_feed.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/progress.h"
 #include "proxy/cli/backup/stream_names.h"
-#include "proxy/client/keys/key_reader.h"
-#include "proxy/client/keys/keyspace.h"
 
 namespace quorate::backup {
 

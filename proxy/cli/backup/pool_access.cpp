@@ -12,8 +12,9 @@
 #include "backends/memcached/own_requests.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/pool_listeners.h"
-#include "proxy/client/keys/error.h"
 #include "proxy/config/address.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
@@ -84,13 +85,16 @@ PoolAccess access_by(const Json& status, const Options& options) {
   const Json& pool = pool_named(status.at("pools"), options.pool);
   const Json& entrance = entrance_of(status.at("pools"), pool);
   PoolAccess access{.name = pool.at("name"), .protocol = pool.at("protocol")};
-  access.endpoint = {.name = "pool " + access.name,
-                     .address = listener_of(entrance, options.admin),
-                     .user = options.login.user,
-                     .password = password_of(options.login, "QUORATE_PASSWORD"),
-                     .login_advice = "log in with --user, and --password-file or QUORATE_PASSWORD",
-                     .is_memcached = access.protocol == "memcached",
-                     .is_quorum = pool.contains("replication")};
+  access.endpoint = {
+      .name = "pool " + access.name,
+      .address = listener_of(entrance, options.admin),
+      .user = options.login.user,
+      .password = password_of(options.login, "QUORATE_PASSWORD"),
+      .login_advice = "log in with --user, and --password-file or QUORATE_PASSWORD",
+      .with_tls_advice = [](const std::string& why) { return cli::with_tls_advice(why); },
+      .max_value_bytes = max_value_bytes(),
+      .is_memcached = access.protocol == "memcached",
+      .is_quorum = pool.contains("replication")};
   access.entrance = entrance.at("name");
   for (const Json& rule : entrance.value("prefixes", Json::array())) {
     access.rules[rule.at("prefix")] = rule.value("pool", access.entrance);

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "proxy/cli/backup/commands.h"
-#include "proxy/client/keys/server.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

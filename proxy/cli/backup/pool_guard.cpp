@@ -7,9 +7,8 @@
 #include <thread>
 
 #include "proxy/cli/admin_access.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/client/blocking_socket.h"
-#include "proxy/client/keys/error.h"
-#include "proxy/client/keys/keyspace.h"
 #include "proxy/config/address.h"
 
 namespace quorate::backup {

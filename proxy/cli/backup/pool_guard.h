@@ -3,8 +3,8 @@
 #pragma once
 
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
-#include "proxy/client/keys/retry_policy.h"
 
 namespace quorate::backup {
 

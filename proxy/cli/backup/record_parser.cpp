@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "consensus/base/text.h"
-#include "proxy/client/keys/error.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 
@@ -55,7 +55,7 @@ std::optional<Record> RecordParser::next() {
   uint64_t bytes = 0;
   do {
     for (const std::string& word : ahead_) bytes += sizeof(std::string) + word.size();
-    require_room(bytes += sizeof(Words));
+    input_.require_room(bytes += sizeof(Words));
     if (ahead_[0] == "PEXPIREAT" || (ahead_[0] == "SET" && ahead_.size() > 3)) {
       record.expires_ms = base::parse_integer<int64_t>(ahead_.back()).value_or(-1);
     }

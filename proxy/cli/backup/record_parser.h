@@ -5,8 +5,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "proxy/client/keys/input.h"
-#include "proxy/client/keys/record.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

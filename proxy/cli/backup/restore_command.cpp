@@ -11,12 +11,11 @@
 
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/record_parser.h"
-#include "proxy/client/keys/error.h"
-#include "proxy/client/keys/item_store.h"
-#include "proxy/client/keys/keyspace.h"
+#include "proxy/cli/backup/stop_signals.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
@@ -176,7 +175,8 @@ class Restore {
 
 int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
   Progress progress(err, options.is_terminal);
-  RetryPolicy retry_policy(options.retry_for, progress);
+  const StopSignals signals;
+  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
   const char* aftermath = "nothing was written";
   try {
     Restore restore(options, progress, retry_policy);

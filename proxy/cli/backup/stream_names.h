@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/client/keys/record.h"
+#include "proxy/cli/backup/key_types.h"
 
 namespace quorate::backup {
 

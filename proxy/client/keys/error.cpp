@@ -4,7 +4,7 @@
 
 #include <cstddef>
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 std::string printable(std::string_view bytes) {
   constexpr size_t kMaxShown = 200;
@@ -21,4 +21,4 @@ std::string printable(std::string_view bytes) {
 
 std::string named_key(std::string_view key) { return "key \"" + printable(key) + "\""; }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -1,4 +1,4 @@
-// Error: what ends a backup, a restore or an import. These commands are long sequences of
+// Error: what ends a copy of keys, such as a backup or an import. A copy is a long sequence of
 // blocking steps, and any step may fail, so a step throws. The command catches, prints and exits.
 #pragma once
 
@@ -8,7 +8,7 @@
 
 #include "proxy/exit_code.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class Error : public std::runtime_error {
  public:
@@ -34,4 +34,4 @@ std::string printable(std::string_view bytes);
 /// Returns `key "NAME"`.
 std::string named_key(std::string_view key);
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

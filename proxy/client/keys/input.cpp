@@ -1,30 +1,15 @@
 #include "proxy/client/keys/input.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
-#include "proxy/control/io/process_usage.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
-uint64_t max_value_bytes() {
-  static const uint64_t max = [] {
-    const control::Machine machine = control::read_machine();
-    rlimit space{RLIM_INFINITY, RLIM_INFINITY};
-    ::getrlimit(RLIMIT_AS, &space);
-    return std::min<uint64_t>(
-               {machine.memory, machine.cgroup_memory.value_or(UINT64_MAX), space.rlim_cur}) /
-           4;
-  }();
-  return max;
-}
-
-void require_room(uint64_t bytes) {
-  if (bytes <= max_value_bytes()) return;
-  throw Error("a value needs more than " + std::to_string(max_value_bytes() >> 20) +
+void Input::require_room(uint64_t bytes) const {
+  if (bytes <= max_value_bytes_) return;
+  throw Error("a value needs more than " + std::to_string(max_value_bytes_ >> 20) +
               " MiB, a quarter of the memory that this command may use");
 }
 
@@ -137,4 +122,4 @@ std::vector<std::string> Input::command(size_t max_words) {
   return words;
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

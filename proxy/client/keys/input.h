@@ -1,6 +1,6 @@
 // Input: lines, blocks and RESP2 values from a socket or a file. It holds one piece at a time, and
 // allocates only for bytes that have arrived. Bytes of another form throw an Error, and so does a
-// value above max_value_bytes(): a small compressed file can unpack to any size.
+// value above `max_value_bytes`: a small compressed file can unpack to any size.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 struct Reply {
   enum class Kind : uint8_t { kNil, kText, kError, kArray };
@@ -29,18 +29,16 @@ struct Reply {
   Reply& field(std::string_view name);
 };
 
-/// Returns the memory that one key may take: a quarter of what this process may use. A key exists
-/// up to three times while it is sent.
-uint64_t max_value_bytes();
-/// Throws if `bytes` is more than that.
-void require_room(uint64_t bytes);
-
 class Input {
  public:
   /// Appends at least one byte to its argument, or returns false at the end.
   using Source = std::function<bool(std::string&)>;
-  explicit Input(Source source) : source_(std::move(source)) {}
+  /// `max_value_bytes` is a quarter of the memory that the caller may use.
+  Input(Source source, uint64_t max_value_bytes)
+      : source_(std::move(source)), max_value_bytes_(max_value_bytes) {}
 
+  /// Throws if one value may not take `bytes`.
+  void require_room(uint64_t bytes) const;
   bool at_end();
   bool has_bytes() const { return position_ < bytes_.size(); }
   /// Returns the number of bytes that were taken.
@@ -61,9 +59,10 @@ class Input {
   void require_more();
 
   Source source_;
+  uint64_t max_value_bytes_;
   std::string bytes_;
   size_t position_ = 0;
   uint64_t dropped_ = 0;
 };
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

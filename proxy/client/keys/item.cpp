@@ -13,7 +13,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 void append_item(std::string& out, const Item& item, bool only_if_new) {
   memcached::begin_meta(out, "ms", item.key, item.value.size());
@@ -62,4 +62,4 @@ std::string listed_key(std::string_view line) {
   return key;
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -7,7 +7,7 @@
 
 #include "proxy/client/keys/input.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 struct Item {
   std::string key;
@@ -23,4 +23,4 @@ Item parse_item(Input& input);
 /// Returns the key in a line of "lru_crawler metadump": "key=a%25b exp=-1 …".
 std::string listed_key(std::string_view line);
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -7,33 +7,24 @@
 #include <string>
 
 #include "backends/memcached/own_requests.h"
-#include "proxy/cli/backup/progress.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/common/clock.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
-uint64_t ItemStore::list(File& listing) {
-  constexpr size_t kPiece = size_t{64} << 10;
-  uint64_t count = 0;
+void ItemStore::list(const std::function<void(const std::string&)>& visit,
+                     const std::function<void()>& on_restart) {
   retry_policy_.run([&] {
     server_.disconnect();
-    listing.truncate();
-    count = 0;
-    // "hash" lists every item. "all" would miss those that move between the LRUs meanwhile.
+    on_restart();
     server_.send("lru_crawler metadump hash\r\n", 1);
     Input& input = server_.next_reply();
-    std::string lines;
-    for (std::string line = input.line(); line != "END"; line = input.line(), ++count) {
+    for (std::string line = input.line(); line != "END"; line = input.line()) {
       if (!line.starts_with("key=")) server_.refuse(line, "lru_crawler metadump");
-      lines.append(line, 0, line.find(' ')).append("\n");
-      if (lines.size() < kPiece) continue;
       retry_policy_.check();
-      listing.append(lines);
-      lines.clear();
+      visit(listed_key(line));
     }
-    listing.append(lines);
   });
-  return count;
 }
 
 void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& sink) {
@@ -59,7 +50,7 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
       const memcached::MetaReply reply = memcached::read_meta_reply(head);
       Item item{keys[done], input.block(reply.size), static_cast<uint32_t>(reply.flags)};
       if (reply.seconds >= 0) {
-        const int64_t now_s = unix_ms() / 1000;
+        const auto now_s = static_cast<int64_t>(common::unix_seconds());
         item.expires_s = now_s + std::min(reply.seconds, INT32_MAX - now_s);
       }
       // A restore would make a stale item look fresh.
@@ -97,4 +88,4 @@ uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
   return stored;
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

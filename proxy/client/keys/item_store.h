@@ -5,23 +5,24 @@
 #include <cstdint>
 #include <functional>
 #include <span>
+#include <string>
 
-#include "proxy/cli/backup/file.h"
 #include "proxy/client/keys/item.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class ItemStore {
  public:
   ItemStore(const Endpoint& endpoint, RetryPolicy& retry_policy)
       : server_(endpoint), retry_policy_(retry_policy) {}
 
-  /// Returns the number of keys, and writes a line for each (see listed_key()) to `listing`. No
-  /// item is read meanwhile: a server whose listing is not taken holds the locks of items.
-  uint64_t list(File& listing);
+  /// Passes every key to `visit`, and calls `on_restart` before each attempt. `visit` must not read
+  /// an item: a server whose listing is not taken holds the locks of items.
+  void list(const std::function<void(const std::string&)>& visit,
+            const std::function<void()>& on_restart);
   /// Passes the items that exist to `sink`. REQUIRES: meta commands can name the keys.
   void read(const Words& keys, const std::function<void(const Item&)>& sink);
   /// Returns the number of items that were stored.
@@ -32,4 +33,4 @@ class ItemStore {
   RetryPolicy& retry_policy_;
 };
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -7,7 +7,7 @@
 
 #include "proxy/client/keys/error.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 namespace {
 
@@ -221,4 +221,4 @@ std::vector<std::vector<int64_t>> KeyReader::ask_field_expiries(
   return expiries;
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

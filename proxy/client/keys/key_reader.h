@@ -16,7 +16,7 @@
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class KeyReader {
  public:
@@ -68,4 +68,4 @@ class KeyReader {
   bool has_field_expiries_;       // HPEXPIRETIME, since Redis 7.4
 };
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

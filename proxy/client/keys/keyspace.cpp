@@ -8,7 +8,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 Reply Keyspace::ask(uint32_t database, const Words& command) {
   Reply reply;
@@ -132,4 +132,4 @@ void Keyspace::write_once(std::span<const Record> records) {
 
 bool is_reserved(std::string_view key) { return key.starts_with(redis::acceptor::kReservedPrefix); }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -14,7 +14,7 @@
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class Keyspace {
  public:
@@ -50,4 +50,4 @@ class Keyspace {
 /// Returns true for the keys that quorate itself keeps on servers.
 bool is_reserved(std::string_view key);
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -10,7 +10,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/client/keys/stream_commands.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 namespace {
 
@@ -139,4 +139,4 @@ void append_words(std::string& out, const Words& words) {
   for (const std::string& word : words) wire::append_bulk(out, word);
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

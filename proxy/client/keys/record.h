@@ -13,7 +13,7 @@
 
 #include "proxy/client/keys/input.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 using Words = std::vector<std::string>;
 
@@ -41,4 +41,4 @@ bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms);
 
 void append_words(std::string& out, const Words& words);
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -8,7 +8,7 @@
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 void RetryPolicy::run(const std::function<void()>& step) {
   constexpr std::chrono::milliseconds kPause{200};
@@ -22,7 +22,7 @@ void RetryPolicy::run(const std::function<void()>& step) {
         throw Error(error.what(), error.exit_code());
       }
       if (!deadline) deadline = common::monotonic_now() + length_;
-      if (failures == 1) progress_.note(std::string(error.what()) + "; trying again");
+      if (failures == 1) callbacks_.note(std::string(error.what()) + "; trying again");
     }
     has_repeated_ = true;
     std::this_thread::sleep_for(kPause);
@@ -30,7 +30,7 @@ void RetryPolicy::run(const std::function<void()>& step) {
 }
 
 void RetryPolicy::check() const {
-  if (signals_.count() > tolerated_) throw Error("stopped by " + signals_.last());
+  if (const std::string why = callbacks_.interruption(); !why.empty()) throw Error(why);
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -6,11 +6,10 @@
 #include <array>
 #include <chrono>
 
-#include "proxy/cli/pool_listeners.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/exit_code.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 namespace {
 
@@ -97,11 +96,13 @@ void Server::connect() {
   auto connected = client::BlockingSocket::connect(endpoint_.address, kLongestSilence);
   if (!connected) lose(connected.error());
   socket_.emplace(std::move(connected).value());
-  input_ = Input([this](std::string& bytes) {
-    const std::string problem = socket_ ? socket_->receive_more(bytes) : "not connected";
-    if (!problem.empty()) lose(problem);
-    return true;
-  });
+  input_ = Input(
+      [this](std::string& bytes) {
+        const std::string problem = socket_ ? socket_->receive_more(bytes) : "not connected";
+        if (!problem.empty()) lose(problem);
+        return true;
+      },
+      endpoint_.max_value_bytes);
   unread_ = 0;
   database_ = 0;
   if (!endpoint_.password.empty() || !endpoint_.user.empty()) log_in();
@@ -114,7 +115,7 @@ void Server::connect() {
 
 void Server::lose(const std::string& problem) {
   disconnect();
-  const std::string advised = cli::with_tls_advice(problem, endpoint_.option_prefix);
+  const std::string advised = endpoint_.with_tls_advice(problem);
   // Waiting does not repair a certificate.
   if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
   throw TransientError(name() + ": " + problem, kExitUnreachable);
@@ -153,4 +154,4 @@ std::string info_field(std::string_view info, std::string_view name) {
   return std::string(info.substr(0, info.find('\r')));
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -15,15 +16,17 @@
 #include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 struct Endpoint {
   std::string name;  ///< for messages: "pool sessions", or an address
   config::Address address;
   std::string user;
   std::string password;
-  std::string login_advice;   ///< how the operator gives a password
-  std::string option_prefix;  ///< of the options for TLS (tls_flags.h)
+  std::string login_advice;  ///< how the operator gives a password
+  /// Returns the problem of a connection, with advice if the problem is about a certificate.
+  std::function<std::string(const std::string& problem)> with_tls_advice;
+  uint64_t max_value_bytes = 0;  ///< see Input
   bool is_memcached = false;
   bool is_quorum = false;
   bool has_mixed_versions = false;  ///< one server may know a command that another lacks
@@ -66,7 +69,7 @@ class Server {
 
   Endpoint endpoint_;
   std::optional<client::BlockingSocket> socket_;
-  Input input_{nullptr};
+  Input input_{nullptr, 0};
   bool is_ready_ = false;
   size_t unread_ = 0;
   uint32_t database_ = 0;
@@ -76,4 +79,4 @@ class Server {
 /// Returns the value of `name` in the text of INFO, or "".
 std::string info_field(std::string_view info, std::string_view name);
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

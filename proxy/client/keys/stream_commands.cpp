@@ -11,7 +11,7 @@
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 namespace {
 
@@ -102,4 +102,4 @@ void add_stream_commands(Reply& stream, Record& record) {
   }
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys
