@@ -14,7 +14,7 @@ namespace quorate::client {
 
 /// For a Dialer.
 io::Endpoint endpoint_of(const relay::BackendPlan& server);
-/// For a BlockingSocket or a ServerConnection.
+/// For a BlockingSocket or a BlockingClient.
 config::Address address_of(const relay::BackendPlan& server);
 
 /// Returns words for the `status` with which a server's stream has ended.

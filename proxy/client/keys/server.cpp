@@ -1,7 +1,5 @@
 #include "proxy/client/keys/server.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -14,6 +12,10 @@ namespace quorate::keys {
 namespace {
 
 constexpr std::chrono::seconds kLongestSilence{60};
+
+config::Protocol protocol_at(const Endpoint& endpoint) {
+  return endpoint.is_memcached ? config::Protocol::kMemcached : config::Protocol::kRedis;
+}
 
 bool may_pass(std::string_view error) {
   constexpr std::array<std::string_view, 11> kStarts = {"TRYAGAIN",
@@ -35,7 +37,8 @@ bool may_pass(std::string_view error) {
 void Server::send(std::string_view requests, size_t count) {
   if (!is_ready_ || unread_ != 0) connect();
   if (database_ != wanted_database_) {
-    require(exchange({"SELECT", std::to_string(wanted_database_)}), "SELECT");
+    require(exchange(client::redis_command({"SELECT", std::to_string(wanted_database_)})),
+            "SELECT");
     database_ = wanted_database_;
   }
   write(requests);
@@ -83,38 +86,40 @@ void Server::refuse(std::string_view error, std::string_view subject) const {
 }
 
 bool Server::has_input() const {
-  return is_ready_ && socket_ && (input_.has_bytes() || socket_->has_input());
+  return is_ready_ && client_ && (input_.has_bytes() || client_->has_input());
 }
 
 void Server::disconnect() {
-  socket_.reset();
+  client_.reset();
   is_ready_ = false;
 }
 
 void Server::connect() {
   disconnect();
-  auto connected = client::BlockingSocket::connect(endpoint_.address, kLongestSilence);
-  if (!connected) lose(connected.error());
-  socket_.emplace(std::move(connected).value());
-  input_ = Input(
-      [this](std::string& bytes) {
-        const std::string problem = socket_ ? socket_->receive_more(bytes) : "not connected";
-        if (!problem.empty()) lose(problem);
-        return true;
-      },
-      endpoint_.max_value_bytes);
+  if (!client_.emplace(endpoint_.address, protocol_at(endpoint_), kLongestSilence).ok()) lose();
+  const auto read = [this](std::string& bytes) {
+    if (client_) bytes += client_->receive_bytes(SIZE_MAX);
+    if (!client_ || !client_->ok()) lose();
+    return true;
+  };
+  input_ = Input(read, endpoint_.max_value_bytes);
   unread_ = 0;
   database_ = 0;
   if (!endpoint_.password.empty() || !endpoint_.user.empty()) log_in();
-  if (!endpoint_.run_id.empty() && info_field(require(exchange({"INFO", "server"}), "INFO").text,
-                                              "run_id") != endpoint_.run_id) {
-    throw Error(name() + " has restarted, and may have lost keys");
+  if (!endpoint_.run_id.empty()) {
+    const Reply info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
+    if (info_field(info.text, "run_id") != endpoint_.run_id) {
+      throw Error(name() + " has restarted, and may have lost keys");
+    }
   }
   is_ready_ = true;
 }
 
-void Server::lose(const std::string& problem) {
+void Server::lose() {
+  const std::string problem = client_ ? client_->cause() : "not connected";
+  const bool has_bad_reply = client_ && client_->has_bad_reply();
   disconnect();
+  if (has_bad_reply) throw Error(name() + ": " + problem);
   const std::string advised = endpoint_.with_tls_advice(problem);
   // Waiting does not repair a certificate.
   if (advised != problem) throw Error(name() + ": " + advised, kExitUnreachable);
@@ -122,27 +127,24 @@ void Server::lose(const std::string& problem) {
 }
 
 void Server::log_in() {
-  const std::string& user = endpoint_.user;
+  const bool needs_user = endpoint_.is_memcached && endpoint_.user.empty();
+  const std::string request = client::login_request(
+      protocol_at(endpoint_), needs_user ? "default" : endpoint_.user, endpoint_.password);
   if (!endpoint_.is_memcached) {
-    const std::string& password = endpoint_.password;
-    require(exchange(user.empty() ? Words{"AUTH", password} : Words{"AUTH", user, password}),
-            "AUTH");
+    require(exchange(request), "AUTH");
     return;
   }
-  const std::string login = (user.empty() ? "default" : user) + " " + endpoint_.password;
-  write(fmt::format("set login 0 0 {}\r\n{}\r\n", login.size(), login));
+  write(request);
   if (const std::string reply = input_.line(); reply != "STORED") refuse(reply, "login");
 }
 
 void Server::write(std::string_view bytes) {
-  const std::string problem = socket_ ? socket_->send(bytes) : "not connected";
-  if (!problem.empty()) lose(problem);
+  if (client_) client_->send(bytes);
+  if (!client_ || !client_->ok()) lose();
 }
 
-Reply Server::exchange(const Words& command) {
-  std::string bytes;
-  append_words(bytes, command);
-  write(bytes);
+Reply Server::exchange(std::string_view command) {
+  write(command);
   return receive();
 }
 

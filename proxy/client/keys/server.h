@@ -1,5 +1,6 @@
-// Server: a blocking connection to a pool or to a Redis server, as an ordinary client. It connects
-// and logs in on demand, so a step that has failed can simply be repeated.
+// Server: a pool or a Redis server whose keys are copied. It opens a BlockingClient and logs in on
+// demand, so a step that has failed can simply be repeated, and it throws each failure as an Error.
+// Replies stream through an Input, so a large value is in memory only once.
 #pragma once
 
 #include <cstddef>
@@ -11,7 +12,7 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/client/blocking_socket.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/client/keys/input.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
@@ -62,13 +63,14 @@ class Server {
 
  private:
   void connect();
-  [[noreturn]] void lose(const std::string& problem);
+  /// Throws the Error for a connection that has ended.
+  [[noreturn]] void lose();
   void log_in();
   void write(std::string_view bytes);
-  Reply exchange(const Words& command);
+  Reply exchange(std::string_view command);
 
   Endpoint endpoint_;
-  std::optional<client::BlockingSocket> socket_;
+  std::optional<client::BlockingClient> client_;
   Input input_{nullptr, 0};
   bool is_ready_ = false;
   size_t unread_ = 0;

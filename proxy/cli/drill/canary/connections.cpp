@@ -3,12 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
+#include "proxy/drill/canary/commands.h"
 
 namespace quorate::canaries {
 
 namespace {
 
+constexpr size_t kMaxCanaryReplyBytes = size_t{4} << 20;  // CLUSTER SLOTS of a scattered cluster
 constexpr size_t kMaxIdle = 64;
 constexpr size_t kMaxFailing = 1024;
 constexpr base::Duration kTryAgainAfter = std::chrono::milliseconds(500);
@@ -17,7 +20,7 @@ constexpr base::Duration kTryAgainAfter = std::chrono::milliseconds(500);
 
 base::Result<Replies, std::string> Connections::ask(const config::Address& address,
                                                     const std::vector<std::string>& commands) {
-  std::unique_ptr<Connection> connection = take_idle(address);
+  Connection connection = take_idle(address);
   if (connection == nullptr) {
     auto opened = open(address);
     if (!opened) {
@@ -26,7 +29,7 @@ base::Result<Replies, std::string> Connections::ask(const config::Address& addre
     }
     connection = std::move(opened).value();
   }
-  Replies replies = connection->ask(commands);
+  Replies replies = exchange(*connection, commands);
   if (replies.problem.empty()) {
     keep(address, std::move(connection));
   } else {
@@ -35,29 +38,56 @@ base::Result<Replies, std::string> Connections::ask(const config::Address& addre
   return replies;
 }
 
-std::unique_ptr<Connection> Connections::take_idle(const config::Address& address) {
+Connections::Connection Connections::take_idle(const config::Address& address) {
   const std::lock_guard lock(mutex_);
   while (auto entry = idle_.extract(address.text())) {
-    if (!entry.mapped()->is_spoiled()) return std::move(entry.mapped());
+    // Input means that the server has closed the connection, or has sent something unasked.
+    if (!entry.mapped()->has_input()) return std::move(entry.mapped());
   }
   return nullptr;
 }
 
-base::Result<std::unique_ptr<Connection>, std::string> Connections::open(
+base::Result<Connections::Connection, std::string> Connections::open(
     const config::Address& address) {
-  auto opened = Connection::open(address, protocol_, timeout_);
-  if (!opened) return opened;
+  auto server = std::make_unique<client::BlockingClient>(address, protocol_, timeout_);
+  if (!server->ok()) return base::Failure{server->cause()};
+  server->set_max_reply_bytes(kMaxCanaryReplyBytes);
   for (const HandshakeStep& greeting : handshake_) {
-    const Replies replies = opened.value()->ask({greeting.command});
-    if (!replies.problem.empty()) {
-      return base::Failure{replies.tls_failure.empty() ? replies.problem : replies.tls_failure};
-    }
+    const Replies replies = exchange(*server, {greeting.command});
+    if (client::is_tls_failure(server->cause())) return base::Failure{server->cause()};
+    if (!replies.problem.empty()) return base::Failure{replies.problem};
     if (!replies.all[0].starts_with(greeting.reply_begins)) return base::Failure{greeting.refusal};
   }
-  return opened;
+  return server;
 }
 
-void Connections::keep(const config::Address& address, std::unique_ptr<Connection> connection) {
+Replies Connections::exchange(client::BlockingClient& server,
+                              const std::vector<std::string>& commands) const {
+  const auto framer = [this](std::string_view bytes) -> client::BlockingClient::ReplySize {
+    if (const auto size = canary::reply_size(protocol_, bytes)) return *size;
+    return base::Failure{std::string("bad reply")};
+  };
+  const base::Instant deadline = common::monotonic_now() + timeout_;
+  std::string request;
+  for (const std::string& command : commands) request += command;
+  server.send(request);
+  Replies replies;
+  while (server.ok() && replies.all.size() < commands.size()) {
+    std::string reply = server.receive(framer, deadline);
+    if (server.ok()) replies.all.push_back(std::move(reply));
+  }
+  if (server.has_bad_reply()) {
+    replies.problem = "bad reply";
+  } else if (!server.ok()) {
+    const bool is_late = server.cause() == client::no_answer_within(timeout_);
+    replies.problem = is_late ? "timeout" : "connection lost";
+  } else if (server.has_buffered_input()) {
+    return {{}, "bad reply"};  // with a reply too many, none can be trusted
+  }
+  return replies;
+}
+
+void Connections::keep(const config::Address& address, Connection connection) {
   const std::lock_guard lock(mutex_);
   failing_.erase(address.text());
   if (idle_.size() == kMaxIdle) idle_.erase(idle_.begin());

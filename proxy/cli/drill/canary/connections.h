@@ -1,4 +1,5 @@
-// Connections: opens the canaries' connections, sends their handshake, and keeps the idle ones.
+// Connections: opens the canaries' connections, sends their handshake, and keeps the idle ones. A
+// connection carries one request at a time, so a stalled command delays no other.
 //
 // An address at which no connection could be made is "failing" until one is made again. Callers
 // prefer other addresses, and reconnect() tries the failing ones without making a command wait. All
@@ -12,9 +13,19 @@
 #include <string>
 #include <vector>
 
-#include "proxy/cli/drill/canary/connection.h"
+#include "consensus/base/result.h"
+#include "consensus/cluster/topology.h"
+#include "proxy/client/blocking_client.h"
 
 namespace quorate::canaries {
+
+using client::redis_command;
+
+/// The replies that have arrived. If some are missing, `problem` says why.
+struct Replies {
+  std::vector<std::string> all;
+  std::string problem;  ///< "timeout", "connection lost" or "bad reply"
+};
 
 /// One command of a new connection, and the reply that it needs.
 struct HandshakeStep {
@@ -42,22 +53,26 @@ class Connections {
   void close_idle();
 
  private:
+  using Connection = std::unique_ptr<client::BlockingClient>;
+
   struct Failing {
     config::Address address;
     base::Instant next_try{};
   };
 
-  std::unique_ptr<Connection> take_idle(const config::Address& address);
-  base::Result<std::unique_ptr<Connection>, std::string> open(const config::Address& address);
-  void keep(const config::Address& address, std::unique_ptr<Connection> connection);
+  Connection take_idle(const config::Address& address);
+  base::Result<Connection, std::string> open(const config::Address& address);
+  /// Sends the commands in one piece. After a problem the connection must not be used again.
+  Replies exchange(client::BlockingClient& server, const std::vector<std::string>& commands) const;
+  void keep(const config::Address& address, Connection connection);
   void note_failure(const config::Address& address);
 
   const cluster::Protocol protocol_;
   const std::vector<HandshakeStep> handshake_;
   const base::Duration timeout_;
   std::mutex mutex_;
-  std::multimap<std::string, std::unique_ptr<Connection>> idle_;  ///< by address; bounded
-  std::map<std::string, Failing> failing_;                        ///< by address; bounded
+  std::multimap<std::string, Connection> idle_;  ///< by address; bounded
+  std::map<std::string, Failing> failing_;       ///< by address; bounded
   bool is_reconnecting_ = false;
 };
 

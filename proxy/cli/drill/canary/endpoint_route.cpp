@@ -14,18 +14,12 @@ constexpr const char* kWrongPassword = "the user or the password is wrong";
 
 std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
   std::vector<HandshakeStep> login;
-  if (url.protocol == cluster::Protocol::kMemcached) {
-    const std::string both = url.user + " " + url.password;
-    if (url.password.empty()) return login;
-    return {{"set login 0 60 " + std::to_string(both.size()) + "\r\n" + both + "\r\n", "STORED",
-             kWrongPassword}};
-  }
+  const bool is_redis = url.protocol == cluster::Protocol::kRedis;
   if (!url.password.empty()) {
-    login.push_back({url.user.empty() ? redis_command({"AUTH", url.password})
-                                      : redis_command({"AUTH", url.user, url.password}),
-                     "+OK", kWrongPassword});
+    login.push_back({client::login_request(url.protocol, url.user, url.password),
+                     is_redis ? "+OK" : "STORED", kWrongPassword});
   }
-  if (url.database != 0) {
+  if (is_redis && url.database != 0) {
     login.push_back({redis_command({"SELECT", std::to_string(url.database)}), "+OK",
                      "the server refuses to select the database"});
   }

@@ -16,15 +16,15 @@
 #include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
-#include "proxy/client/server_connection.h"
 #include "proxy/member/random.h"
 
 namespace quorate::control {
 
 namespace {
 
-using client::ServerConnection;
+using client::BlockingClient;
 
 constexpr size_t kKeysAtOnce = 500;
 constexpr uint64_t kKeysInSample = 10'000;
@@ -72,7 +72,7 @@ void append_delete(std::string_view key, std::string& out) {
   out.append(" b\r\n");
 }
 
-ServerConnection connect_to(const relay::BackendPlan& server, const SweepOptions& order) {
+BlockingClient connect_to(const relay::BackendPlan& server, const SweepOptions& order) {
   return {client::address_of(server),
           order.protocol,
           {.user = server.user, .password = server.password},
@@ -83,7 +83,7 @@ ServerConnection connect_to(const relay::BackendPlan& server, const SweepOptions
 /// The first address of a memcached stores its own text under `key`.
 std::string identity_of(const relay::BackendPlan& server, const std::string& key, bool may_store,
                         const SweepOptions& order) {
-  ServerConnection connection = connect_to(server, order);
+  BlockingClient connection = connect_to(server, order);
   if (order.protocol == cluster::Protocol::kRedis) {
     return redis::read_identity(connection.ask({"INFO", "server"})).run_id;
   }
@@ -101,7 +101,7 @@ std::string identity_of(const relay::BackendPlan& server, const std::string& key
 
 /// Returns why the server's mark forbids deletions, or "".
 std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions& order) {
-  ServerConnection connection = connect_to(server, order);
+  BlockingClient connection = connect_to(server, order);
   std::string request;
   std::optional<cluster::DataMark> mark;
   if (order.protocol == cluster::Protocol::kRedis) {
@@ -135,7 +135,7 @@ class ServerSweep {
   }
 
  private:
-  ServerConnection connect() const { return connect_to(finder_.server(), order_); }
+  BlockingClient connect() const { return connect_to(finder_.server(), order_); }
 
   bool goes_on() {
     if (result_.problem.empty()) result_.problem = order_.interruption();
@@ -143,14 +143,14 @@ class ServerSweep {
     return result_.problem.empty() && !result_.is_partial;
   }
 
-  void fail(const ServerConnection& server, std::string_view command, std::string_view reply) {
+  void fail(const BlockingClient& server, std::string_view command, std::string_view reply) {
     const auto line = reply.substr(0, std::min<size_t>(reply.find_first_of("\r\n"), 200));
     result_.problem =
         server.ok() ? std::string(command).append(": ").append(line) : server.problem();
   }
 
   void sweep_redis() {
-    ServerConnection server = connect();
+    BlockingClient server = connect();
     const std::string who = server.ask({"INFO", "server"});
     const std::string keyspace = server.ask({"INFO", "keyspace"});
     if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);
@@ -163,7 +163,7 @@ class ServerSweep {
     }
   }
 
-  void scan(ServerConnection& server) {
+  void scan(BlockingClient& server) {
     std::string cursor = "0";
     do {
       const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysAtOnce)});
@@ -200,7 +200,7 @@ class ServerSweep {
 
   /// Returns the first line of the dump. "hash" lists every item; "all", for older servers, may
   /// miss items that move between the LRUs meanwhile.
-  std::string begin_dump(ServerConnection& server) {
+  std::string begin_dump(BlockingClient& server) {
     constexpr std::chrono::milliseconds kBusyPause{100};
     std::string_view command = "lru_crawler metadump hash\r\n";
     std::string line;
@@ -219,7 +219,7 @@ class ServerSweep {
   }
 
   void dump(std::vector<std::string>& orphans) {
-    ServerConnection server = connect();
+    BlockingClient server = connect();
     for (std::string line = begin_dump(server); line != "END\r\n" && goes_on();
          line = server.receive()) {
       std::string key = line.starts_with("key=") ? key_in_dump(line) : std::string();
@@ -233,7 +233,7 @@ class ServerSweep {
   }
 
   void remove(std::span<const std::string> keys) {
-    ServerConnection server = connect();
+    BlockingClient server = connect();
     std::string refusal;  // the last error; the remaining keys are still deleted
     while (!keys.empty() && server.ok() && goes_on()) {
       const size_t count = std::min(keys.size(), kKeysAtOnce);
@@ -299,7 +299,7 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
   }
   for (const OrphanFinder& finder : finders) {
     if (is_redis || identify(finder.server(), true).empty()) continue;
-    ServerConnection connection = connect_to(finder.server(), order);
+    BlockingClient connection = connect_to(finder.server(), order);
     connection.send("delete " + key + "\r\n");
     connection.receive();
   }

@@ -9,13 +9,13 @@
 #include "backends/redis/requirements.h"
 #include "backends/redis/shard_poll.h"
 #include "consensus/failover/admission.h"
-#include "proxy/client/server_connection.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 
 namespace quorate::control {
 namespace {
 
-std::vector<std::string> ask_all(client::ServerConnection& connection,
+std::vector<std::string> ask_all(client::BlockingClient& connection,
                                  const redis::Pipeline& commands) {
   connection.send(commands.bytes);
   std::vector<std::string> replies;
@@ -23,7 +23,7 @@ std::vector<std::string> ask_all(client::ServerConnection& connection,
   return replies;
 }
 
-failover::Capabilities try_commands(client::ServerConnection& connection, cluster::Consistency mode,
+failover::Capabilities try_commands(client::BlockingClient& connection, cluster::Consistency mode,
                                     const redis::CommandNames& names) {
   connection.send(redis::kBeginTrial);
   const std::string begun = connection.receive();
@@ -52,7 +52,7 @@ std::string first_of(std::initializer_list<std::string> problems) {
   return {};
 }
 
-std::string inspect_shard_server(client::ServerConnection& connection,
+std::string inspect_shard_server(client::BlockingClient& connection,
                                  const config::PoolSettings& pool,
                                  const config::BackendSettings& backend, ShardServerInfo& facts) {
   const redis::CommandNames names{pool.rename_commands};
@@ -73,7 +73,7 @@ std::string inspect_shard_server(client::ServerConnection& connection,
 }
 
 /// Release 0.2.0 has left a fence on its servers, but no mark.
-bool has_fence(client::ServerConnection& connection) {
+bool has_fence(client::BlockingClient& connection) {
   std::vector<std::string> words = {"EXISTS"};
   for (uint32_t serial = 1; serial <= 4 * cluster::kMaxPools; ++serial) {
     words.push_back(redis::acceptor::fence_key(cluster::PoolSerial{serial}));
@@ -83,7 +83,7 @@ bool has_fence(client::ServerConnection& connection) {
   return ask_all(connection, question).front() != ":0\r\n";
 }
 
-std::string inspect_quorum_server(client::ServerConnection& connection,
+std::string inspect_quorum_server(client::BlockingClient& connection,
                                   const config::PoolSettings& pool,
                                   const config::BackendSettings& backend) {
   const redis::Identity who = redis::read_identity(connection.ask({"INFO"}));
@@ -101,7 +101,7 @@ std::string inspect_quorum_server(client::ServerConnection& connection,
                       : ""});
 }
 
-std::string inspect_cache_server(client::ServerConnection& connection,
+std::string inspect_cache_server(client::BlockingClient& connection,
                                  const config::PoolSettings& pool,
                                  const config::BackendSettings& backend) {
   const auto lines_of = [&](const std::string& request) {
@@ -122,9 +122,9 @@ std::string inspect_cache_server(client::ServerConnection& connection,
 
 void inspect_replica(const config::PoolSettings& pool, const config::BackendSettings& backend,
                      Inspection& inspection) {
-  client::ServerConnection connection(backend.address, pool.protocol,
-                                      {.user = backend.user, .password = backend.password},
-                                      pool.limits.connect_timeout);
+  client::BlockingClient connection(backend.address, pool.protocol,
+                                    {.user = backend.user, .password = backend.password},
+                                    pool.limits.connect_timeout);
   if (pool.protocol == config::Protocol::kMemcached) {
     // A server that demands SASL takes no text, and is not asked further.
     inspection.problem = inspect_cache_server(connection, pool, backend);

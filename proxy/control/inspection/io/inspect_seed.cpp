@@ -1,7 +1,7 @@
 // `quorate check --online` for pools with discovery: asks a seed what the running proxy would ask.
 #include <utility>
 
-#include "proxy/client/server_connection.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/config/login.h"
 #include "proxy/control/discovery/discovery.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
@@ -9,14 +9,14 @@
 namespace quorate::control {
 namespace {
 
-DiscoveryAnswer ask_node(client::ServerConnection& node, const config::Address& address) {
+DiscoveryAnswer ask_node(client::BlockingClient& node, const config::Address& address) {
   const std::string info = node.ask({"CLUSTER", "INFO"});
   const std::string slots = node.ask({"CLUSTER", "SLOTS"});
   const std::string nodes = node.ask({"CLUSTER", "NODES"});
   return read_cluster({address.host, address.port}, info, slots, nodes);
 }
 
-DiscoveryAnswer ask_sentinel(client::ServerConnection& sentinel, const std::string& name) {
+DiscoveryAnswer ask_sentinel(client::BlockingClient& sentinel, const std::string& name) {
   const std::string where = sentinel.ask({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", name});
   const std::string primary = sentinel.ask({"SENTINEL", "MASTER", name});
   const std::string replicas = sentinel.ask({"SENTINEL", "REPLICAS", name});
@@ -47,9 +47,9 @@ Inspection inspect_seed(const config::PoolSettings& pool, const config::Address&
       inspect_redis(seed, is_cluster ? RedisRole::kClusterNode : RedisRole::kSentinel,
                     pool.limits.connect_timeout);
   if (!inspection.ok()) return inspection;
-  client::ServerConnection server(address, pool.protocol,
-                                  {.user = seed.user, .password = seed.password},
-                                  pool.limits.connect_timeout);
+  client::BlockingClient server(address, pool.protocol,
+                                {.user = seed.user, .password = seed.password},
+                                pool.limits.connect_timeout);
   auto answer = is_cluster ? ask_node(server, address) : ask_sentinel(server, pool.sentinel_name);
   inspection.problem = server.ok() ? answer.problem : server.problem();
   if (inspection.ok() && !answer.certain) inspection.problem = "its cluster_state is not ok";

@@ -8,8 +8,8 @@
 
 #include "backends/redis/server_progress.h"
 #include "backends/redis/shard_poll.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
-#include "proxy/client/server_connection.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/incidents/written_keys.h"
 #include "proxy/control/shards/io/lost_file.h"
@@ -30,7 +30,7 @@ constexpr size_t kSearchedBytes = limits::kMiB;
 ReadBack impossible(std::string why) { return {ReadBack::End::kImpossible, std::move(why)}; }
 
 /// Returns the end for a reply that was not the expected one.
-ReadBack refusal(const client::ServerConnection& connection, std::string_view request,
+ReadBack refusal(const client::BlockingClient& connection, std::string_view request,
                  std::string_view reply) {
   if (!connection.ok()) return {ReadBack::End::kInterrupted, connection.problem()};
   return {ReadBack::End::kInterrupted,
@@ -40,7 +40,7 @@ ReadBack refusal(const client::ServerConnection& connection, std::string_view re
 }
 
 /// Returns nullopt if the server is the former primary, and refuses all writes from now on.
-std::optional<ReadBack> stop_writes(client::ServerConnection& connection, std::string_view config,
+std::optional<ReadBack> stop_writes(client::BlockingClient& connection, std::string_view config,
                                     const cluster::Loss& loss) {
   std::string reply = connection.ask({"WATCH", cluster::kViewKey});
   if (!reply.starts_with('+')) return refusal(connection, "WATCH", reply);
@@ -96,9 +96,9 @@ ReadBack read_back(const relay::BackendPlan& server, const redis::CommandNames& 
                    const cluster::Loss& loss, const std::filesystem::path& file,
                    const std::stop_token& stop) {
   const base::Instant deadline = common::monotonic_now() + kLongestReadBack;
-  client::ServerConnection connection(client::address_of(server), config::Protocol::kRedis,
-                                      {.user = server.user, .password = server.password},
-                                      kReadBackSilence);
+  client::BlockingClient connection(client::address_of(server), config::Protocol::kRedis,
+                                    {.user = server.user, .password = server.password},
+                                    kReadBackSilence);
   if (auto end = stop_writes(connection, names("CONFIG"), loss)) return *end;
   std::string reply = connection.ask({"INFO"});
   const redis::ServerProgress seen = redis::read_progress(reply);

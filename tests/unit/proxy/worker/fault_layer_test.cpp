@@ -9,7 +9,7 @@
 #include <string>
 #include <thread>
 
-#include "proxy/client/server_connection.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/common/clock.h"
 #include "tests/unit/proxy/cli/real_server.h"
 
@@ -184,9 +184,9 @@ TEST_CASE("a blocking connection shows each fault of its server") {
         link::FaultTable{.servers = {{redis.socket(), fault}}, .proxy = {}}));
   };
   const auto connect = [&](base::Duration timeout) {
-    return client::ServerConnection({"", 0, redis.socket()}, config::Protocol::kRedis, {}, timeout);
+    return client::BlockingClient({"", 0, redis.socket()}, config::Protocol::kRedis, {}, timeout);
   };
-  client::ServerConnection open = connect(60s);
+  client::BlockingClient open = connect(60s);
   impose({.kind = FaultKind::kSlow, .delay = 40ms});
   const base::Instant began = common::monotonic_now();
   CHECK(open.ask({"PING"}) == "+PONG\r\n");

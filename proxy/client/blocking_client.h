@@ -1,0 +1,91 @@
+// BlockingClient: one connection to a Redis or memcached server, for threads without an event loop:
+// the command line, the canaries, inspections and sweeps. It has TLS, a deadline and a size limit
+// for each reply, and the faults that a drill injects. A loop uses AsyncClient instead.
+//
+// The first failure ends the connection: problem() says why, and later calls do nothing.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "backends/link/greeting.h"
+#include "consensus/base/limits.h"
+#include "proxy/client/blocking_faults.h"
+#include "proxy/client/blocking_socket.h"
+
+namespace quorate::client {
+
+class BlockingClient {
+ public:
+  /// The size of the first reply in some bytes, 0 if it is incomplete, or why they are no reply.
+  using ReplySize = base::Result<size_t, std::string>;
+  /// Gets all bytes of the reply so far, each time that more have arrived.
+  using Framer = std::function<ReplySize(std::string_view)>;
+
+  /// Connects, and sends nothing. `timeout` bounds the connect, each write, and each reply.
+  BlockingClient(const config::Address& address, config::Protocol protocol, base::Duration timeout);
+  /// Also sends the handshake of the data path, in RESP2 or in memcached's text protocol.
+  BlockingClient(const config::Address& address, config::Protocol protocol,
+                 const link::Credentials& credentials, base::Duration timeout);
+
+  bool ok() const { return cause_.empty(); }
+  /// Returns why the connection has ended, or an empty string.
+  const std::string& cause() const { return cause_; }
+  /// Returns cause(), behind "cannot connect: " if there never was a connection.
+  std::string problem() const { return socket_ ? cause_ : "cannot connect: " + cause_; }
+  /// Returns true if the cause is a malformed or too long reply.
+  bool has_bad_reply() const { return has_bad_reply_; }
+  /// Returns the server's version, or an empty string if no handshake has reported it.
+  const std::string& version() const { return version_; }
+  /// Returns what TLS says about the server. It is empty for a plain connection.
+  tls::Peer peer() const;
+
+  /// A longer reply is a failure. The default is 64 MiB.
+  void set_max_reply_bytes(size_t bytes) { max_reply_bytes_ = bytes; }
+
+  void send(std::string_view bytes);
+  /// Returns the next RESP reply, or the next line of a memcached with its line end. This function
+  /// and those below return an empty text after a failure.
+  std::string receive();
+  /// Returns the next reply as `framer` delimits it.
+  std::string receive(const Framer& framer);
+  /// Several replies may share one `deadline`.
+  std::string receive(const Framer& framer, base::Instant deadline);
+  /// Returns at least one and at most `max` of the next bytes, for a caller that streams.
+  std::string receive_bytes(size_t max);
+  /// Sends a Redis command and returns receive().
+  std::string ask(std::initializer_list<std::string_view> command);
+
+  /// Returns true if bytes behind the last reply were read from the socket.
+  bool has_buffered_input() const { return taken_ < input_.size(); }
+  /// Returns true if bytes have arrived, or the connection has ended. Does not wait.
+  bool has_input() const;
+
+ private:
+  void receive_more();
+  std::string take(size_t size);
+
+  const bool is_redis_;
+  const base::Duration timeout_;
+  size_t max_reply_bytes_ = 64 * limits::kMiB;
+  BlockingFaults faults_;
+  std::optional<BlockingSocket> socket_;
+  std::string cause_;
+  bool has_bad_reply_ = false;
+  std::string version_;
+  std::string input_;
+  size_t taken_ = 0;  // bytes of input_ that were returned
+};
+
+/// Returns the bytes of a Redis command.
+std::string redis_command(std::initializer_list<std::string_view> words);
+/// Returns the request with which an application logs in: AUTH, or the "set" of memcached's text
+/// protocol. It gets one reply.
+std::string login_request(config::Protocol protocol, const std::string& user,
+                          const std::string& password);
+
+}  // namespace quorate::client
