@@ -98,8 +98,10 @@ target_link_libraries(quorate_base PUBLIC ${HASHKIT})
 quorate_library(quorate_consensus consensus/raft consensus/cluster consensus/failover
   consensus/group HEADERS cluster)
 target_link_libraries(quorate_consensus PUBLIC quorate_base)
-quorate_library(quorate_backends backends EXCEPT "io|tls" HEADERS cluster)
+quorate_library(quorate_backends backends EXCEPT "io|tls|hiredis" HEADERS cluster)
 target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
+quorate_library(quorate_hiredis backends/wire/hiredis)
+target_link_libraries(quorate_hiredis PUBLIC quorate_base PRIVATE PkgConfig::HIREDIS)
 quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
 target_link_libraries(quorate_quorum PUBLIC quorate_backends)
 quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached HEADERS relay)
@@ -107,7 +109,7 @@ target_link_libraries(quorate_relay PUBLIC quorate_quorum fmt::fmt)
 quorate_library(quorate_control proxy/control EXCEPT io HEADERS relay)
 target_link_libraries(quorate_control PUBLIC quorate_relay quorate_config)
 quorate_library(quorate_canary proxy/drill/canary HEADERS cluster)
-target_link_libraries(quorate_canary PUBLIC quorate_backends)
+target_link_libraries(quorate_canary PUBLIC quorate_backends quorate_hiredis)
 quorate_library(quorate_drill proxy/drill EXCEPT "canary|io" HEADERS cluster)
 target_link_libraries(quorate_drill PUBLIC quorate_canary quorate_control)
 # The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
@@ -126,7 +128,7 @@ target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fm
 # The I/O layer.
 quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys HEADERS relay)
 target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config PkgConfig::LIBUV
-  PkgConfig::HIREDIS spdlog::spdlog Threads::Threads)
+  spdlog::spdlog Threads::Threads)
 quorate_library(quorate_keys proxy/client/keys HEADERS relay)
 target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
@@ -135,7 +137,7 @@ quorate_library(quorate_admin proxy/admin HEADERS cluster)
 target_link_libraries(quorate_admin PUBLIC quorate_io ${HTTP_PARSER})
 quorate_library(quorate_control_io proxy/control proxy/drill ONLY io HEADERS control)
 target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quorate_drill
-  quorate_keys)
+  quorate_hiredis quorate_keys)
 quorate_library(quorate_process proxy/process HEADERS control)
 target_link_libraries(quorate_process PUBLIC quorate_control_io)
 quorate_library(quorate_cli proxy/cli HEADERS control)
@@ -148,7 +150,7 @@ set(DATA_PATH quorate_base quorate_backends quorate_quorum quorate_relay)
 set(DATA_PATH_IO quorate_tls quorate_peer quorate_io)
 set(OTHER_PARTS quorate_consensus quorate_storage quorate_config quorate_control quorate_canary
     quorate_drill quorate_keys quorate_member quorate_admin quorate_control_io quorate_process
-    quorate_cli quorate)
+    quorate_hiredis quorate_cli quorate)
 if(QUORATE_LTO)
   # The data path needs the inlining of -O3: a call can cost a tenth of a request.
   foreach(part ${DATA_PATH})

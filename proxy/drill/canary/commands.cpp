@@ -4,8 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "backends/wire/resp_reply.h"
-#include "backends/wire/resp_tree.h"
+#include "backends/wire/hiredis/hiredis_reader.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
@@ -146,9 +145,9 @@ Reply read_redis_value(const Operation& operation, const RespTree& reply) {
 }
 
 Reply read_redis(const Operation& operation, std::string_view bytes, bool is_quorate) {
-  const auto parsed = wire::parse_resp_tree(bytes);
+  const auto parsed = wire::parse_with_hiredis(bytes);
   if (!parsed) return no_reply(operation, kBadReply);
-  const RespTree& reply = parsed.value();
+  const RespTree& reply = *parsed;
   if (reply.kind == RespTree::Kind::kError) return read_error(operation, reply.text, is_quorate);
   if (operation.action == Action::kRead) return read_redis_value(operation, reply);
   if (operation.action == Action::kDelete) return success();
@@ -211,9 +210,8 @@ std::string describe_write(Protocol protocol, const Key& key, uint32_t write) {
 std::optional<size_t> reply_size(Protocol protocol, std::string_view bytes) {
   if (bytes.empty()) return 0;
   if (protocol != Protocol::kRedis) return memcached_reply_size(bytes);
-  const auto progress = wire::ReplyScanner().feed(bytes.data(), bytes.data() + bytes.size());
-  if (progress.broken) return std::nullopt;
-  return progress.done ? progress.consumed : 0;
+  const auto size = wire::hiredis_reply_size(bytes);
+  return size ? std::optional(size.value()) : std::nullopt;
 }
 
 Reply read_reply(Protocol protocol, const Operation& operation, std::string_view bytes,

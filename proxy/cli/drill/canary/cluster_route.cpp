@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backends/redis/redirection.h"
-#include "backends/wire/resp_tree.h"
+#include "backends/wire/hiredis/hiredis_reader.h"
 #include "consensus/ring/placement.h"
 #include "proxy/common/clock.h"
 
@@ -91,12 +91,12 @@ std::string ClusterRoute::read_slots() {
 }
 
 bool ClusterRoute::take_slots(const config::Address& sender, const std::string& reply) {
-  const auto tree = wire::parse_resp_tree(reply);
+  const auto tree = wire::parse_with_hiredis(reply);
   if (!tree) return false;
   const std::lock_guard lock(mutex_);
   int64_t slots = 0;
   // A range is [first slot, last slot, primary, replica…], and a node is [host, port, …].
-  for (const wire::RespTree& range : tree.value().elements) {
+  for (const wire::RespTree& range : tree->elements) {
     if (range.elements.size() < 3) return false;
     const int64_t first = range.elements[0].integer;
     const int64_t last = range.elements[1].integer;

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/wire/resp_tree.h"
+#include "backends/wire/hiredis/hiredis_reader.h"
 #include "consensus/base/text.h"
 
 namespace quorate::canaries {
@@ -43,8 +43,8 @@ std::optional<config::Address> address_from(std::string_view host, std::string_v
 
 /// Returns the elements of an array. They point into `reply`.
 std::vector<wire::RespTree> elements_of(const std::string& reply) {
-  auto tree = wire::parse_resp_tree(reply);
-  return tree ? std::move(tree).value().elements : std::vector<wire::RespTree>();
+  auto tree = wire::parse_with_hiredis(reply);
+  return tree ? std::move(tree->elements) : std::vector<wire::RespTree>();
 }
 
 }  // namespace

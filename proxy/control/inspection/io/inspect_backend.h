@@ -1,6 +1,6 @@
 // Inspects one backend, for `quorate check --online` and before a change: logs in, reads the
 // version and the role, and checks that the server suits the pool. The calls change nothing on the
-// server. They block, and must not run on an event loop. All bytes pass a BlockingSocket, because
+// server. They block, and must not run on an event loop. All bytes pass a BlockingClient, because
 // Debian's hiredis has no TLS, and libmemcached skips SASL on unix sockets.
 #pragma once
 

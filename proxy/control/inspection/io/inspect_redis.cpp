@@ -1,76 +1,25 @@
-#include <hiredis/hiredis.h>
-
 #include <algorithm>
-#include <memory>
+#include <optional>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "backends/redis/requirements.h"
-#include "backends/wire/resp_write.h"
-#include "proxy/client/blocking_socket.h"
+#include "backends/wire/hiredis/hiredis_reader.h"
+#include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 
 namespace quorate::control {
 namespace {
 
-struct FreeReader {
-  void operator()(redisReader* reader) const { redisReaderFree(reader); }
-};
-struct FreeReply {
-  void operator()(void* reply) const { freeReplyObject(reply); }
-};
-using Reply = std::unique_ptr<redisReply, FreeReply>;
-
-/// A sequence of commands that ends at the first error.
-class Conversation {
- public:
-  Conversation(client::BlockingSocket socket, Inspection& inspection)
-      : socket_(std::move(socket)), inspection_(inspection) {}
-
-  /// Returns the reply, which may be an error, or null if the connection has failed.
-  Reply exchange(const std::vector<std::string>& arguments) {
-    constexpr size_t kLongestReply = size_t{1} << 20;
-    std::string bytes;
-    wire::append_array(bytes, arguments.size());
-    for (const std::string& argument : arguments) wire::append_bulk(bytes, argument);
-    if (failure_.empty()) failure_ = socket_.send(bytes);
-    for (size_t received = 0; failure_.empty(); received += bytes.size()) {
-      void* reply = nullptr;
-      bytes.clear();
-      if (redisReaderGetReply(reader_.get(), &reply) != REDIS_OK) {
-        failure_ = reader_->errstr;
-      } else if (reply != nullptr) {
-        return Reply(static_cast<redisReply*>(reply));
-      } else {
-        failure_ = received > kLongestReply ? "the reply is too long" : socket_.receive_more(bytes);
-        redisReaderFeed(reader_.get(), bytes.data(), bytes.size());
-      }
-    }
-    return nullptr;
-  }
-
-  /// Returns the reply. On an error, records the problem under the command's name and returns null.
-  Reply ask(const std::vector<std::string>& arguments) {
-    Reply reply = exchange(arguments);
-    if (!reply) {
-      inspection_.problem = arguments[0] + ": " + failure_;
-    } else if (reply->type == REDIS_REPLY_ERROR) {
-      inspection_.problem = arguments[0] + ": " + std::string(reply->str, reply->len);
-      reply.reset();
-    }
-    return reply;
-  }
-
- private:
-  client::BlockingSocket socket_;
-  std::unique_ptr<redisReader, FreeReader> reader_{redisReaderCreate()};
-  std::string failure_;  ///< of the connection
-  Inspection& inspection_;
-};
-
-std::string_view text_in(const redisReply& reply) {
-  return {reply.str == nullptr ? "" : reply.str, reply.len};
+/// Returns the text of the reply. On an error, records the problem under `name`.
+std::optional<std::string> ask_text(client::BlockingClient& server, const std::string& name,
+                                    std::string_view command, Inspection& inspection) {
+  server.send(command);
+  const std::string bytes = server.receive(wire::hiredis_reply_size);
+  const auto reply = wire::parse_with_hiredis(bytes);
+  if (reply && reply->kind != wire::RespTree::Kind::kError) return std::string(reply->text);
+  const std::string error(reply ? reply->text : "the reply is malformed");
+  inspection.problem = name + ": " + (server.ok() ? error : server.problem());
+  return std::nullopt;
 }
 
 // Returns the value of "name:value" in an INFO reply.
@@ -87,34 +36,34 @@ std::string field(std::string_view info, std::string_view name) {
   return {};
 }
 
-// Sends the same handshake as the data path: AUTH, SELECT, PING. Returns false on an error.
-bool shake_hands(Conversation& conversation, const config::BackendSettings& backend) {
-  if (!backend.password.empty()) {
-    std::vector<std::string> auth{"AUTH"};
-    if (!backend.user.empty()) auth.push_back(backend.user);
-    auth.push_back(backend.password);
-    if (!conversation.ask(auth)) return false;
-  }
-  if (backend.db != 0 && !conversation.ask({"SELECT", std::to_string(backend.db)})) return false;
-  return conversation.ask({"PING"}) != nullptr;
+/// Returns the text of INFO. The commands before it are sent singly, so a problem names its
+/// command.
+std::optional<std::string> log_in_and_ask_info(client::BlockingClient& server,
+                                               const config::BackendSettings& backend,
+                                               Inspection& inspection) {
+  const auto passes = [&](const std::string& name, std::string_view command) {
+    return ask_text(server, name, command, inspection).has_value();
+  };
+  const std::string login =
+      client::login_request(config::Protocol::kRedis, backend.user, backend.password);
+  const std::string select = client::redis_command({"SELECT", std::to_string(backend.db)});
+  if (!backend.password.empty() && !passes("AUTH", login)) return std::nullopt;
+  if (backend.db != 0 && !passes("SELECT", select)) return std::nullopt;
+  if (!passes("PING", client::redis_command({"PING"}))) return std::nullopt;
+  return ask_text(server, "INFO", client::redis_command({"INFO"}), inspection);
 }
 
 }  // namespace
 
 Inspection inspect_redis(const config::BackendSettings& backend, RedisRole needed,
                          base::Duration timeout) {
-  Inspection inspection;
-  auto socket = client::BlockingSocket::connect(backend.address, timeout);
-  if (!socket) {
-    inspection.problem = "cannot connect: " + socket.error();
-    return inspection;
-  }
-  if (const tls::Peer* peer = socket.value().peer()) inspection.peer = *peer;
-  Conversation conversation(std::move(socket).value(), inspection);
-  if (!shake_hands(conversation, backend)) return inspection;
-  const Reply reply = conversation.ask({"INFO"});
+  client::BlockingClient server(backend.address, config::Protocol::kRedis, timeout);
+  if (!server.ok()) return {.problem = server.problem()};
+  server.set_max_reply_bytes(limits::kMiB);
+  Inspection inspection{.peer = server.peer()};
+  const auto reply = log_in_and_ask_info(server, backend, inspection);
   if (!reply) return inspection;
-  const std::string_view info = text_in(*reply);
+  const std::string_view info = *reply;
   inspection.version = field(info, "valkey_version");
   if (inspection.version.empty()) inspection.version = field(info, "redis_version");
   inspection.run_id = field(info, "run_id");
