@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <charconv>
 #include <cstddef>
 #include <optional>
 #include <sstream>
@@ -46,20 +45,6 @@ Item parse_item(Input& input) {
   item.expires_s = *expiry;
   item.value = input.block(size);
   return item;
-}
-
-std::string listed_key(std::string_view line) {
-  line = line.substr(0, line.find(' '));
-  std::string key;
-  for (size_t i = line.find('=') + 1; i < line.size(); ++i) {
-    auto byte = static_cast<unsigned char>(line[i]);
-    if (byte == '%' && line.size() - i > 2) {
-      std::from_chars(line.data() + i + 1, line.data() + i + 3, byte, 16);
-      i += 2;
-    }
-    key.push_back(static_cast<char>(byte));
-  }
-  return key;
 }
 
 }  // namespace quorate::keys

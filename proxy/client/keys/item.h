@@ -3,7 +3,6 @@
 
 #include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "proxy/client/keys/input.h"
 
@@ -20,7 +19,5 @@ struct Item {
 void append_item(std::string& out, const Item& item, bool only_if_new);
 /// Reads what append_item() has written.
 Item parse_item(Input& input);
-/// Returns the key in a line of "lru_crawler metadump": "key=a%25b exp=-1 …".
-std::string listed_key(std::string_view line);
 
 }  // namespace quorate::keys

@@ -8,6 +8,7 @@
 
 #include "backends/memcached/own_requests.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/client/keys/listing.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::keys {
@@ -17,13 +18,12 @@ void ItemStore::list(const std::function<void(const std::string&)>& visit,
   retry_policy_.run([&] {
     server_.disconnect();
     on_restart();
-    server_.send("lru_crawler metadump hash\r\n", 1);
-    Input& input = server_.next_reply();
-    for (std::string line = input.line(); line != "END"; line = input.line()) {
-      if (!line.starts_with("key=")) server_.refuse(line, "lru_crawler metadump");
+    const auto refusal = dump_keys(server_.connection(), [&](const std::string& key) {
       retry_policy_.check();
-      visit(listed_key(line));
-    }
+      visit(key);
+      return true;
+    });
+    if (refusal) server_.refuse_listing(*refusal, "lru_crawler metadump");
   });
 }
 

@@ -7,6 +7,7 @@
 #include "backends/redis/quorum/acceptor.h"
 #include "consensus/base/text.h"
 #include "proxy/client/keys/error.h"
+#include "proxy/client/keys/listing.h"
 
 namespace quorate::keys {
 
@@ -57,11 +58,13 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
   int restarts = 0;
   std::string cursor = "0";
   do {
-    Reply page;
+    Words keys;
     retry_policy_.run([&] {
       server_.use(database);
       try {
-        page = server_.require(server_.ask({"SCAN", cursor, "COUNT", "500"}), "SCAN");
+        auto page = scan_page(server_.connection(), cursor);
+        if (!page) server_.refuse_listing(page.error(), "SCAN");
+        keys = std::move(page).value();
       } catch (const TransientError& error) {
         const bool have_moved =
             std::string_view(error.what()).find("keys have moved") != std::string_view::npos;
@@ -75,9 +78,6 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
         throw;
       }
     });
-    cursor = page.at(0).text;
-    Words keys;
-    for (Reply& key : page.at(1).elements) keys.push_back(std::move(key.text));
     if (!visit(keys)) return;
   } while (cursor != "0");
 }

@@ -34,13 +34,25 @@ bool may_pass(std::string_view error) {
 
 }  // namespace
 
-void Server::send(std::string_view requests, size_t count) {
+client::BlockingClient& Server::connection() {
   if (!is_ready_ || unread_ != 0) connect();
   if (database_ != wanted_database_) {
     require(exchange(client::redis_command({"SELECT", std::to_string(wanted_database_)})),
             "SELECT");
     database_ = wanted_database_;
   }
+  if (!client_) lose();
+  return *client_;
+}
+
+void Server::refuse_listing(std::string_view refusal, std::string_view subject) {
+  if (!client_ || !client_->ok()) lose();
+  disconnect();
+  refuse(refusal.substr(refusal.starts_with('-') ? 1 : 0), subject);
+}
+
+void Server::send(std::string_view requests, size_t count) {
+  connection();
   write(requests);
   unread_ = count;
 }
@@ -96,7 +108,9 @@ void Server::disconnect() {
 
 void Server::connect() {
   disconnect();
-  if (!client_.emplace(endpoint_.address, protocol_at(endpoint_), kLongestSilence).ok()) lose();
+  auto& opened = client_.emplace(endpoint_.address, protocol_at(endpoint_), kLongestSilence);
+  if (!opened.ok()) lose();
+  opened.set_max_reply_bytes(endpoint_.max_value_bytes);
   const auto read = [this](std::string& bytes) {
     if (client_) bytes += client_->receive_bytes(SIZE_MAX);
     if (!client_ || !client_->ok()) lose();

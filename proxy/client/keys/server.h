@@ -58,6 +58,11 @@ class Server {
   /// Throws the Error for an error reply of either protocol.
   [[noreturn]] void refuse(std::string_view error, std::string_view subject) const;
 
+  /// Returns the connection, logged in and in its database, for the functions of listing.h.
+  client::BlockingClient& connection();
+  /// Throws the Error for a refusal of those functions.
+  [[noreturn]] void refuse_listing(std::string_view refusal, std::string_view subject);
+
   bool has_input() const;
   void disconnect();
 

@@ -1,7 +1,6 @@
 #include "proxy/control/changes/io/orphan_sweep.h"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <map>
 #include <span>
@@ -13,11 +12,11 @@
 #include "backends/redis/identity.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/memcached/memcached_text.h"
-#include "backends/wire/resp_tree.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
+#include "proxy/client/keys/listing.h"
 #include "proxy/member/random.h"
 
 namespace quorate::control {
@@ -44,21 +43,6 @@ std::vector<uint32_t> databases_in(std::string_view info) {
     }
   }
   return databases;
-}
-
-/// Returns the key of a line "key=a%20b exp=…". REQUIRES: the line begins with "key=".
-std::string key_in_dump(std::string_view line) {
-  const std::string_view text = line.substr(4, line.find_first_of(" \r\n") - 4);
-  std::string key;
-  for (size_t i = 0; i < text.size(); ++i) {
-    auto byte = static_cast<unsigned char>(text[i]);
-    if (byte == '%' && text.size() - i > 2) {
-      std::from_chars(text.data() + i + 1, text.data() + i + 3, byte, 16);
-      i += 2;
-    }
-    key.push_back(static_cast<char>(byte));
-  }
-  return key;
 }
 
 /// Keys of binary clients may hold blanks and line ends; such keys travel in base64.
@@ -166,14 +150,13 @@ class ServerSweep {
   void scan(BlockingClient& server) {
     std::string cursor = "0";
     do {
-      const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysAtOnce)});
-      const auto tree = wire::parse_resp_tree(reply);
-      if (!tree.ok() || tree.value().elements.size() != 2) return fail(server, "SCAN", reply);
-      cursor = tree.value().elements[0].text;
-      listed_ += kKeysAtOnce;  // even for an empty page: a bad server's cursor may never end
+      const auto page = keys::scan_page(server, cursor);
+      if (!page) return fail(server, "SCAN", page.error());
+      // An empty page counts, too: a bad server's cursor may never end.
+      listed_ += keys::kKeysPerScanPage;
       std::vector<std::string_view> words = {"UNLINK"};
-      for (const wire::RespTree& key : tree.value().elements[1].elements) {
-        if (finder_.count(key.text, result_.counts)) words.push_back(key.text);
+      for (const std::string& key : page.value()) {
+        if (finder_.count(key, result_.counts)) words.push_back(key);
       }
       if (!order_.deletes || words.size() == 1 || !goes_on()) continue;
       std::string command;
@@ -198,37 +181,21 @@ class ServerSweep {
     } while (orphans.size() == kMaxKeptOrphans && goes_on());
   }
 
-  /// Returns the first line of the dump. "hash" lists every item; "all", for older servers, may
-  /// miss items that move between the LRUs meanwhile.
-  std::string begin_dump(BlockingClient& server) {
-    constexpr std::chrono::milliseconds kBusyPause{100};
-    std::string_view command = "lru_crawler metadump hash\r\n";
-    std::string line;
-    for (auto tries = order_.timeout / kBusyPause + 2; tries > 0; --tries) {
-      server.send(command);
-      line = server.receive();
-      if (line.starts_with("BADCLASS")) {
-        command = "lru_crawler metadump all\r\n";
-      } else if (line.starts_with("BUSY") && goes_on()) {
-        std::this_thread::sleep_for(kBusyPause);
-      } else {
-        break;
-      }
-    }
-    return line;
-  }
-
   void dump(std::vector<std::string>& orphans) {
-    BlockingClient server = connect();
-    for (std::string line = begin_dump(server); line != "END\r\n" && goes_on();
-         line = server.receive()) {
-      std::string key = line.starts_with("key=") ? key_in_dump(line) : std::string();
-      if (key.empty() || key.size() > limits::kMemcachedKeyBytes) {
-        return fail(server, "lru_crawler metadump", line);
-      }
+    constexpr std::chrono::milliseconds kBusyPause{100};
+    const auto visit = [&](std::string key) {
+      if (!goes_on()) return false;
       ++listed_;
       if (finder_.count(key, result_.counts) && order_.deletes) orphans.push_back(std::move(key));
-      if (orphans.size() == kMaxKeptOrphans) return;
+      return orphans.size() < kMaxKeptOrphans;
+    };
+    BlockingClient server = connect();
+    for (auto tries = order_.timeout / kBusyPause + 2;; std::this_thread::sleep_for(kBusyPause)) {
+      const auto refusal = keys::dump_keys(server, visit);
+      if (!refusal || !goes_on()) return;
+      if (!refusal->starts_with("BUSY") || --tries == 0) {
+        return fail(server, "lru_crawler metadump", *refusal);
+      }
     }
   }
 

@@ -1,0 +1,66 @@
+#include "proxy/client/keys/listing.h"
+
+#include <algorithm>
+#include <charconv>
+#include <string_view>
+#include <utility>
+
+#include "backends/wire/resp_tree.h"
+#include "consensus/base/limits.h"
+
+namespace quorate::keys {
+
+namespace {
+
+std::string refusal_in(std::string_view reply) {
+  constexpr size_t kLongest = 200;
+  return std::string(reply.substr(0, std::min(reply.find_first_of("\r\n"), kLongest)));
+}
+
+/// Returns the key of a line "key=a%20b exp=…", or "" for another line.
+std::string key_in_dump(std::string_view line) {
+  if (!line.starts_with("key=")) return {};
+  const std::string_view text = line.substr(4, line.find_first_of(" \r\n") - 4);
+  std::string key;
+  for (size_t i = 0; i < text.size(); ++i) {
+    auto byte = static_cast<unsigned char>(text[i]);
+    if (byte == '%' && text.size() - i > 2) {
+      std::from_chars(text.data() + i + 1, text.data() + i + 3, byte, 16);
+      i += 2;
+    }
+    key.push_back(static_cast<char>(byte));
+  }
+  return key;
+}
+
+}  // namespace
+
+base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingClient& server,
+                                                              std::string& cursor) {
+  const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysPerScanPage)});
+  const auto tree = wire::parse_resp_tree(reply);
+  if (!tree || tree.value().elements.size() != 2) return base::Failure{refusal_in(reply)};
+  cursor = tree.value().elements[0].text;
+  std::vector<std::string> page;
+  for (const wire::RespTree& key : tree.value().elements[1].elements) page.emplace_back(key.text);
+  return page;
+}
+
+std::optional<std::string> dump_keys(client::BlockingClient& server,
+                                     const std::function<bool(std::string key)>& visit) {
+  // "hash" lists every item. "all", for older servers, may miss items that move between the LRUs.
+  server.send("lru_crawler metadump hash\r\n");
+  std::string line = server.receive();
+  if (line.starts_with("BADCLASS")) {
+    server.send("lru_crawler metadump all\r\n");
+    line = server.receive();
+  }
+  for (; line != "END\r\n"; line = server.receive()) {
+    std::string key = key_in_dump(line);
+    if (key.empty() || key.size() > limits::kMemcachedKeyBytes) return refusal_in(line);
+    if (!visit(std::move(key))) break;
+  }
+  return std::nullopt;
+}
+
+}  // namespace quorate::keys

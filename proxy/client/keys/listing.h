@@ -1,0 +1,33 @@
+// Lists the keys of a server or a pool: SCAN for Redis, and "lru_crawler metadump" for memcached.
+// Backups, imports and the sweep for orphaned keys call these functions. They repeat nothing.
+//
+// A *refusal* is the start of a reply that is no listing, such as an error. It is empty if the
+// connection has failed; then the client has the problem.
+#pragma once
+
+#include <cstddef>
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "proxy/client/blocking_client.h"
+
+namespace quorate::keys {
+
+/// A page has about this many keys, and may have none.
+inline constexpr size_t kKeysPerScanPage = 500;
+
+/// Returns the keys of one page and advances `cursor`, or returns a refusal. The cursor is "0"
+/// before the first page and after the last one.
+base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingClient& server,
+                                                              std::string& cursor);
+
+/// Returns a refusal, or nullopt after it has passed every key to `visit`. If `visit` returns
+/// false, the dump stops, and the connection must not be used again. `visit` must not use the
+/// server's items: a crawler whose output is not taken holds their locks.
+std::optional<std::string> dump_keys(client::BlockingClient& server,
+                                     const std::function<bool(std::string key)>& visit);
+
+}  // namespace quorate::keys
