@@ -1,5 +1,5 @@
 // Requests and replies on the control thread's own connections to backends. These functions only
-// move bytes through a link::Link. The callers (Prober, Discoverer) own the sockets.
+// move bytes through a link::Link. The caller, Prober, owns the sockets.
 #pragma once
 
 #include <cstdint>
