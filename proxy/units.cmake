@@ -24,6 +24,7 @@ set(SHARED_UNITS
   "proxy/memcached.*"
   "proxy/config.*"
   "backends/io|proxy/(client|common|worker)"
+  "proxy/client/keys"
   "proxy/member.*"
   "proxy/admin.*"
   "proxy/control/(changes|faults|inspection|plan)/io|proxy/drill/.*/io"
