@@ -1,7 +1,6 @@
 #include "proxy/memcached/canary_keys.h"
 
-#include <algorithm>
-#include <array>
+#include <string>
 
 namespace quorate::memcached {
 
@@ -18,22 +17,6 @@ bool log_in_to_drill(relay::Core& relay, TextReplies& replies, Session& session,
   } else {
     session.closing = true;
     replies.send(session, "CLIENT_ERROR " + std::string(relay::kWrongDrillSecret));
-  }
-  return true;
-}
-
-bool remove_canaries(std::string_view lines, std::string& rest) {
-  // The lines of metadump, mgdump and cachedump.
-  constexpr auto kBeginnings =
-      std::to_array<std::string_view>({"key=~q%3Ad%3A", "mg ~q:d:", "ITEM ~q:d:"});
-  if (lines.find("~q") == std::string_view::npos) return false;
-  rest.clear();
-  while (!lines.empty()) {
-    const std::string_view line = lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1);
-    if (std::ranges::none_of(kBeginnings, [line](auto one) { return line.starts_with(one); })) {
-      rest.append(line);
-    }
-    lines.remove_prefix(line.size());
   }
   return true;
 }

@@ -3,7 +3,6 @@
 // drill runs, no other connection may name such a key (relay::Backends::for_client_key).
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "proxy/memcached/text_replies.h"
@@ -17,9 +16,5 @@ inline constexpr std::string_view kOnlyKeysOfDrill =
 /// A wrong secret closes the connection.
 bool log_in_to_drill(relay::Core& relay, TextReplies& replies, Session& session,
                      std::string_view line);
-
-/// Returns false if whole lines of a key listing name no key of a drill. Otherwise sets `rest` to
-/// the other lines.
-bool remove_canaries(std::string_view lines, std::string& rest);
 
 }  // namespace quorate::memcached

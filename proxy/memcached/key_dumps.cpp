@@ -1,12 +1,43 @@
 #include "proxy/memcached/key_dumps.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "backends/wire/memcached/memcached_reply.h"
 #include "proxy/memcached/canary_keys.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::memcached {
+
+namespace {
+
+/// Returns true if a line of mgdump, cachedump or metadump names a key with a hidden prefix.
+bool lists_hidden_key(std::string_view line) {
+  if (line.starts_with("mg ") || line.starts_with("ITEM ")) {
+    return relay::has_hidden_prefix(line.substr(line.find(' ') + 1));
+  }
+  if (!line.starts_with("key=~")) return false;
+  std::string key(line.substr(line.find('~')));
+  for (size_t at = key.find("%3A"); at != std::string::npos; at = key.find("%3A", at)) {
+    key.replace(at, 3, 1, ':');
+  }
+  return relay::has_hidden_prefix(key);
+}
+
+/// Returns false if the whole `lines` need no change. Otherwise sets `rest` to the visible lines.
+bool remove_hidden_lines(std::string_view lines, std::string& rest) {
+  if (lines.find("~q") == std::string_view::npos) return false;
+  rest.clear();
+  while (!lines.empty()) {
+    const std::string_view line = lines.substr(0, std::min(lines.find('\n'), lines.size() - 1) + 1);
+    if (!lists_hidden_key(line)) rest.append(line);
+    lines.remove_prefix(line.size());
+  }
+  return true;
+}
+
+}  // namespace
 
 DispatchResult KeyDumps::begin(Session& session, const wire::TextRequest& request) {
   if (session.is_canary) return replies_.finish(session, kOnlyKeysOfDrill);
@@ -76,8 +107,9 @@ void KeyDumps::on_reply(link::Link& link, link::Pending& pending, const link::Re
 void KeyDumps::show(link::Link& link, Session& session, uint32_t slot, std::string_view lines,
                     bool ends) {
   std::string rest;
-  const bool may_have_canaries = relay_.pools.plan().drill.may_have_keys(relay_.turn.wall_time());
-  if (!may_have_canaries || !remove_canaries(lines, rest)) {
+  const bool hides = relay::may_have_hidden_prefix(
+      relay_.pools.plan(), *relay_.pools[session.pool].plan, relay_.turn.wall_time());
+  if (!hides || !remove_hidden_lines(lines, rest)) {
     return relay_.output.stream(link, session, slot, lines, ends);
   }
   if (rest.empty()) return;

@@ -2,10 +2,10 @@
 // commands itself, and passes every other command and event to the class of its command family.
 //
 //   bytes --> frame --+--> one key, ordinary session: straight to the backend's main link
-//                     +--> Dispatcher (may it run now?) --> Router --> family
+//                     +--> Dispatcher (may it run now?) --> filters --> Router --> family
 //
 // A family calls only the families that its constructor takes. The members below are in that order.
-// Only Replication, BlockingRounds, GuardedScripts and TrackedKeys call back, through function
+// Only QuorumDriver, BlockingRounds, the filters and TrackedKeys call back, through function
 // objects. The folders are:
 //
 //   common/        Command, the proxy's own replies, questions to backends, and sleeping commands
@@ -16,6 +16,8 @@
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   prefixes/      commands whose keys a rule puts in other pools
+//   drill/         the login and the commands of a drill's canaries
+//   filters/       the steps that a pool's features add to the dispatch
 #pragma once
 
 #include <optional>
@@ -60,7 +62,6 @@
 #include "proxy/redis/data/broadcasts.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/data/guarded_scripts.h"
 #include "proxy/redis/data/keyed_commands.h"
 #include "proxy/redis/data/learned_commands.h"
 #include "proxy/redis/data/paused_writes.h"
@@ -70,9 +71,13 @@
 #include "proxy/redis/data/scripts.h"
 #include "proxy/redis/data/split_commands.h"
 #include "proxy/redis/dispatcher.h"
+#include "proxy/redis/filters/filter.h"
+#include "proxy/redis/filters/guarded_scripts.h"
+#include "proxy/redis/filters/prefix_router.h"
+#include "proxy/redis/filters/reserved_key_filter.h"
+#include "proxy/redis/filters/shard_guard.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
-#include "proxy/redis/prefixes/prefix_router.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
@@ -216,7 +221,6 @@ class RedisDialect final : public relay::Dialect {
 
   // Scripts and data commands.
   Scripts scripts_{relay_, guards_, failed_, replies_, forwarder_, script_gate_};
-  GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
   PausedWrites paused_writes_{relay_, failed_};
   LearnedCommands learned_{relay_, replies_};
   KeyedCommands keyed_{relay_, failed_, replies_, forwarder_, scripts_};
@@ -265,8 +269,15 @@ class RedisDialect final : public relay::Dialect {
   // Rules that name other pools.
   CrossPoolCommands cross_pool_commands_{relay_, quorum_driver_, replies_, databases_};
   CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
+
+  // The filters. A command passes them in the order of the two chains.
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
                               paused_writes_, cross_pool_commands_, cross_pool_listings_};
+  GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
+  ShardGuard shard_guard_{relay_, replies_};
+  ReservedKeyFilter reserved_key_filter_{relay_, replies_};
+  FilterChain listener_filters_{relay_, {&prefix_router_, &guarded_scripts_}};
+  FilterChain pool_filters_{relay_, {&shard_guard_, &reserved_key_filter_}};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};
@@ -279,10 +290,10 @@ class RedisDialect final : public relay::Dialect {
   QuorumRouter quorum_router_{
       relay_,          replies_,         quorum_commands_, quorum_transactions_,
       quorum_scripts_, quorum_blocking_, router_};
-  Dispatcher dispatcher_{relay_,         replies_,         databases_,     forwarder_,
-                         users_,         guarded_scripts_, paused_writes_, learned_,
-                         replica_reads_, pubsub_,          client_,        quorate_,
-                         transactions_,  router_,          quorum_router_, prefix_router_};
+  Dispatcher dispatcher_{relay_,  replies_,       databases_,        forwarder_,
+                         users_,  paused_writes_, learned_,          replica_reads_,
+                         pubsub_, client_,        quorate_,          transactions_,
+                         router_, quorum_router_, listener_filters_, pool_filters_};
 };
 
 }  // namespace quorate::redis

@@ -9,11 +9,10 @@
 #include "backends/wire/learned_call.h"
 #include "backends/wire/route_class.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/canary_keys.h"
 #include "proxy/redis/busy/script_calls.h"
 #include "proxy/redis/common/errors.h"
-#include "proxy/redis/common/view_key.h"
 #include "proxy/redis/drill/canary_commands.h"
+#include "proxy/redis/prefixes/target_pools.h"
 
 namespace quorate::redis {
 
@@ -35,13 +34,12 @@ DispatchResult Dispatcher::dispatch(const Command& command) {
       if (const Stop stop = pubsub_.check_subscriber_mode(command)) return *stop;
     }
     if (const Stop stop = check_user(command)) return *stop;
-    if (session.routes_keys) return dispatch_by_rules(command);
   }
   if (session.user == nullptr && users_.needs_named_user(command)) [[unlikely]] {
     return replies_.refuse_and_abort(session, no_permission(command.spec));
   }
-  if (guarded_scripts_.applies(command)) return dispatch_with_guard(command);
-  return dispatch_permitted(command);
+  return listener_filters_.run(session.listener_pool, command,
+                               [this](const Command& passed) { return dispatch_in_pool(passed); });
 }
 
 DispatchResult Dispatcher::dispatch_unlisted(Session& session, wire::CommandLookup lookup,
@@ -93,9 +91,9 @@ DispatchResult Dispatcher::dispatch_learned(Session& session, const wire::Comman
   }
   CommandSpec spec;
   if (const Stop stop = learned_.resolve(session, lookup, arguments, spec)) return *stop;
-  const cluster::PoolId target =
-      session.routes_keys ? prefix_router_.pool_of_first_key({session, spec, arguments, raw})
-                          : session.pool;
+  const cluster::PoolId target = session.routes_keys
+                                     ? pool_of_first_key(relay_, {session, spec, arguments, raw})
+                                     : session.pool;
   const PoolPlan& pool = *relay_.pools[target].plan;
   if (pool.is_quorum() && spec.container != RedisCommand::kCommand) {
     if (const auto why = why_newer_is_refused(pool, spec, arguments.size())) {
@@ -139,52 +137,22 @@ DispatchResult Dispatcher::dispatch_of_canary(const Command& command) {
   if (!is_canary_command(command)) return replies_.refuse(session, kOnlyCanaryCommands);
   session.reads_replicas =
       relay_.pools[session.pool].plan->reads_from_replicas && !is_check_of_canary(command);
-  return dispatch_permitted(command);  // no rule by prefix covers these keys
+  return dispatch_in_pool(command);  // no rule by prefix covers these keys
 }
 
-DispatchResult Dispatcher::dispatch_by_rules(const Command& command) {
-  if (command.session.user == nullptr && users_.needs_named_user(command)) {
-    return replies_.refuse_and_abort(command.session, no_permission(command.spec));
-  }
-  if (const Stop stop = prefix_router_.enter(command)) return *stop;
-  const DispatchResult progress = guarded_scripts_.applies(command) ? dispatch_with_guard(command)
-                                                                    : dispatch_permitted(command);
-  prefix_router_.leave(command, progress);
-  return progress;
-}
-
-DispatchResult Dispatcher::dispatch_with_guard(const Command& command) {
-  return guarded_scripts_.run(
-      command, [this](const Command& guarded) { return dispatch_permitted(guarded); });
-}
-
-DispatchResult Dispatcher::dispatch_permitted(const Command& command) {
+DispatchResult Dispatcher::dispatch_in_pool(const Command& command) {
   Session& session = command.session;
   session.last_command = static_cast<uint16_t>(command.spec.id);
   if (relay_.pauses.holds_writes(session.listener_pool)) [[unlikely]] {
     if (const Stop stop = paused_writes_.check(command)) return *stop;
   }
-  if (session.is_quorum()) return quorum_router_.route(command);
-  const PoolPlan& pool = *relay_.pools[session.pool].plan;
-  if ((pool.shards.empty() && !pool.is_drilled) || session.is_canary)
-    return dispatch_checked(command);
-  if (pool.is_drilled && names_key_with(command, cluster::kCanaryPrefix)) {
-    return replies_.refuse_and_abort(session, kKeyOfDrill);
-  }
-  if (pool.shards.empty()) return dispatch_checked(command);
-  if (command.spec.id == RedisCommand::kPublish && pool.is_ack_channel(command.arguments[1])) {
-    return replies_.refuse_and_abort(session,
-                                     "ERR channels that begin with ~q:e: belong to quorate");
-  }
-  if (const auto error = harm_to_shard(command)) return replies_.refuse_and_abort(session, *error);
-  std::string script;
-  if (!append_hiding_script(relay_, command, command.arguments, script))
-    return dispatch_checked(command);
-  return dispatch_checked({session, command.spec, command.arguments, script});
+  return pool_filters_.run(session.pool, command,
+                           [this](const Command& passed) { return route(passed); });
 }
 
-inline DispatchResult Dispatcher::dispatch_checked(const Command& command) {
+inline DispatchResult Dispatcher::route(const Command& command) {
   Session& session = command.session;
+  if (session.is_quorum()) return quorum_router_.route(command);
   if (session.reads_replicas && replica_reads_.applies(command)) {
     return replica_reads_.send(command);
   }

@@ -1,9 +1,11 @@
 // Dispatcher: the checks of every command that misses the fast path of RedisDialect, in their
 // order:
 //
-//   name and arity --> login --> subscriber mode --> ACL --> prefix rules --> script guard
-//     --> CLIENT PAUSE --> quorum pool --> a shard's view key
+//   name and arity --> login --> subscriber mode --> ACL --> the listener's filters
+//     --> CLIENT PAUSE --> the serving pool's filters --> QuorumRouter, or:
 //     --> replica read or open transaction --> Router
+//
+// The listener's filters choose the pool that serves the command. See filters/filter.h.
 //
 // If the built-in table refuses the name or the arity, LearnedCommands asks the backends. A command
 // that they accept passes the same checks.
@@ -22,11 +24,10 @@
 #include "proxy/redis/connection/users.h"
 #include "proxy/redis/data/databases.h"
 #include "proxy/redis/data/forwarder.h"
-#include "proxy/redis/data/guarded_scripts.h"
 #include "proxy/redis/data/learned_commands.h"
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/replica_reads.h"
-#include "proxy/redis/prefixes/prefix_router.h"
+#include "proxy/redis/filters/filter.h"
 #include "proxy/redis/quorum/quorum_router.h"
 #include "proxy/redis/router.h"
 
@@ -35,16 +36,16 @@ namespace quorate::redis {
 class Dispatcher {
  public:
   Dispatcher(Core& relay, OwnReplies& replies, Databases& databases, Forwarder& forwarder,
-             Users& users, GuardedScripts& guarded_scripts, PausedWrites& paused_writes,
-             LearnedCommands& learned, ReplicaReads& replica_reads, PubSub& pubsub,
-             ClientCommands& client, QuorateCommand& quorate, Transactions& transactions,
-             Router& router, QuorumRouter& quorum_router, PrefixRouter& prefix_router)
+             Users& users, PausedWrites& paused_writes, LearnedCommands& learned,
+             ReplicaReads& replica_reads, PubSub& pubsub, ClientCommands& client,
+             QuorateCommand& quorate, Transactions& transactions, Router& router,
+             QuorumRouter& quorum_router, const FilterChain& listener_filters,
+             const FilterChain& pool_filters)
       : relay_(relay),
         replies_(replies),
         databases_(databases),
         forwarder_(forwarder),
         users_(users),
-        guarded_scripts_(guarded_scripts),
         paused_writes_(paused_writes),
         learned_(learned),
         replica_reads_(replica_reads),
@@ -54,7 +55,8 @@ class Dispatcher {
         transactions_(transactions),
         router_(router),
         quorum_router_(quorum_router),
-        prefix_router_(prefix_router) {}
+        listener_filters_(listener_filters),
+        pool_filters_(pool_filters) {}
 
   /// Dispatches a known command with the right arity.
   DispatchResult dispatch(const Command& command);
@@ -76,18 +78,15 @@ class Dispatcher {
   /// command.
   Stop check_user(const Command& command);
   DispatchResult dispatch_of_canary(const Command& command);
-  DispatchResult dispatch_by_rules(const Command& command);
-  DispatchResult dispatch_with_guard(const Command& command);
-  DispatchResult dispatch_permitted(const Command& command);
-  /// In a pool with shards, `command.raw` may be a script that stands for the command.
-  [[gnu::always_inline]] inline DispatchResult dispatch_checked(const Command& command);
+  DispatchResult dispatch_in_pool(const Command& command);
+  /// `command.raw` may be a script that a filter has put in the place of the command.
+  [[gnu::always_inline]] inline DispatchResult route(const Command& command);
 
   Core& relay_;
   OwnReplies& replies_;
   Databases& databases_;
   Forwarder& forwarder_;
   Users& users_;
-  GuardedScripts& guarded_scripts_;
   PausedWrites& paused_writes_;
   LearnedCommands& learned_;
   ReplicaReads& replica_reads_;
@@ -97,7 +96,8 @@ class Dispatcher {
   Transactions& transactions_;
   Router& router_;
   QuorumRouter& quorum_router_;
-  PrefixRouter& prefix_router_;
+  const FilterChain& listener_filters_;
+  const FilterChain& pool_filters_;
   std::string text_;  // scratch buffer
 };
 

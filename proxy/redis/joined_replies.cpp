@@ -7,8 +7,8 @@
 #include "consensus/base/saturating.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/errors.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/data/config_secrets.h"
-#include "proxy/redis/drill/hidden_canaries.h"
 #include "proxy/redis/prefixes/cross_pool_commands.h"
 #include "proxy/redis/prefixes/cross_pool_listings.h"
 #include "proxy/redis/quorum/quorum_data_commands.h"
@@ -78,9 +78,9 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kWatched: QuorumTransactions::on_watched(session, join, text_); break;
     case JoinKind::kCrossPool: CrossPoolCommands::render(relay_, session, join, text_); break;
     case JoinKind::kListing: CrossPoolListings::render(relay_, session, join, text_); break;
-    case JoinKind::kWithoutCanaries:
+    case JoinKind::kVisibleKeys:
       append_failure(join);
-      if (text_.empty()) render_without_canaries(session, join, text_);
+      if (text_.empty()) render_visible_keys(session, join, text_);
       break;
     default:
       append_failure(join);

@@ -9,8 +9,8 @@
 #include "consensus/base/text.h"
 #include "proxy/redis/common/backend_queries.h"
 #include "proxy/redis/common/queued_commands.h"
-#include "proxy/redis/common/view_key.h"
 #include "proxy/redis/prefixes/target_pools.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
 
@@ -125,7 +125,9 @@ bool LargeCommands::must_collect(const Command& command) const {
   if (relay_.pools[session.pool].plan->by_slot) return true;
   // A script is refused by its name and its arguments.
   if (runs_script(command.spec) && relay_.pools[session.pool].plan->fails_over) return true;
-  const auto is_own_key = [](std::string_view word) { return word.starts_with(kOwnKeyPrefix); };
+  const auto is_own_key = [](std::string_view word) {
+    return word.starts_with(cluster::kReservedKeyPrefix);
+  };
   if (std::ranges::any_of(command.arguments, is_own_key)) return true;
   if (session.routes_keys && !may_stream_by_rules(relay_, command)) return true;
   // These commands may name another database.
@@ -140,9 +142,9 @@ link::Backend* LargeCommands::target_of(const Command& command) {
   const auto to = wire::route_of(spec, arguments).to;
   const bool by_one_key =
       to == RouteClass::kByKey && spec.single_key != 0 && spec.single_key < arguments.size();
-  // With shards or a drill, every key must be seen, because one of them may be reserved.
-  const bool any_key_will_do = pool.plan->nodes.size() == 1 && pool.plan->shards.empty() &&
-                               !pool.plan->is_drilled &&
+  // In a pool with reserved keys, every key must be seen.
+  const bool any_key_will_do = pool.plan->nodes.size() == 1 &&
+                               !relay::has_reserved_keys(*pool.plan) &&
                                (to == RouteClass::kByKey || to == RouteClass::kSplitGet ||
                                 to == RouteClass::kSplitSet || to == RouteClass::kSplitCount);
   if (by_one_key)
@@ -165,8 +167,9 @@ Stop LargeCommands::try_to_split(Session& session, const session::LargeInput& la
   const CommandSpec* spec = start.arguments.empty() ? nullptr : wire::find_command(start.name());
   if (spec == nullptr || !splits_plainly(session, *spec)) return std::nullopt;
   const PoolPlan& pool = *relay_.pools[session.pool].plan;
-  const bool has_own_keys = !pool.shards.empty() || pool.is_drilled;
-  if (has_own_keys && raw.find(kOwnKeyPrefix) != std::string_view::npos) return std::nullopt;
+  const bool has_own_keys = relay::has_reserved_keys(pool);
+  if (has_own_keys && raw.find(cluster::kReservedKeyPrefix) != std::string_view::npos)
+    return std::nullopt;
   const wire::Route route = wire::route_of(spec->id);
   const uint32_t step = route.to == RouteClass::kSplitSet ? 2 : 1;
   if (large.arguments <= step || (large.arguments - 1) % step != 0) return std::nullopt;

@@ -67,7 +67,7 @@ class Pools {
     runtime.is_gone = true;
   }
 
-  /// Lets the pool serve the session's current command. See proxy/redis/prefixes/prefix_router.h.
+  /// Lets the pool serve the session's current command. See proxy/redis/filters/prefix_router.h.
   void switch_pool(session::Session& session, cluster::PoolId id) const {
     const PoolPlan& plan = *runtimes_[id]->plan;
     session.pool = id;

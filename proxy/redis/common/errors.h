@@ -8,8 +8,11 @@
 #include "backends/wire/redis_commands.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/relay/clients/join.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
+
+using relay::kReservedKey;
 
 inline constexpr std::string_view kOkReply = "+OK\r\n";
 
@@ -20,8 +23,6 @@ inline constexpr std::string_view kNoMemoryForCommand =
 inline constexpr std::string_view kNoMemoryForReply =
     "OOM the proxy has no room for the reply within its max_memory";
 inline constexpr std::string_view kNoScript = "NOSCRIPT No matching script. Please use EVAL.";
-inline constexpr std::string_view kReservedKey =
-    "ERR keys that begin with \"~q:\" are the proxy's own in a pool that keeps replicas";
 inline constexpr std::string_view kSyntaxError = "ERR syntax error";
 
 /// Returns the error for a command that the user may not run, without the leading "-".

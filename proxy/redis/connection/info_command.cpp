@@ -7,8 +7,9 @@
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/connection/info_text.h"
-#include "proxy/redis/drill/hidden_canaries.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
 
@@ -71,7 +72,7 @@ void hide_keys(InfoText& info, std::string_view database, uint64_t keys, uint64_
   if (lower_field(*line, "keys=", keys) == 0) info.remove(database);
 }
 
-/// A count of the canaries walks each server's keys. Many clients send a plain INFO when they
+/// A count of hidden keys walks each server's keys. Many clients send a plain INFO when they
 /// connect, so only a client that names the section pays for the count.
 bool names_keyspace(Arguments arguments) {
   return std::ranges::any_of(arguments,
@@ -98,16 +99,17 @@ DispatchResult InfoCommand::send(const Command& command) {
     append_info(session, {}, 0, text_);
     return replies_.send(session, text_);
   }
-  const bool counts_canaries = hides_canaries(relay_) && names_keyspace(command.arguments);
-  const auto fragments = static_cast<uint32_t>(links_.size() * (counts_canaries ? 2 : 1));
+  const bool counts_hidden =
+      hides_prefixes(relay_, *pool.plan) && names_keyspace(command.arguments);
+  const auto fragments = static_cast<uint32_t>(links_.size() * (counts_hidden ? 2 : 1));
   Join& join = relay_.joins.open(session, JoinKind::kInfo, fragments, false);
   uint32_t fragment = 0;
   for (link::Link* link : links_) {
     relay_.requests.append(*link, command.raw);
     relay_.joins.forward_fragment(session, *link, join, fragment++, false);
-    if (!counts_canaries) continue;
+    if (!counts_hidden) continue;
     relay_.requests.append(
-        *link, script_to_hide_canaries(relay_, relay_.backends.of(*link), command.spec.id));
+        *link, script_to_hide_prefixes(relay_, relay_.backends.of(*link), command.spec.id));
     relay_.joins.forward_fragment(session, *link, join, fragment++, false);
   }
   return kDone;
@@ -115,17 +117,17 @@ DispatchResult InfoCommand::send(const Command& command) {
 
 void InfoCommand::render(const Session& session, const Join& join, std::string& out) {
   std::vector<std::string_view> texts;
-  uint64_t canaries = 0;
+  uint64_t hidden = 0;
   for (const relay::Fragment& fragment : join.memory.fragments) {
     if (fragment.end != relay::FragmentEnd::kAnswered) continue;
     if (const auto text = bulk_text_of(fragment.reply)) texts.push_back(*text);
-    canaries += count_in_reply(fragment.reply);
+    hidden += count_in_reply(fragment.reply);
   }
-  append_info(session, texts, canaries, out);
+  append_info(session, texts, hidden, out);
 }
 
 void InfoCommand::append_info(const Session& session, const std::vector<std::string_view>& texts,
-                              uint64_t canaries, std::string& out) {
+                              uint64_t hidden, std::string& out) {
   InfoText info = InfoText::parse(texts.empty() ? kOwnSections : texts.front());
   if (!texts.empty()) info.merge(std::span(texts).subspan(1));
 
@@ -146,11 +148,10 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
     number("used_memory_rss", bytes);
     info.set("used_memory_human", std::to_string(bytes >> 20) + "M");
   }
-  if (canaries != 0) {
+  if (hidden != 0) {
     // In a quorum pool each key has a meta key, which has no time to live.
     const uint16_t database = relay_.backends.plan_of(plan.nodes.front()).database;
-    hide_keys(info, "db" + std::to_string(database), canaries * (plan.is_quorum() ? 2 : 1),
-              canaries);
+    hide_keys(info, "db" + std::to_string(database), hidden * (plan.is_quorum() ? 2 : 1), hidden);
   }
   if (plan.replica_table != nullptr) {
     if (std::string* line = info.find("db0")) {
@@ -158,7 +159,8 @@ void InfoCommand::append_info(const Session& session, const std::vector<std::str
           keys_of_clients(*line, texts.size(), plan.holders.size(), plan.replica_table->replicas());
     }
   }
-  if (!plan.shards.empty()) hide_keys(info, "db0", texts.size(), 0);  // the view keys
+  if (const size_t each = relay::count_single_keys(plan))
+    hide_keys(info, "db0", each * texts.size(), 0);
   info.put("Server", "quorate_version", facts.version);
   for (const std::string_view name : {"redis_mode", "server_mode"}) {  // Valkey has the second name
     info.set(name, plan.emulates_cluster ? "cluster" : "standalone");

@@ -26,9 +26,9 @@ class InfoCommand {
   void render(const Session& session, const Join& join, std::string& out);
 
  private:
-  /// `canaries` is the number of a drill's keys that the backends have counted.
+  /// `hidden` is the number of keys with a hidden prefix that the backends have counted.
   void append_info(const Session& session, const std::vector<std::string_view>& texts,
-                   uint64_t canaries, std::string& out);
+                   uint64_t hidden, std::string& out);
 
   Core& relay_;
   OwnReplies& replies_;

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "proxy/redis/common/backend_queries.h"
-#include "proxy/redis/drill/hidden_canaries.h"
+#include "proxy/redis/common/hidden_keys.h"
 
 namespace quorate::redis {
 
@@ -26,8 +26,8 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   }
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[nodes.front()]);
   if (const Stop stop = pick_links(session)) return *stop;
-  if (const uint32_t requests = requests_to_hide_canaries(relay_, spec.id)) {
-    return send_without_canaries(command, requests);
+  if (const uint32_t requests = requests_to_hide_prefixes(relay_, *pool.plan, spec.id)) {
+    return send_and_hide_keys(command, requests);
   }
   const wire::CommandForm form = command.form();
   if (parts_.size() == 1) {
@@ -53,9 +53,9 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   return kDone;
 }
 
-DispatchResult Broadcasts::send_without_canaries(const Command& command, uint32_t requests) {
+DispatchResult Broadcasts::send_and_hide_keys(const Command& command, uint32_t requests) {
   Session& session = command.session;
-  Join& join = relay_.joins.open(session, JoinKind::kWithoutCanaries,
+  Join& join = relay_.joins.open(session, JoinKind::kVisibleKeys,
                                  static_cast<uint32_t>(parts_.size()) * requests, false);
   join.opcode = static_cast<uint16_t>(command.spec.id);
   join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
@@ -66,7 +66,7 @@ DispatchResult Broadcasts::send_without_canaries(const Command& command, uint32_
                                   command.form().wrong_types);
     if (requests == 1) continue;
     relay_.requests.append(*part.link,
-                           script_to_hide_canaries(relay_, *part.backend, command.spec.id));
+                           script_to_hide_prefixes(relay_, *part.backend, command.spec.id));
     relay_.joins.forward_fragment(session, *part.link, join, fragment++, false);
   }
   return kDone;

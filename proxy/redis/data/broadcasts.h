@@ -27,8 +27,8 @@ class Broadcasts {
     link::Link* link;
   };
 
-  /// Sends so many requests to each part; see proxy/redis/drill/hidden_canaries.h.
-  DispatchResult send_without_canaries(const Command& command, uint32_t requests);
+  /// Sends so many requests to each part; see proxy/redis/common/hidden_keys.h.
+  DispatchResult send_and_hide_keys(const Command& command, uint32_t requests);
   /// Returns nothing if every part has a link.
   Stop pick_links(Session& session);
 

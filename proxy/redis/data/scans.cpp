@@ -7,8 +7,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
-#include "proxy/redis/common/view_key.h"
-#include "proxy/redis/drill/hidden_canaries.h"
+#include "proxy/redis/common/hidden_keys.h"
 
 namespace quorate::redis {
 
@@ -68,7 +67,7 @@ DispatchResult Scans::send(const Command& command) {
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
   if (plan.nodes.size() == 1 && !may_be_replaced) {
     link::Backend& only = relay_.backends.any(pool, session);
-    if (!cursor || !hides_canaries(relay_)) return forwarder_.send(command, only);
+    if (!cursor || !hides_prefixes(relay_, plan)) return forwarder_.send(command, only);
     return send_part(command, only, *cursor, kKeepsCursor);
   }
   if (!cursor) return replies_.refuse(session, "ERR invalid cursor");
@@ -147,7 +146,7 @@ bool Scans::render(const Join& join, std::string& out) {
   wire::append_array(out, 2);
   wire::append_bulk(out, std::to_string(cursor));
   const std::string_view keys = reply.substr(end + 2);
-  if (!hides_canaries(relay_) || !append_without_canaries(keys, out)) out.append(keys);
+  if (!hides_prefixes(relay_, plan) || !append_visible_keys(keys, out)) out.append(keys);
   return true;
 }
 

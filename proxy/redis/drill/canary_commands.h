@@ -10,8 +10,6 @@
 
 namespace quorate::redis {
 
-inline constexpr std::string_view kKeyOfDrill =
-    "ERR keys that begin with \"~q:d:\" belong to the drill that is running";
 inline constexpr std::string_view kOnlyCanaryCommands =
     "NOPERM a drill's connection may only write, read and delete one key of the drill";
 

@@ -9,10 +9,9 @@
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
-#include "consensus/cluster/canary_keys.h"
-#include "consensus/cluster/shard.h"
 #include "consensus/ring/hash.h"
 #include "proxy/redis/prefixes/cross_pool_commands.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::redis {
 
@@ -56,8 +55,7 @@ bool take_held_keys(wire::RespCursor& reply, const PoolPlan& listener_pool, cons
   if (!reply.read(element) || !element.is_array()) return false;
   while (!reply.at_end()) {
     if (!reply.read(element) || !element.is_bulk()) return false;
-    const bool is_view = !pool.shards.empty() && element.text == cluster::kViewKey;
-    if (is_view || cluster::is_canary_key(element.text)) continue;
+    if (relay::is_hidden_key(pool, element.text)) continue;
     if (target_pool_of(listener_pool, element.text) == TargetPool{pool.id})
       keys.push_back(element.text);
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/wire/key_walk.h"
 #include "proxy/redis/common/errors.h"
 
 namespace quorate::redis {
@@ -10,6 +11,13 @@ TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key) {
   const relay::PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
   if (rule == nullptr) return {.pool = listener_pool.id};
   return {.pool = rule->target_pool, .unserved = rule->refuser ? rule : nullptr};
+}
+
+cluster::PoolId pool_of_first_key(const Core& relay, const Command& command) {
+  const PoolPlan& listener_pool = *relay.pools[command.session.listener_pool].plan;
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  if (keys.empty()) return listener_pool.id;
+  return target_pool_of(listener_pool, command.arguments[keys.front()]).pool;
 }
 
 std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,

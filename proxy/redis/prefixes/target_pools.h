@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "proxy/redis/common/command.h"
 #include "proxy/redis/common/relay_names.h"
 
 namespace quorate::redis {
@@ -19,6 +20,9 @@ struct TargetPool {
 };
 
 TargetPool target_pool_of(const PoolPlan& listener_pool, std::string_view key);
+
+/// Returns the pool that has the command's first key, or else the client's own pool.
+cluster::PoolId pool_of_first_key(const Core& relay, const Command& command);
 
 /// Returns the pools of all keys that begin with `start`, each once, in the order of the rules.
 std::vector<TargetPool> target_pools_of_start(const PoolPlan& listener_pool,

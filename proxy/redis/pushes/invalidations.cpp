@@ -6,8 +6,8 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/common/command.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/common/view_key.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::redis {
@@ -346,7 +346,7 @@ void Invalidations::on_invalidation(Link& link, const link::ReplyPiece& piece) {
   message.remove_prefix(kInvalidate.size());
   const bool names_keys = message.starts_with('*') && !message.starts_with("*-1");
   std::string visible;
-  if (names_keys && remove_view_key(*relay_.backends.pool_of(link).plan, message, visible)) {
+  if (names_keys && remove_hidden_keys(*relay_.backends.pool_of(link).plan, message, visible)) {
     if (visible.empty()) return;
     message = visible;
   }

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "backends/wire/resp_write.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/common/view_key.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::redis {
@@ -40,7 +40,6 @@ constexpr std::string_view kOwnWords[] = {
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",
-    "\"GET\" \"~q:view\"",
     "\"SETRANGE\" \"~q:probe\"",
     "\"EXISTS\" \"~q:probe\"",
 };
@@ -50,9 +49,9 @@ bool is_proxy_request(std::string_view line) {
   const size_t at = line.find(kBehindAddress);
   if (at == std::string_view::npos) return false;
   line.remove_prefix(at + kBehindAddress.size());
-  return is_about_view_key(line) || std::ranges::any_of(kOwnWords, [line](std::string_view words) {
-           return line.starts_with(words);
-         });
+  return is_about_hidden_key(line) ||
+         std::ranges::any_of(kOwnWords,
+                             [line](std::string_view words) { return line.starts_with(words); });
 }
 
 }  // namespace

@@ -8,8 +8,8 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"
+#include "proxy/redis/common/hidden_keys.h"
 #include "proxy/redis/common/relay_names.h"
-#include "proxy/redis/common/view_key.h"
 
 namespace quorate::redis {
 
@@ -592,7 +592,7 @@ void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
     if (is_broadcast(backend.pool(), channel, backend)) return;
     if (is_keyspace_channel(channel) &&
-        is_event_of_view_key(*relay_.pools[backend.pool()].plan, channel, reader.next())) {
+        is_event_of_hidden_key(*relay_.pools[backend.pool()].plan, channel, reader.next())) {
       return;
     }
     if (relay_.pools[backend.pool()].plan->is_ack_channel(channel)) return;

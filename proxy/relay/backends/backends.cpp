@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "consensus/cluster/canary_keys.h"
+#include "proxy/relay/shared/reserved_keys.h"
 
 namespace quorate::relay {
 
@@ -64,10 +65,10 @@ void Backends::limit_queues(size_t bytes) {
 link::Backend& Backends::by_rules(const Session& session, std::string_view key) {
   const PoolPlan& listener_pool = *pools_[session.listener_pool].plan;
   if (listener_pool.reserves_keys()) {
-    const bool is_of_drill = listener_pool.is_drilled && cluster::is_canary_key(key);
-    const bool is_mark = !is_of_drill && !listener_pool.shards.empty() &&
-                         key.starts_with(cluster::kReservedKeyPrefix);
-    if (is_mark || is_of_drill != session.is_canary) return *table_[listener_pool.key_refuser];
+    const bool is_allowed = session.is_canary
+                                ? listener_pool.is_drilled && cluster::is_canary_key(key)
+                                : !is_refused_key(listener_pool, key);
+    if (!is_allowed) return *table_[listener_pool.key_refuser];
   }
   const PrefixPlan* rule = cluster::rule_for(listener_pool.prefixes, key);
   if (rule != nullptr && rule->refuser) return *table_[*rule->refuser];

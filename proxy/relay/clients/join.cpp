@@ -226,7 +226,7 @@ bool Join::render(base::ChunkPool& pool, base::ByteChain& out) const {
     case JoinKind::kExec:
     case JoinKind::kSettings:
     case JoinKind::kInfo:
-    case JoinKind::kWithoutCanaries:
+    case JoinKind::kVisibleKeys:
     case JoinKind::kTextValues:
     case JoinKind::kTextFirst:
     case JoinKind::kTextStats:

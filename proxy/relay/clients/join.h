@@ -34,12 +34,12 @@ enum class JoinKind : uint8_t {
   kExec,          ///< EXEC: the dialect completes the reply
   kSettings,      ///< CONFIG GET of one backend: the dialect masks the passwords
   kInfo,          ///< INFO: the dialect merges the replies that arrived
-  kWithoutCanaries,  ///< KEYS, DBSIZE, RANDOMKEY: the dialect leaves the keys of a drill out
-  kTextValues,       ///< memcached get: VALUE blocks in the order of the keys, then one END
-  kTextFirst,        ///< memcached flush_all, verbosity, lru_crawler: one line; an error wins
-  kTextStats,        ///< memcached stats: STAT lines, numbers added up
-  kBinaryFirst,      ///< kTextFirst for the binary protocol
-  kBinaryStats,      ///< kTextStats for the binary protocol
+  kVisibleKeys,   ///< KEYS, DBSIZE, RANDOMKEY: the dialect leaves the hidden keys out
+  kTextValues,    ///< memcached get: VALUE blocks in the order of the keys, then one END
+  kTextFirst,     ///< memcached flush_all, verbosity, lru_crawler: one line; an error wins
+  kTextStats,     ///< memcached stats: STAT lines, numbers added up
+  kBinaryFirst,   ///< kTextFirst for the binary protocol
+  kBinaryStats,   ///< kTextStats for the binary protocol
 };
 
 /// The outcome of a backend request that got no reply.

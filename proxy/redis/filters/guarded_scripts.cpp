@@ -1,4 +1,4 @@
-#include "proxy/redis/data/guarded_scripts.h"
+#include "proxy/redis/filters/guarded_scripts.h"
 
 #include <algorithm>
 #include <string>
@@ -25,6 +25,8 @@ std::string restriction_of(const Session& session) {
 
 DispatchResult GuardedScripts::run(const Command& command, const Next& next) {
   Session& session = command.session;
+  const bool is_about_scripts = command.spec.categories.has(wire::AclCategory::kScripting);
+  if (!is_about_scripts || guards_.of(session).empty()) return next(command);
   const Arguments arguments = command.arguments;
   relay::ScriptCache& cache = relay_.facts.scripts;
   const bool queues = in_multi(session);

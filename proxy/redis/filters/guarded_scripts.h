@@ -1,5 +1,5 @@
-// GuardedScripts: the scripts of users with restricted rights, and the scripts that a prefix rule
-// sends to another pool. No backend runs such a script unchanged.
+// GuardedScripts: the filter for the scripts of users with restricted rights, and for those that a
+// prefix rule sends to another pool. No backend runs such a script unchanged.
 //
 //   EVAL script     is sent with its guard in front (backends/redis/script_guard.h)
 //   EVALSHA name    becomes that EVAL, with the script from the ScriptCache
@@ -7,7 +7,6 @@
 //   FCALL           is refused, because all users share a function's code
 #pragma once
 
-#include <functional>
 #include <string_view>
 
 #include "proxy/redis/common/command.h"
@@ -15,23 +14,19 @@
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/script_guards.h"
 #include "proxy/redis/data/scripts.h"
+#include "proxy/redis/filters/filter.h"
 
 namespace quorate::redis {
 
-class GuardedScripts {
+class GuardedScripts final : public Filter {
  public:
   GuardedScripts(Core& relay, ScriptGuards& guards, OwnReplies& replies, Scripts& scripts)
       : relay_(relay), guards_(guards), replies_(replies), scripts_(scripts) {}
 
-  /// The rest of the dispatch, for the original or the rewritten command.
-  using Next = std::function<DispatchResult(const Command&)>;
-
-  /// Returns true if the command must go through run().
-  bool applies(const Command& command) {
-    return command.spec.categories.has(wire::AclCategory::kScripting) &&
-           !guards_.of(command.session).empty();
+  bool is_needed(const PoolPlan& pool) const override {
+    return pool.users != nullptr || pool.routes_keys;
   }
-  DispatchResult run(const Command& command, const Next& next);
+  DispatchResult run(const Command& command, const Next& next) override;
 
  private:
   DispatchResult eval_guarded(const Command& command, std::string_view script, const Next& next);

@@ -1,7 +1,7 @@
-// PrefixRouter: takes a command to the pool that has its keys, if the client's own pool has rules
-// that name other pools.
+// PrefixRouter: the filter that takes a command to the pool that has its keys, if the client's own
+// pool has rules that name other pools.
 //
-//   Dispatcher: login, ACL --> enter(): session.pool = the key's pool --> any family --> leave()
+//   enter(): session.pool = the key's pool --> any family --> leave()
 //
 // The families need not know of rules: they serve session.pool. session.pool is restored after the
 // dispatch, so commands for several pools are in flight together. Only a blocking command that runs
@@ -10,8 +10,8 @@
 //
 // Invariants: a command without keys stays in the listener's pool. A transaction belongs to the
 // pool of its first command. A command that no single pool can execute is split
-// (cross_pool_commands.h), or is refused before anything is sent. In another pool a client reaches
-// only the keys that the rules put there, also by a script (data/guarded_scripts.h).
+// (prefixes/cross_pool_commands.h), or is refused before anything is sent. In another pool a client
+// reaches only the keys that the rules put there, also by a script (guarded_scripts.h).
 #pragma once
 
 #include <cstdint>
@@ -22,6 +22,7 @@
 #include "proxy/redis/common/own_replies.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/data/paused_writes.h"
+#include "proxy/redis/filters/filter.h"
 #include "proxy/redis/prefixes/cross_pool_commands.h"
 #include "proxy/redis/prefixes/cross_pool_listings.h"
 #include "proxy/redis/prefixes/target_pools.h"
@@ -29,7 +30,7 @@
 
 namespace quorate::redis {
 
-class PrefixRouter {
+class PrefixRouter final : public Filter {
  public:
   PrefixRouter(Core& relay, Invalidations& invalidations, OwnReplies& replies,
                PausedWrites& paused_writes, CrossPoolCommands& commands,
@@ -41,14 +42,14 @@ class PrefixRouter {
         commands_(commands),
         listings_(listings) {}
 
-  /// Returns nothing if session.pool now serves the command; leave() must then follow the dispatch.
-  /// Otherwise the command was split or refused, or has to wait.
-  Stop enter(const Command& command);
-  void leave(const Command& command, DispatchResult progress);
-  /// Returns the pool that has the command's first key, or else the client's own pool.
-  cluster::PoolId pool_of_first_key(const Command& command) const;
+  bool is_needed(const PoolPlan& pool) const override { return pool.routes_keys; }
+  DispatchResult run(const Command& command, const Next& next) override;
 
  private:
+  /// Returns nothing if session.pool now serves the command. Otherwise the command was split or
+  /// refused, or has to wait.
+  Stop enter(const Command& command);
+  void leave(const Command& command, DispatchResult progress);
   Stop enter_without_keys(const Command& command);
   Stop enter_pool(const Command& command, cluster::PoolId pool);
   DispatchResult split(const Command& command);

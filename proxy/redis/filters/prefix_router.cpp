@@ -1,4 +1,4 @@
-#include "proxy/redis/prefixes/prefix_router.h"
+#include "proxy/redis/filters/prefix_router.h"
 
 #include <algorithm>
 #include <memory>
@@ -85,6 +85,14 @@ void reopen_transaction(Session& session) {
 }
 
 }  // namespace
+
+DispatchResult PrefixRouter::run(const Command& command, const Next& next) {
+  if (!command.session.routes_keys) return next(command);
+  if (const Stop stop = enter(command)) return *stop;
+  const DispatchResult progress = next(command);
+  leave(command, progress);
+  return progress;
+}
 
 Stop PrefixRouter::enter(const Command& command) {
   Session& session = command.session;
@@ -223,14 +231,6 @@ void PrefixRouter::note_sent_elsewhere(const Command& command) {
   if (session.tracking != nullptr && session.slots.is_open(slot_)) {
     invalidations_.on_untracked(session, slot_, command.raw);
   }
-}
-
-cluster::PoolId PrefixRouter::pool_of_first_key(const Command& command) const {
-  const cluster::PoolId listener_pool = command.session.listener_pool;
-  const wire::KeyWalk keys(command.spec, command.arguments);
-  return keys.empty()
-             ? listener_pool
-             : target_pool_of(plan_of(listener_pool), command.arguments[keys.front()]).pool;
 }
 
 }  // namespace quorate::redis

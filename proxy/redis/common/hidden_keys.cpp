@@ -1,0 +1,254 @@
+#include "proxy/redis/common/hidden_keys.h"
+
+#include <algorithm>
+#include <vector>
+
+#include "backends/wire/glob.h"
+#include "backends/wire/key_walk.h"
+#include "backends/wire/resp_cursor.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/saturating.h"
+#include "consensus/base/text.h"
+#include "proxy/relay/shared/reserved_keys.h"
+
+namespace quorate::redis {
+
+using relay::kReservedKeys;
+using relay::ReservedKey;
+using wire::RedisCommand;
+
+namespace {
+
+/// Returns `before`, the quoted name and `after` for each single key of the table.
+std::string for_single_keys(std::string_view before, std::string_view after = {}) {
+  std::string text;
+  for (const ReservedKey& row : kReservedKeys) {
+    if (row.is_prefix()) continue;
+    text.append(before).append("'").append(row.name).append("'").append(after);
+  }
+  return text;
+}
+
+/// The scripts that replace a command. ARGV is the client's command. A script has no line end or
+/// double quote, so MONITOR shows it as it is. SELECT in a script does not change the connection's
+/// database.
+struct HidingScripts {
+  std::string flush =
+      "redis.call('SELECT',0) local view=redis.call('GET','~q:view') "
+      "local reply=redis.pcall(unpack(ARGV)) "
+      "if view and not reply.err then redis.call('SET','~q:view',view) end return reply";
+  std::string count =
+      "return redis.call('DBSIZE')-redis.call('EXISTS'" + for_single_keys(",") + ")";
+  std::string draw =
+      "for i=1,1000 do local key=redis.call('RANDOMKEY') if" +
+      for_single_keys(" and key~=").substr(4) +  // without the first " and"
+      " then return key end if redis.call('DBSIZE')<2 then break end end return false";
+  std::string list =
+      "local reply=redis.pcall(unpack(ARGV)) "
+      "local keys=type(reply[2])=='table' and reply[2] or reply " +
+      for_single_keys("for i=1,#keys do if keys[i]==",
+                      " then table.remove(keys,i) break end end ") +
+      "return reply";
+};
+
+const HidingScripts& hiding_scripts() {
+  static const HidingScripts kScripts;
+  return kScripts;
+}
+
+// The scripts that follow a command. ARGV[1] is the size of the largest database that they may
+// walk. ARGV[2] is the database to count, or empty. The other arguments are the hidden prefixes.
+constexpr std::string_view kCountHidden =
+    "if ARGV[2]~='' then redis.call('SELECT',ARGV[2]) end "
+    "if redis.call('DBSIZE')>tonumber(ARGV[1]) then return 0 end local count=0 "
+    "for i=3,#ARGV do count=count+#redis.call('KEYS',ARGV[i]..'*') end return count";
+constexpr std::string_view kDrawVisible =
+    "local function shows(key) "
+    "for i=3,#ARGV do if key:sub(1,#ARGV[i])==ARGV[i] then return false end end return true end "
+    "for i=1,100 do local key=redis.call('RANDOMKEY') if not key or shows(key) then return key end "
+    "end if redis.call('DBSIZE')<=tonumber(ARGV[1]) then "
+    "for _,key in ipairs(redis.call('KEYS','*')) do if shows(key) then return key end end end "
+    "return false";
+/// A walk over so many keys stops a server for some milliseconds.
+constexpr std::string_view kMaxKeysToWalk = "50000";
+
+bool may_match_single_key(std::string_view pattern) {
+  wire::GlobBudget budget;
+  return std::ranges::any_of(kReservedKeys, [&](const ReservedKey& row) {
+    return !row.is_prefix() && (budget.matches(pattern, row.name) || budget.is_spent());
+  });
+}
+
+/// Returns the script for a command in database 0, or an empty view if the command needs none.
+std::string_view script_for(RedisCommand id, Arguments arguments) {
+  std::string_view pattern = "*";
+  switch (id) {
+    case RedisCommand::kFlushall:
+    case RedisCommand::kFlushdb: return hiding_scripts().flush;
+    case RedisCommand::kDbsize: return hiding_scripts().count;
+    case RedisCommand::kRandomkey: return hiding_scripts().draw;
+    case RedisCommand::kKeys: pattern = arguments[1]; break;
+    case RedisCommand::kScan:
+      for (size_t i = 2; i + 1 < arguments.size(); i += 2) {
+        if (wire::is_option(arguments[i], "MATCH")) pattern = arguments[i + 1];
+      }
+      break;
+    default: return {};
+  }
+  if (!may_match_single_key(pattern)) return {};
+  return hiding_scripts().list;
+}
+
+bool take_visible_keys(std::string_view reply, std::vector<std::string_view>& keys) {
+  wire::RespCursor cursor(reply);
+  wire::RespElement element;
+  if (!cursor.read(element) || !element.is_array()) return false;
+  while (!cursor.at_end()) {
+    if (!cursor.read(element) || !element.is_bulk()) return false;
+    if (!relay::has_hidden_prefix(element.text)) keys.push_back(element.text);
+  }
+  return true;
+}
+
+/// Each backend has `step` fragments, and the first is the reply to the client's command.
+const relay::Fragment* first_refusal(const Join& join, size_t step) {
+  for (size_t i = 0; i < join.memory.fragments.size(); i += step) {
+    if (join.memory.fragments[i].reply.starts_with('-')) return &join.memory.fragments[i];
+  }
+  return nullptr;
+}
+
+void render_size(const std::vector<relay::Fragment>& fragments, std::string& out) {
+  int64_t sum = 0;
+  for (size_t i = 0; i < fragments.size(); i += 2) {
+    const uint64_t all = count_in_reply(fragments[i].reply);
+    const uint64_t hidden = std::min(all, count_in_reply(fragments[i + 1].reply));
+    sum = base::saturating_add(sum, static_cast<int64_t>(all - hidden));
+  }
+  wire::append_integer(out, sum);
+}
+
+void render_random_key(const Session& session, const Join& join, std::string& out) {
+  const auto& fragments = join.memory.fragments;
+  for (size_t i = 0; i < fragments.size(); ++i) {
+    wire::RespCursor cursor(fragments[(size_t{2} * join.opaque + i) % fragments.size()].reply);
+    wire::RespElement key;
+    if (cursor.read(key) && key.is_bulk() && !relay::has_hidden_prefix(key.text)) {
+      return wire::append_bulk(out, key.text);
+    }
+  }
+  wire::append_null(out, is_resp3(session));
+}
+
+}  // namespace
+
+bool append_hiding_script(Core& relay, const Command& command, Arguments arguments,
+                          std::string& out) {
+  const std::string_view script = script_for(command.spec.id, arguments);
+  const PoolPlan& pool = *relay.pools[command.session.pool].plan;
+  if (script.empty() || relay::count_single_keys(pool) == 0) return false;
+  const bool is_in_first_database = link::database_of(command.session.database) == 0 &&
+                                    relay.backends.plan_of(pool.nodes.front()).database == 0;
+  if (!is_in_first_database && command.spec.id != RedisCommand::kFlushall) return false;
+  std::vector<std::string_view> words = {"EVAL", script, "0"};
+  words.insert(words.end(), arguments.begin(), arguments.end());
+  wire::append_command(out, words);
+  return true;
+}
+
+bool hides_prefixes(const Core& relay, const PoolPlan& pool) {
+  return relay::may_have_hidden_prefix(relay.pools.plan(), pool, relay.turn.wall_time());
+}
+
+uint32_t requests_to_hide_prefixes(const Core& relay, const PoolPlan& pool, RedisCommand id) {
+  if (!hides_prefixes(relay, pool)) return 0;
+  if (id == RedisCommand::kKeys) return 1;
+  return id == RedisCommand::kDbsize || id == RedisCommand::kRandomkey ? 2 : 0;
+}
+
+std::string script_to_hide_prefixes(const Core& relay, const link::Backend& backend,
+                                    RedisCommand id) {
+  const bool draws = id == RedisCommand::kRandomkey;
+  const std::string database =
+      id == RedisCommand::kInfo ? std::to_string(relay.backends.plan_of(backend.number()).database)
+                                : "";
+  std::vector<std::string_view> words = {"EVAL", draws ? kDrawVisible : kCountHidden, "0",
+                                         kMaxKeysToWalk, database};
+  const PoolPlan& pool = *relay.pools[backend.pool()].plan;
+  for (const ReservedKey& row : kReservedKeys) {
+    if (!row.is_prefix() && !draws) continue;  // the single keys are subtracted elsewhere
+    if (row.may_exist(relay.pools.plan(), pool, relay.turn.wall_time())) words.push_back(row.name);
+  }
+  std::string script;
+  wire::append_command(script, words);
+  return script;
+}
+
+uint64_t count_in_reply(std::string_view reply) {
+  if (!reply.starts_with(':')) return 0;
+  const auto count = base::parse_integer<int64_t>(reply.substr(1, reply.find('\r') - 1));
+  return static_cast<uint64_t>(std::max<int64_t>(count.value_or(0), 0));
+}
+
+bool append_visible_keys(std::string_view reply, std::string& out) {
+  std::vector<std::string_view> keys;
+  if (!take_visible_keys(reply, keys)) return false;
+  wire::append_command(out, keys);
+  return true;
+}
+
+void render_visible_keys(const Session& session, const Join& join, std::string& out) {
+  const auto id = static_cast<RedisCommand>(join.opcode);
+  if (const relay::Fragment* refusal = first_refusal(join, id == RedisCommand::kKeys ? 1 : 2)) {
+    out.append(refusal->reply);
+    return;
+  }
+  if (id == RedisCommand::kDbsize) return render_size(join.memory.fragments, out);
+  if (id == RedisCommand::kRandomkey) return render_random_key(session, join, out);
+  std::vector<std::string_view> keys;
+  for (const relay::Fragment& fragment : join.memory.fragments) {
+    if (!take_visible_keys(fragment.reply, keys)) {
+      return wire::append_error(out, "ERR the backends' replies do not fit together");
+    }
+  }
+  wire::append_command(out, keys);
+}
+
+bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string& rest) {
+  if (!relay::has_reserved_keys(pool)) return false;
+  if (keys.find(cluster::kReservedKeyPrefix) == std::string_view::npos) return false;
+  std::vector<std::string_view> others;
+  wire::RespCursor cursor(keys);
+  for (wire::RespElement element; cursor.read(element);) {
+    if (element.is_bulk() && !relay::is_hidden_key(pool, element.text))
+      others.push_back(element.text);
+  }
+  if (!others.empty()) wire::append_command(rest, others);
+  return true;
+}
+
+bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std::string_view text) {
+  const size_t colon = channel.find(':');
+  if (colon == std::string_view::npos) return false;
+  const std::string_view key =
+      channel.starts_with("__keyspace@") ? channel.substr(colon + 1) : text;
+  return relay::has_hidden_prefix(key) ||
+         (relay::is_hidden_key(pool, key) && channel.substr(0, colon).ends_with("@0__"));
+}
+
+bool is_about_hidden_key(std::string_view words) {
+  constexpr std::string_view kEval = "\"EVAL\" \"";
+  if (words.starts_with(kEval)) {
+    words.remove_prefix(kEval.size());
+    const std::string_view script = words.substr(0, words.find('"'));
+    const HidingScripts& own = hiding_scripts();
+    return script == own.flush || script == own.count || script == own.draw || script == own.list;
+  }
+  words.remove_prefix(std::min(words.find(' '), words.size()));
+  if (!words.starts_with(" \"")) return false;
+  const std::string_view key = words.substr(2, words.find('"', 2) - 2);
+  return std::ranges::any_of(
+      kReservedKeys, [key](const ReservedKey& row) { return !row.is_prefix() && key == row.name; });
+}
+
+}  // namespace quorate::redis
