@@ -43,6 +43,7 @@ if(QUORATE_SANITIZE)
   add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all
                       -fno-omit-frame-pointer ${COMPILE_QUICKLY})
   add_link_options(-fsanitize=${QUORATE_SANITIZE})
+  add_compile_definitions(QUORATE_SANITIZED)
 endif()
 if(QUORATE_SANITIZE MATCHES undefined AND CMAKE_CXX_COMPILER_ID STREQUAL Clang)
   add_compile_options(-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/tests/sanitizer_ignores.txt)

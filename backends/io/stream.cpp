@@ -5,6 +5,8 @@
 #include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
+#include <sys/syscall.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
@@ -19,12 +21,23 @@ namespace quorate::io {
 
 namespace {
 
+/// The C library's send() spends 40 instructions on thread cancellation, which the proxy never
+/// uses. Sanitizers check the bytes only in that function.
+[[gnu::always_inline]] inline ssize_t send_one(int socket, const uv_buf_t& buffer) {
+  constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
+#ifdef QUORATE_SANITIZED
+  return ::send(socket, buffer.base, buffer.len, kFlags);
+#else
+  return ::syscall(SYS_sendto, long{socket}, buffer.base, buffer.len, long{kFlags}, nullptr, 0L);
+#endif
+}
+
 [[gnu::always_inline]] inline ssize_t send_now(int socket, const uv_buf_t* buffers,
                                                unsigned count) {
   ssize_t written;
   do {
     if (count == 1) [[likely]] {
-      written = ::send(socket, buffers->base, buffers->len, MSG_NOSIGNAL | MSG_DONTWAIT);
+      written = send_one(socket, *buffers);
     } else {
       msghdr message{};
       // uv_buf_t has the layout of iovec; libuv makes the same cast.
