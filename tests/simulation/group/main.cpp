@@ -1,5 +1,5 @@
-// The program `group_simulation`: the layer above Raft by seed (tests/simulation/seeds.h has its
-// options).
+// The program `group_simulation`: the layer above Raft by seed (tests/simulation/kit/seeds.h has
+// its options).
 //
 //   --seed N --crowd M   measures how fast a ring change reaches M observers; exceeding
 //                        kSpreadLimit is a violation
@@ -7,7 +7,7 @@
 #include <cstdio>
 
 #include "tests/simulation/group/deployment.h"
-#include "tests/simulation/seeds.h"
+#include "tests/simulation/kit/seeds.h"
 
 namespace quorate::group_simulation {
 namespace {
@@ -44,8 +44,8 @@ struct Towns {
   uint64_t crowd = 0;  ///< the number of observers; 0 lets the seed decide
   Measures measures;
 
-  seeds::Outcome run(uint64_t seed, bool verbose) {
-    seeds::Outcome outcome;
+  kit::Outcome run(uint64_t seed, bool verbose) {
+    kit::Outcome outcome;
     World world(seed, verbose);
     const Setting setting =
         crowd > 0 ? crowd_setting(static_cast<uint32_t>(crowd)) : draw_setting(world.random);
@@ -86,7 +86,7 @@ struct Towns {
 int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
   group_simulation::Towns towns;
-  const seeds::Simulation simulation{
+  const kit::Simulation simulation{
       .run = [&](uint64_t seed, bool verbose) { return towns.run(seed, verbose); },
       .names = group_simulation::kCountNames,
       .repeat = "make group-sim",
@@ -100,5 +100,5 @@ int main(int argc, char** argv) {
             return took_value = true;
           },
       .report = [&] { towns.print(); }};
-  return seeds::Program(simulation).run(argc, argv);
+  return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -12,7 +12,7 @@ using cluster::BackendState;
 void World::strike() {
   const size_t proxy = random_.below(proxies_.size());
   const size_t server = random_.below(servers_.size());
-  const base::Instant end = now_ + within(random_.below(2) == 0 ? 400ms : 6s);
+  const base::Instant end = now() + within(random_.below(2) == 0 ? 400ms : 6s);
   calm_at_ = std::max(calm_at_, end);
   switch (random_.below(12)) {
     case 0:
@@ -41,7 +41,7 @@ void World::disturb_link(size_t proxy, size_t server, base::Instant end) {
       (is_silent ? " is silent" : " breaks"));
   // A fault that begins before its server is promoted is no longer reportable afterwards.
   const size_t primary = cluster::number(shard().primary.backend) - 1;
-  oracle_.add({.begin = now_,
+  oracle_.add({.begin = now(),
                .end = end,
                .proxy = static_cast<int>(proxy),
                .is_reportable = server != primary && server != proxies_[proxy].primary});
@@ -60,17 +60,17 @@ void World::disturb_proxy(size_t number, base::Instant end) {
   if (kind >= 2) return hide_map(number, end + 4s);
   say("proxy " + std::to_string(number) + (kind == 0 ? " is killed" : " stands still"));
   if (kind == 0) {
-    oracle_.add({.begin = now_, .end = now_, .kills = who});
+    oracle_.add({.begin = now(), .end = now(), .kills = who});
     return start_proxy(number);
   }
-  oracle_.add({.begin = now_, .end = end, .proxy = who, .hides_map = true});
+  oracle_.add({.begin = now(), .end = end, .proxy = who, .hides_map = true});
   proxy.stalled_until = std::max(proxy.stalled_until, end);
 }
 
 void World::hide_map(size_t proxy, base::Instant end) {
   say("proxy " + std::to_string(proxy) + " hears no map");
   calm_at_ = std::max(calm_at_, end);
-  oracle_.add({.begin = now_,
+  oracle_.add({.begin = now(),
                .end = end,
                .proxy = static_cast<int>(proxy),
                .is_reportable = true,
@@ -82,16 +82,16 @@ void World::hide_map(size_t proxy, base::Instant end) {
 void World::ambush(size_t proxy, size_t replica) {
   has_ambush_ = false;
   say("proxy " + std::to_string(proxy) + " is killed as it stores a copy");
-  const base::Instant end = now_ + 4 * latency_;
+  const base::Instant end = now() + 4 * latency_;
   const int who = static_cast<int>(proxy);
-  oracle_.add({.begin = now_, .end = end, .proxy = who, .kills = who});
+  oracle_.add({.begin = now(), .end = end, .proxy = who, .kills = who});
   calm_at_ = std::max(calm_at_, end + 2s);
   Connection& connection = proxies_[proxy].connections[replica];
   connection.held_until = std::max(connection.held_until, end);
-  at(now_, [this, proxy] { start_proxy(proxy); });
+  at(now(), [this, proxy] { start_proxy(proxy); });
   const size_t other = (proxy + 1) % proxies_.size();
   const size_t key = random_.below(keys_.size());
-  wake(other, now_, [=, this] { write(other, key, Command::kSet); });
+  wake(other, now(), [=, this] { write(other, key, Command::kSet); });
 }
 
 /// The server comes back as it was, or as a new process with or without its items.
@@ -101,14 +101,14 @@ void World::take_down(size_t number, base::Instant end) {
   const uint64_t kind = random_.below(4);
   say("server " + std::to_string(number) + " is down, kind " + std::to_string(kind));
   const bool leads = number + 1 == cluster::number(shard().primary.backend);
-  oracle_.add({.begin = now_,
+  oracle_.add({.begin = now(),
                .end = end,
                .proxy = leads ? Fault::kNoProxy : Fault::kAllProxies,
                .is_reportable = !leads});
   server.is_up = false;
   const uint32_t outage = ++server.outages;
   for (size_t proxy = 0; proxy < proxies_.size(); ++proxy) reset(proxy, number);
-  at(now_ + 200ms + within(300ms), [this, &server, number, outage] {
+  after(200ms + within(300ms), [this, &server, number, outage] {
     if (server.is_up || server.outages != outage) return;
     say("server " + std::to_string(number) + " is ejected");
     state_of(number) = BackendState::kEjected;
@@ -130,7 +130,7 @@ void World::drain(base::Instant end) {
   if (state_of(primary) != BackendState::kUp || !cluster::has_failover_target(map_, shard()))
     return;
   say("server " + std::to_string(primary) + " drains");
-  oracle_.add({.begin = now_, .end = end + 1s});
+  oracle_.add({.begin = now(), .end = end + 1s});
   state_of(primary) = BackendState::kDraining;
   calm_at_ = std::max(calm_at_, end + 1s);
   at(end + 1s, [this, primary] {
@@ -140,9 +140,9 @@ void World::drain(base::Instant end) {
 
 void World::change_leader() {
   say("the group loses its leader");
-  const base::Instant end = now_ + within(1s);
+  const base::Instant end = now() + within(1s);
   // A new leader announces a view only when it has stood for 2 s.
-  oracle_.add({.begin = now_, .end = end + 2s});
+  oracle_.add({.begin = now(), .end = end + 2s});
   calm_at_ = std::max(calm_at_, end);
   failover_.reset();
   at(end, [this, term = ++term_] {

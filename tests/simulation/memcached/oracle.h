@@ -13,13 +13,12 @@
 #include <vector>
 
 #include "consensus/base/time.h"
+#include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/memcached/cache_model.h"
 
 namespace quorate::memcached_simulation {
 
-struct Violation {
-  std::string what;
-};
+using kit::Violation;
 
 struct Fault {
   static constexpr int kNoProxy = -1;

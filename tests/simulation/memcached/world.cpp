@@ -1,8 +1,6 @@
 #include "tests/simulation/memcached/world.h"
 
 #include <algorithm>
-#include <cstdio>
-#include <tuple>
 
 #include "proxy/memcached/shards/marks.h"
 
@@ -30,14 +28,10 @@ std::vector<std::string> some_keys(uint64_t count) {
   return keys;
 }
 
-constexpr auto kIsLater = [](const auto& one, const auto& other) {
-  return std::tie(one.time, one.number) > std::tie(other.time, other.number);
-};
-
 }  // namespace
 
 World::World(uint64_t seed, bool verbose)
-    : verbose_(verbose),
+    : EventQueue(base::Instant(100s), verbose),
       random_(seed),
       latency_(std::array{1ms, 10ms, 40ms}[random_.below(3)]),
       keys_(some_keys(1 + random_.below(4))),
@@ -66,7 +60,7 @@ World::World(uint64_t seed, bool verbose)
     proxies_[i].connections.resize(servers_.size());
     start_proxy(i);
   }
-  if (is_new && random_.below(3) == 0) hide_map(0, now_ + kTimeOfFaults);
+  if (is_new && random_.below(3) == 0) hide_map(0, now() + kTimeOfFaults);
 }
 
 std::string World::describe() const {
@@ -79,56 +73,33 @@ void World::run() {
   failover_.emplace();
   tick();
   plan_clients();
-  for (uint64_t i = 0; i < faults_; ++i) at(now_ + within(kTimeOfFaults), [this] { strike(); });
-  run_until(now_ + kTimeOfFaults + 500ms);
+  for (uint64_t i = 0; i < faults_; ++i) after(within(kTimeOfFaults), [this] { strike(); });
+  run_for(kTimeOfFaults + 500ms);
   has_ambush_ = false;
-  run_until(std::max(now_, calm_at_ + 2s));
+  run_until(std::max(now(), calm_at_ + 2s));
   for (int waited = 0; !is_whole(); ++waited) {
     if (waited == 20)
       throw Violation{"a server is neither primary nor in sync, long after all faults"};
-    run_until(now_ + 500ms);
+    run_for(500ms);
   }
-  run_until(now_ + 500ms);
+  run_for(500ms);
   oracle_.bind_the_rest();
   check_servers();
   for (size_t key = 0; key < keys_.size(); ++key) {
-    const Item* item = servers_[0].model.find(keys_[key], now_);
+    const Item* item = servers_[0].model.find(keys_[key], now());
     if (item != nullptr && item->is_won_by_warmer && !oracle_.has_seen_faults()) {
       throw Violation{"a warmer has kept the right to recache an item"};
     }
     for (size_t proxy = 0; proxy < proxies_.size(); ++proxy) {
-      wake(proxy, now_ + within(5 * latency_), [=, this] { write(proxy, key, Command::kSet); });
+      wake(proxy, now() + within(5 * latency_), [=, this] { write(proxy, key, Command::kSet); });
     }
   }
-  run_until(now_ + 300ms + 30 * latency_);
+  run_for(300ms + 30 * latency_);
   check_warmth();
-}
-
-void World::at(base::Instant time, Action action) {
-  events_.push_back({std::max(time, now_), ++last_event_, std::move(action)});
-  std::ranges::push_heap(events_, kIsLater);
-}
-
-void World::run_until(base::Instant end) {
-  while (events_.front().time <= end) {
-    std::ranges::pop_heap(events_, kIsLater);
-    const Event event = std::move(events_.back());
-    events_.pop_back();
-    now_ = event.time;
-    trace = (trace ^ static_cast<uint64_t>(now_.time_since_epoch().count())) * 0x100000001B3u;
-    event.action();
-  }
-  now_ = end;
 }
 
 base::Duration World::within(base::Duration max) {
   return base::Duration(random_.between(1000, max.count()));
-}
-
-void World::say(const std::string& text) const {
-  if (!verbose_) return;
-  std::printf("%9.4f %s\n", std::chrono::duration<double>(now_.time_since_epoch()).count(),
-              text.c_str());
 }
 
 // --- proxies ---
@@ -158,12 +129,12 @@ void World::adopt(size_t proxy) {
         member(replica.server.backend, replica.stage == ReplicaStage::kInSync));
   }
   proxies_[proxy].primary = config.primary.id;
-  proxies_[proxy].copies->adopt(config, now_);
+  proxies_[proxy].copies->adopt(config, now());
 }
 
 void World::wake(size_t proxy, base::Instant time, Action action) {
   at(time, [this, proxy, action = std::move(action)]() mutable {
-    if (now_ < proxies_[proxy].stalled_until) {
+    if (now() < proxies_[proxy].stalled_until) {
       return wake(proxy, proxies_[proxy].stalled_until, std::move(action));
     }
     action();
@@ -180,13 +151,13 @@ void World::carry_out(size_t number) {
       std::string bytes = out.bytes.substr(begin, request.end - begin);
       begin = request.end;
       const auto on_reply = [this, &proxy, tag = request.tag](std::string_view reply) {
-        const auto wall = std::chrono::duration_cast<base::WallTime>(now_.time_since_epoch());
-        proxy.copies->on_reply(tag, reply, now_, kEpoch + wall);
+        const auto wall = std::chrono::duration_cast<base::WallTime>(now().time_since_epoch());
+        proxy.copies->on_reply(tag, reply, now(), kEpoch + wall);
       };
       auto run = [this, number, server = request.server, bytes = std::move(bytes)] {
         std::string reply =
-            servers_[server].model.execute(bytes, static_cast<int>(number), now_)[0];
-        if (verbose_) {
+            servers_[server].model.execute(bytes, static_cast<int>(number), now())[0];
+        if (is_verbose()) {
           say("proxy " + std::to_string(number) + " at " + std::to_string(server) + ": " +
               bytes.substr(0, bytes.find('\r')) + " -> " + reply.substr(0, reply.find('\r')));
         }
@@ -199,35 +170,35 @@ void World::carry_out(size_t number) {
       if (!send(number, request.server, std::move(run), on_reply)) on_reply({});
     }
   }
-  const base::Instant deadline = std::max(now_, proxy.copies->next_deadline());
+  const base::Instant deadline = std::max(now(), proxy.copies->next_deadline());
   if (deadline >= proxy.timer) return;
   proxy.timer = deadline;
   wake(number, deadline, [this, &proxy, deadline] {
     if (proxy.timer != deadline) return;
     proxy.timer = base::kNever;
-    proxy.copies->on_time(now_);
+    proxy.copies->on_time(now());
   });
 }
 
 bool World::send(size_t proxy, size_t server, std::function<std::string()> run, OnReply on_reply) {
   Connection& connection = proxies_[proxy].connections[server];
-  if (!servers_[server].is_up || now_ < connection.refused_until) return false;
+  if (!servers_[server].is_up || now() < connection.refused_until) return false;
   if (!std::exchange(connection.is_open, true)) {
-    wake(proxy, now_, [=, this] {
-      proxies_[proxy].copies->on_connected(static_cast<cluster::BackendId>(server), now_);
+    wake(proxy, now(), [=, this] {
+      proxies_[proxy].copies->on_connected(static_cast<cluster::BackendId>(server), now());
     });
   }
   connection.waiting.push_back(std::move(on_reply));
   connection.last_there =
-      std::max({connection.last_there, connection.held_until, now_ + within(latency_)});
+      std::max({connection.last_there, connection.held_until, now() + within(latency_)});
   at(connection.last_there, [this, proxy, server, &connection, generation = connection.generation,
                              outages = servers_[server].outages, run = std::move(run)] {
     // Bytes that a proxy has written still arrive after its death, but not across a broken link.
     if (servers_[server].outages != outages) return;
-    if (generation != connection.generation && now_ <= connection.refused_until) return;
+    if (generation != connection.generation && now() <= connection.refused_until) return;
     std::string reply = run();
     connection.last_back =
-        std::max({connection.last_back, connection.held_until, now_ + within(latency_)});
+        std::max({connection.last_back, connection.held_until, now() + within(latency_)});
     wake(proxy, connection.last_back, [this, proxy, server, generation, reply = std::move(reply)] {
       deliver(proxy, server, generation, reply);
     });
@@ -248,7 +219,7 @@ void World::reset(size_t proxy, size_t server) {
   connection.is_open = false;
   ++connection.generation;
   for (const OnReply& on_reply : std::exchange(connection.waiting, {})) on_reply({});
-  wake(proxy, now_, [] {});
+  wake(proxy, now(), [] {});
 }
 
 // --- clients ---
@@ -258,7 +229,7 @@ void World::plan_clients() {
   constexpr std::array kCommands = {kSet, kSet,   kSet,   kSet,        kSet,    kSet,   kSet,
                                     kSet, kTouch, kTouch, kInvalidate, kDelete, kDelete};
   for (uint64_t burst = 0; burst < bursts_; ++burst) {
-    const base::Instant begin = now_ + within(kTimeOfFaults);
+    const base::Instant begin = now() + within(kTimeOfFaults);
     const size_t key = random_.below(keys_.size());
     for (uint64_t left = 1 + random_.below(4); left > 0; --left) {
       const size_t proxy = random_.below(proxies_.size());
@@ -266,7 +237,7 @@ void World::plan_clients() {
           random_.below(40) == 0 ? kFlush : kCommands[random_.below(kCommands.size())];
       const bool reads = random_.below(5) == 0;
       wake(proxy, begin + within(12ms + 4 * latency_), [=, this] {
-        if (reads) return proxies_[proxy].copies->warm(keys_[key], now_);
+        if (reads) return proxies_[proxy].copies->warm(keys_[key], now());
         write(proxy, key, command);
       });
     }
@@ -289,18 +260,18 @@ void World::write(size_t proxy, size_t key, Command command) {
     return std::string("done");
   };
   const auto on_reply = [=, this](std::string_view reply) {
-    proxies_[proxy].copies->on_ended(told, id, now_);
+    proxies_[proxy].copies->on_ended(told, id, now());
     if (reply.empty()) return;
     ++counts[kWrites];
     for (Bond bond : *bonds) {
       bond.proxy = static_cast<int>(proxy);
-      bond.acknowledged = now_;
-      if (verbose_)
+      bond.acknowledged = now();
+      if (is_verbose())
         say("proxy " + std::to_string(proxy) + " acknowledges " + std::to_string(bond.sequence));
       oracle_.on_acknowledged(bond);
     }
   };
-  if (send(proxy, server, run, on_reply)) proxies_[proxy].copies->on_sent(told, id, now_);
+  if (send(proxy, server, run, on_reply)) proxies_[proxy].copies->on_sent(told, id, now());
 }
 
 /// Returns no bonds if the server is not primary: the guarantee is about the primary's writes.
@@ -310,15 +281,15 @@ std::vector<Bond> World::execute(size_t server, size_t key, Command command, siz
   const int64_t lifetime = std::array<int64_t, 5>{0, 0, 30, 1000, date}[random_.below(5)];
   const uint64_t sequence = ++last_sequence_;
   std::vector<Bond> bonds = {{.key = key, .sequence = sequence, .version = sequence}};
-  if (verbose_) {
+  if (is_verbose()) {
     say("write " + std::to_string(sequence) + " at " + std::to_string(server) + ": command " +
         std::to_string(static_cast<int>(command)) + ", key " + std::to_string(key));
   }
-  Item* item = model.find(keys_[key], now_);
+  Item* item = model.find(keys_[key], now());
   if (command == Command::kSet) {
     std::string value = std::to_string(sequence);
     value.resize(size, '.');
-    item = &model.store(keys_[key], std::move(value), lifetime, now_);
+    item = &model.store(keys_[key], std::move(value), lifetime, now());
     item->flags = sequence;
     bonds[0].expires = item->expires;
   } else if (command == Command::kDelete) {
@@ -334,7 +305,7 @@ std::vector<Bond> World::execute(size_t server, size_t key, Command command, siz
     bonds[0].version = item->flags;
   } else {
     oracle_.on_touch(key, sequence);
-    bonds[0].expires = item->expires = model.expiry_of(lifetime, now_);
+    bonds[0].expires = item->expires = model.expiry_of(lifetime, now());
     bonds[0].version = item->flags;
   }
   if (serial_of(server) != shard().primary.backend) return {};
@@ -348,34 +319,34 @@ BackendState& World::state_of(size_t server) { return map_.backends.at(serial_of
 void World::tick() {
   check_servers();
   step();
-  at(now_ + 100ms, [this] { tick(); });
+  after(100ms, [this] { tick(); });
 }
 
 void World::step() {
   if (!failover_) return;
-  control::CacheFailover::Output output = failover_->step(map_, now_);
+  control::CacheFailover::Output output = failover_->step(map_, now());
   for (cluster::SetShard& change : output.changes) {
-    at(now_ + within(2 * latency_), [this, next = std::move(change.next)] { commit(next); });
+    after(within(2 * latency_), [this, next = std::move(change.next)] { commit(next); });
   }
   for (const control::CacheCommand& cache_command : output.commands) {
-    at(now_ + within(latency_), [this, cache_command, term = term_] {
+    after(within(latency_), [this, cache_command, term = term_] {
       Server& server = servers_[server_of(cache_command.server)];
       control::CacheResult result{.failure = "down"};
       if (server.is_up) {
         std::string requests;
         const size_t count = append_command(requests, memcached::CommandSet::kMeta, cache_command);
-        const std::vector<std::string> replies = server.model.execute(requests, -1, now_);
+        const std::vector<std::string> replies = server.model.execute(requests, -1, now());
         ASSERT(replies.size() == count);
         result = read_result(cache_command, replies);
         if (cache_command.flushes)
           say("the leader flushes " + std::to_string(server_of(cache_command.server)));
       }
-      at(now_ + within(latency_),
-         [this, term, serial = cache_command.server, result = std::move(result)] {
-           if (term != term_ || !failover_) return;
-           failover_->on_result(serial, result, now_);
-           if (failover_->has_vacancy()) step();
-         });
+      after(within(latency_),
+            [this, term, serial = cache_command.server, result = std::move(result)] {
+              if (term != term_ || !failover_) return;
+              failover_->on_result(serial, result, now());
+              if (failover_->has_vacancy()) step();
+            });
     });
   }
 }
@@ -392,10 +363,10 @@ void World::commit(const cluster::Shard& next) {
                  ? kWarmPromotions
                  : kColdPromotions];
     CacheModel& model = servers_[server_of(next.primary.backend)].model;
-    if (model.find(std::string(memcached::kTermMark), now_) != nullptr && term_ == 0) {
+    if (model.find(std::string(memcached::kTermMark), now()) != nullptr && term_ == 0) {
       throw Violation{"the new primary still takes copies"};
     }
-    oracle_.add({.begin = now_, .end = now_ + 100ms});
+    oracle_.add({.begin = now(), .end = now() + 100ms});
   }
   counts[kJoins] += next.replicas.size() > shard().replicas.size() ? 1 : 0;
   shard() = next;
@@ -413,8 +384,8 @@ void World::commit(const cluster::Shard& next) {
 
 void World::publish() {
   for (size_t proxy = 0; proxy < proxies_.size(); ++proxy) {
-    wake(proxy, now_ + within(latency_), [this, proxy] {
-      if (now_ >= proxies_[proxy].deaf_until) adopt(proxy);
+    wake(proxy, now() + within(latency_), [this, proxy] {
+      if (now() >= proxies_[proxy].deaf_until) adopt(proxy);
     });
   }
 }
@@ -430,8 +401,8 @@ bool World::is_whole() {
 }
 
 void World::check_servers() {
-  counts[kReported] += oracle_.advance(now_);
-  oracle_.check(servers_[server_of(shard().primary.backend)].model, "the primary", now_);
+  counts[kReported] += oracle_.advance(now());
+  oracle_.check(servers_[server_of(shard().primary.backend)].model, "the primary", now());
   for (const cluster::ShardReplica& replica : shard().replicas) {
     Server& server = servers_[server_of(replica.server.backend)];
     // A replica is promoted only when the leader has seen that it is the same process.
@@ -439,16 +410,16 @@ void World::check_servers() {
         replica.server.run_id != server.model.run_id()) {
       continue;
     }
-    oracle_.check(server.model, "a replica", now_);
+    oracle_.check(server.model, "a replica", now());
   }
 }
 
 void World::check_warmth() {
   for (const std::string& key : keys_) {
-    const Item* original = servers_[server_of(shard().primary.backend)].model.find(key, now_);
+    const Item* original = servers_[server_of(shard().primary.backend)].model.find(key, now());
     for (const cluster::ShardReplica& replica : shard().replicas) {
       CacheModel& model = servers_[server_of(replica.server.backend)].model;
-      const Item* copy = model.find(key, now_);
+      const Item* copy = model.find(key, now());
       if (original == nullptr) throw Violation{"the primary has lost a value without a fault"};
       if (copy == nullptr && original->value.size() > model.largest()) continue;
       if (copy == nullptr || copy->value != original->value || copy->unchecked_by >= 0) {

@@ -20,6 +20,7 @@
 #include "consensus/base/random.h"
 #include "proxy/control/shards/cache_failover.h"
 #include "proxy/memcached/shards/shard_invalidator.h"
+#include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/memcached/cache_model.h"
 #include "tests/simulation/memcached/oracle.h"
 
@@ -37,7 +38,7 @@ enum Count : uint8_t {
 inline constexpr std::array<std::string_view, kCounts> kCountNames = {
     "writes", "reported", "warm_keys", "joins", "warm_leads", "cold_leads"};
 
-class World {
+class World : public kit::EventQueue {
  public:
   World(uint64_t seed, bool verbose);
 
@@ -46,17 +47,10 @@ class World {
   std::string describe() const;
 
   std::array<uint64_t, kCounts> counts{};
-  uint64_t trace = 0;
 
  private:
-  using Action = std::function<void()>;
   using OnReply = std::function<void(std::string_view)>;  ///< empty if there is no reply
 
-  struct Event {
-    base::Instant time;
-    uint64_t number;
-    Action action;
-  };
   struct Connection {
     bool is_open = false;
     uint32_t generation = 0;
@@ -81,10 +75,7 @@ class World {
   };
   enum class Command : uint8_t { kSet, kDelete, kInvalidate, kTouch, kFlush };
 
-  void at(base::Instant time, Action action);
-  void run_until(base::Instant end);
   base::Duration within(base::Duration max);
-  void say(const std::string& text) const;
 
   // Proxies.
   void start_proxy(size_t proxy);
@@ -124,7 +115,6 @@ class World {
   void drain(base::Instant end);
   void change_leader();
 
-  const bool verbose_;
   base::Random random_;
   const base::Duration latency_;
   const std::vector<std::string> keys_;
@@ -133,9 +123,6 @@ class World {
   bool has_ambush_ = false;
   Oracle oracle_;
 
-  base::Instant now_{std::chrono::seconds(100)};
-  std::vector<Event> events_;  // a heap
-  uint64_t last_event_ = 0;
   uint64_t last_sequence_ = 0;
   base::Instant calm_at_{};
 

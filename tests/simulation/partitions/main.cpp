@@ -1,5 +1,5 @@
 // The program `partitions_simulation`: one pool behind three voters and an observer, under every
-// scenario of scenario.h. See ../seeds.h for the options. A seed chooses the
+// scenario of scenario.h. See ../kit/seeds.h for the options. A seed chooses the
 // scenario and the timing; higher seeds repeat the scenarios with other timings.
 //
 // Two seconds after each fault, and for two more seconds, the world checks:
@@ -14,8 +14,8 @@
 #include <string>
 
 #include "proxy/control/plan/seed.h"
+#include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/partitions/client_view.h"
-#include "tests/simulation/seeds.h"
 
 namespace quorate::partition_simulation {
 namespace {
@@ -211,17 +211,17 @@ int main(int argc, char** argv) {
   using namespace quorate;                        // NOLINT
   using namespace quorate::partition_simulation;  // NOLINT
   const std::vector<Scenario> scenarios = all_scenarios();
-  seeds::Simulation simulation{.names = kCountNames, .repeat = "make partitions-sim"};
+  kit::Simulation simulation{.names = kCountNames, .repeat = "make partitions-sim"};
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     const Scenario& scenario = scenarios[seed % scenarios.size()];
     Scheduler scheduler(seed, is_verbose);
     World world(scheduler, scenario);
     world.run();
-    return seeds::Outcome{scenario.text(),
-                          scheduler.violation(),
-                          scheduler.trace(),
-                          scheduler.events(),
-                          {world.counts.begin(), world.counts.end()}};
+    return kit::Outcome{scenario.text(),
+                        scheduler.violation(),
+                        scheduler.time_trace(),
+                        scheduler.events_scheduled(),
+                        {world.counts.begin(), world.counts.end()}};
   };
-  return seeds::Program(simulation).run(argc, argv);
+  return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -77,7 +77,7 @@ void World::call_turn(uint32_t client) {
 void World::submit_call(uint32_t client, Call call) {
   Client& me = clients_[client];
   call.client = client;
-  call.began = now_;
+  call.began = now();
   const redis::QuorumCommand command = command_of(call, calls_.calls());
   const uint64_t id = next_operation_++;
   note("client " + std::to_string(client) + " at proxy " + std::to_string(me.proxy) + ": " +
@@ -91,7 +91,7 @@ void World::submit_call(uint32_t client, Call call) {
 
 void World::end_call(size_t place, EventOutcome known, std::string_view reply) {
   Call& call = calls_.at(place);
-  call.ended = now_;
+  call.ended = now();
   call.known = known;
   call.reply = reply;
   if (call.is_aborted()) ++counts_[Count::kNilExecs];
@@ -105,7 +105,7 @@ void World::note_published(std::string_view messages) {
     const std::string text(message->payload);
     note("  " + text + " is published");
     ++counts_[Count::kPublished];
-    if (!published_.emplace(text, now_).second) throw Violation{text + " is published twice"};
+    if (!published_.emplace(text, now()).second) throw Violation{text + " is published twice"};
   }
 }
 

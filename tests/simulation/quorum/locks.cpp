@@ -33,7 +33,7 @@ void World::on_written(uint32_t proxy, uint32_t backend, const std::string& key)
   const LockAudit::State state{found->second.meta.version, holder_in(found->second),
                                model.value_of(key)};
   const uint16_t slot = table_->slot_of(key);
-  if (verbose_)
+  if (is_verbose())
     note("      " + key + " holds " + std::string(1, static_cast<char>(found->second.meta.type)) +
          " " + found->second.recorded);
   if (!state.holder.is_zero() && !model.names_as_locked(slot, key)) {

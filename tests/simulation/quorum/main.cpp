@@ -1,5 +1,5 @@
 // The program `quorum_simulation` simulates quorum pools, one world per seed. See
-// tests/simulation/seeds.h for the common options.
+// tests/simulation/kit/seeds.h for the common options.
 //
 //   [--mix NAME]   worlds of one family (profile.h)
 //   [--scripts]    backends also run the real scripts in an embedded Lua (slower)
@@ -7,8 +7,8 @@
 #include <cstdio>
 #include <span>
 
+#include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/quorum/world.h"
-#include "tests/simulation/seeds.h"
 
 namespace quorate::quorum_simulation {
 namespace {
@@ -22,9 +22,9 @@ std::span<const Entry> reported(const std::array<Entry, kSize>& all, Mix mix) {
 
 std::span<const std::string_view> names_of_counts(Mix mix) { return reported(kCountNames, mix); }
 
-seeds::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
+kit::Outcome run(uint64_t seed, Mix mix, bool verbose, bool runs_scripts, uint64_t& undecided) {
   World world(seed, mix, verbose, runs_scripts);
-  seeds::Outcome outcome{.setting = describe(world.profile())};
+  kit::Outcome outcome{.setting = describe(world.profile())};
   try {
     world.run();
   } catch (const Violation& violation) {
@@ -46,14 +46,14 @@ int main(int argc, char** argv) {
   Mix mix = Mix::kAny;
   bool runs_scripts = false;
   uint64_t undecided = 0;
-  seeds::Simulation simulation{.run =
-                                   [&](uint64_t seed, bool verbose) {
-                                     return quorum_simulation::run(seed, mix, verbose, runs_scripts,
-                                                                   undecided);
-                                   },
-                               .names = quorum_simulation::names_of_counts(mix),
-                               .repeat = "make quorum-sim",
-                               .options = " [--mix NAME] [--scripts]"};
+  kit::Simulation simulation{.run =
+                                 [&](uint64_t seed, bool verbose) {
+                                   return quorum_simulation::run(seed, mix, verbose, runs_scripts,
+                                                                 undecided);
+                                 },
+                             .names = quorum_simulation::names_of_counts(mix),
+                             .repeat = "make quorum-sim",
+                             .options = " [--mix NAME] [--scripts]"};
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option == "--scripts") return runs_scripts = true;
     const auto named = value != nullptr ? quorum_simulation::mix_named(value) : std::nullopt;
@@ -67,5 +67,5 @@ int main(int argc, char** argv) {
     if (undecided == 0) return;
     std::printf("the checker gave up on %s histories\n", std::to_string(undecided).c_str());
   };
-  return seeds::Program(simulation).run(argc, argv);
+  return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -145,7 +145,7 @@ void World::tell(uint32_t index) {
   if (proxy.coordinator == nullptr) return;
   const Duration late =
       random_.below(100) < profile_.late_news && !is_calm_ ? delay() * 20 : delay();
-  on_proxy_later(index, proxy.life, now_ + late, [this, table = table_](Proxy& it) {
+  on_proxy_later(index, proxy.life, now() + late, [this, table = table_](Proxy& it) {
     if (table->index() <= it.told->index()) return;
     it.told = table;
     it.coordinator->adopt(table, it.session, now_of(it));
@@ -156,7 +156,7 @@ void World::slot_request(uint32_t proxy, const quorum::Output::SlotRequest& slot
   const bool is_slow = profile_.has_slow_slot_requests &&
                        slot_request.kind == quorum::Output::SlotRequest::Kind::kRecordOwner;
   after((is_slow ? 1000ms : 5ms) + delay(), [this, proxy, slot_request] {
-    if (verbose_) {
+    if (is_verbose()) {
       note("proxy " + std::to_string(proxy) + " wishes " +
            std::to_string(static_cast<int>(slot_request.kind)) + " of slot " +
            std::to_string(slot_request.slot) + " for session " +
@@ -245,7 +245,7 @@ void World::fault() {
 }
 
 Instant World::for_some_time() {
-  return now_ + std::chrono::microseconds(random_.between(1000, profile_.fault_us));
+  return now() + std::chrono::microseconds(random_.between(1000, profile_.fault_us));
 }
 
 void World::pause(uint32_t proxy) {
@@ -277,7 +277,7 @@ void World::give_up(uint32_t proxy, quorum::OwnerWork work) {
 }
 
 void World::wait_until_quiescent(uint32_t proxy, quorum::OwnerWork work) {
-  on_proxy_later(proxy, proxies_[proxy].life, now_ + 5ms, [this, proxy, work](Proxy& one) {
+  on_proxy_later(proxy, proxies_[proxy].life, now() + 5ms, [this, proxy, work](Proxy& one) {
     if (!one.coordinator->is_quiescent(work)) return wait_until_quiescent(proxy, work);
     after(delay(), [this, proxy, work, life = one.life, session = one.session] {
       if (work == quorum::OwnerWork::kSlots) return end_session(session);

@@ -25,12 +25,12 @@ static_assert(kRequestNames.size() ==
 }  // namespace
 
 quorum::Now World::now_of(const Proxy& proxy) const {
-  const auto since_start = std::chrono::duration_cast<base::WallTime>(now_.time_since_epoch());
-  return {now_, since_start + kWallEpoch + base::WallTime(proxy.skew_us)};
+  const auto since_start = std::chrono::duration_cast<base::WallTime>(now().time_since_epoch());
+  return {now(), since_start + kWallEpoch + base::WallTime(proxy.skew_us)};
 }
 
 void World::on_proxy(uint32_t proxy, std::function<void(Proxy&)> what) {
-  on_proxy_later(proxy, proxies_[proxy].life, now_, std::move(what));
+  on_proxy_later(proxy, proxies_[proxy].life, now(), std::move(what));
 }
 
 void World::on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
@@ -38,7 +38,7 @@ void World::on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
   at(when, [this, proxy, life, what = std::move(what)] {
     Proxy& it = proxies_[proxy];
     if (it.life != life || it.coordinator == nullptr) return;
-    if (it.paused_until > now_ || !it.deferred.empty()) {
+    if (it.paused_until > now() || !it.deferred.empty()) {
       if (it.deferred.empty()) {
         at(it.paused_until, [this, proxy, life] { run_deferred(proxy, life); });
       }
@@ -53,7 +53,7 @@ void World::on_proxy_later(uint32_t proxy, uint64_t life, Instant when,
 void World::run_deferred(uint32_t proxy, uint64_t life) {
   Proxy& it = proxies_[proxy];
   if (it.life != life || it.coordinator == nullptr) return;
-  if (it.paused_until > now_) {
+  if (it.paused_until > now()) {
     return at(it.paused_until, [this, proxy, life] { run_deferred(proxy, life); });
   }
   const auto deferred = std::exchange(it.deferred, {});
@@ -78,8 +78,8 @@ void World::carry_out(uint32_t index) {
   for (const auto& one : output.slot_requests) slot_request(index, one);
   proxy.coordinator->carried_out();
   const Instant wake = proxy.coordinator->next_deadline();
-  if (wake == base::kNever || (proxy.wakes_at > now_ && proxy.wakes_at <= wake)) return;
-  proxy.wakes_at = std::max(wake, now_ + 1us);
+  if (wake == base::kNever || (proxy.wakes_at > now() && proxy.wakes_at <= wake)) return;
+  proxy.wakes_at = std::max(wake, now() + 1us);
   on_proxy_later(index, proxy.life, proxy.wakes_at, [this](Proxy& it) {
     it.coordinator->note_has_leader(!group_down_);
     it.coordinator->on_time(now_of(it));
@@ -92,14 +92,14 @@ void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial se
   const uint32_t backend = cluster::number(serial) - 1;
   Connection& connection = from.connections[backend];
   if (!connection.up || !is_expected_process(from, backend)) {
-    on_proxy_later(proxy, from.life, now_, [this, id](Proxy& it) {
+    on_proxy_later(proxy, from.life, now(), [this, id](Proxy& it) {
       it.coordinator->on_request_lost(id, true, now_of(it));
     });
     return;
   }
   connection.unanswered.push_back(id);
   // Requests stay in order, but reads may overtake the writes that the real proxy batches.
-  Instant arrives = std::max(connection.last_there, now_ + delay());
+  Instant arrives = std::max(connection.last_there, now() + delay());
   if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_batched_there);
   (acceptor::Writes::takes(request) ? connection.last_batched_there : connection.last_there) =
       arrives;
@@ -120,7 +120,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   const auto again = [this, journey](Instant when, bool late) {
     at(when, [this, journey, late] { arrive(journey, late); });
   };
-  if (to.paused_until > now_) return again(to.paused_until, is_late);
+  if (to.paused_until > now()) return again(to.paused_until, is_late);
   Proxy& from = proxies_[proxy];
   const bool is_connected =
       from.life == life && from.connections[backend].up && from.connections[backend].epoch == epoch;
@@ -128,7 +128,7 @@ void World::arrive(const Journey& journey, bool is_late) {
     // The request has left its proxy, so it arrives at any later time or never.
     if (random_.below(2) == 0) return;
     const int64_t late_us = random_.between(0, is_calm_ ? 1000 : 400'000);
-    return again(now_ + std::chrono::microseconds(late_us), true);
+    return again(now() + std::chrono::microseconds(late_us), true);
   }
   if (is_late) ++counts_[Count::kLateExecutions];
   const std::string key(request->request.target.key);
@@ -137,7 +137,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   if (version_at(backend, key) != before && (is_late || !is_member(backend, key))) {
     late_writes_[{backend, key}] = version_at(backend, key);
   }
-  if (verbose_) {
+  if (is_verbose()) {
     const auto* install = std::get_if<redis::acceptor::Install>(&request->request.what);
     note("    proxy " + std::to_string(proxy) + " -> backend " + std::to_string(backend) + ": " +
          kRequestNames[request->request.what.index()] +
@@ -152,7 +152,7 @@ void World::arrive(const Journey& journey, bool is_late) {
   if (workload_ && version_at(backend, key) != before) on_written(proxy, backend, key);
   if (!is_connected) return;
   Connection& connection = from.connections[backend];
-  connection.last_back = std::max(connection.last_back, now_ + delay());
+  connection.last_back = std::max(connection.last_back, now() + delay());
   on_proxy_later(proxy, life, connection.last_back, [this, journey, answer](Proxy& it) {
     Connection& back = it.connections[journey.backend];
     if (!back.up || back.epoch != journey.epoch) return;
@@ -191,10 +191,10 @@ void World::cut(uint32_t index, uint32_t backend) {
     }
   });
   const int64_t for_us = random_.between(1000, profile_.fault_us);
-  at(now_ + std::chrono::microseconds(is_calm_ ? 0 : for_us),
-     [this, index, backend, life = proxy.life] {
-       if (proxies_[index].life == life) proxies_[index].connections[backend].up = true;
-     });
+  after(std::chrono::microseconds(is_calm_ ? 0 : for_us),
+        [this, index, backend, life = proxy.life] {
+          if (proxies_[index].life == life) proxies_[index].connections[backend].up = true;
+        });
 }
 
 // ---- Between proxies.
@@ -208,7 +208,7 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
     ++to;
   }
   if (to == proxies_.size() || to == index || !link(index, to).up) {
-    on_proxy_later(index, from.life, now_, [this, id](Proxy& it) {
+    on_proxy_later(index, from.life, now(), [this, id](Proxy& it) {
       it.coordinator->on_forward_reply(id, quorum::End::kNotDelivered, {}, now_of(it));
     });
     return;
@@ -217,7 +217,7 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
   Instant& last = between.last[index < to ? 0 : 1];
   const bool is_slow = forwarded.command->step().kind == redis::Step::Kind::kLock && !is_calm_ &&
                        random_.below(100) < profile_.slow_locks;
-  last = std::max(last, now_ + delay() * (is_slow ? 100 : 1));
+  last = std::max(last, now() + delay() * (is_slow ? 100 : 1));
   const uint64_t forwarded_command = next_forwarded_++;
   forwarded_commands_[forwarded_command] = {index, from.life, between.epoch, id};
   at(last, [this, index, to, forwarded_command, epoch = between.epoch, to_life = proxies_[to].life,
@@ -226,7 +226,7 @@ void World::forward(uint32_t index, const quorum::Output::Forwarded& forwarded) 
     const bool is_late = !now_between.up || now_between.epoch != epoch;
     if (is_late && random_.below(2) == 0) return;  // the connection was cut meanwhile
     if (is_late) ++counts_[Count::kLateForwards];
-    on_proxy_later(to, to_life, now_, [this, forwarded_command, seen, command](Proxy& it) {
+    on_proxy_later(to, to_life, now(), [this, forwarded_command, seen, command](Proxy& it) {
       it.coordinator->on_forward(quorum::ForwardedCommandId{forwarded_command}, command, seen,
                                  now_of(it));
     });
@@ -242,11 +242,11 @@ void World::forwarded_command_ended(uint32_t proxy, quorum::ForwardedCommandId i
   PeerLink& between = link(proxy, forwarded_command.from);
   if (!between.up || between.epoch != forwarded_command.link_epoch) return;
   Instant& last = between.last[proxy < forwarded_command.from ? 0 : 1];
-  last = std::max(last, now_ + delay());
+  last = std::max(last, now() + delay());
   at(last, [this, proxy, forwarded_command, end, reply] {
     PeerLink& now_between = link(proxy, forwarded_command.from);
     if (!now_between.up || now_between.epoch != forwarded_command.link_epoch) return;
-    on_proxy_later(forwarded_command.from, forwarded_command.from_life, now_,
+    on_proxy_later(forwarded_command.from, forwarded_command.from_life, now(),
                    [this, forwarded_command, end, reply](Proxy& it) {
                      it.coordinator->on_forward_reply(forwarded_command.id, end, reply, now_of(it));
                    });

@@ -7,15 +7,13 @@
 #include <string>
 #include <string_view>
 
+#include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/quorum/acceptor_model.h"
 #include "tests/simulation/quorum/scripted_server.h"
 
 namespace quorate::quorum_simulation {
 
-/// A broken invariant, described in a sentence.
-struct Violation {
-  std::string what;
-};
+using kit::Violation;
 
 class SimulatedServer {
  public:

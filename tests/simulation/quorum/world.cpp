@@ -1,7 +1,6 @@
 #include "tests/simulation/quorum/world.h"
 
 #include <algorithm>
-#include <cstdio>
 #include <set>
 
 #include "backends/wire/resp_cursor.h"
@@ -34,7 +33,7 @@ void leave_to_one_replica(redis::QuorumCommand& transaction, std::string_view li
 }  // namespace
 
 World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
-    : random_(seed), profile_(draw_profile(random_, mix)), verbose_(verbose) {
+    : EventQueue({}, verbose), random_(seed), profile_(draw_profile(random_, mix)) {
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
   // Under the first rules, owners write no marks.
@@ -86,10 +85,6 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
   }
 }
 
-void World::at(Instant when, std::function<void()> what) {
-  tasks_.push({when, ++order_, std::move(what)});
-}
-
 Duration World::delay() {
   int64_t us = random_.between(1, is_calm_ ? 500 : profile_.delay_us);
   if (!is_calm_ && random_.chance_ppm(profile_.slow_ppm)) us *= 20;
@@ -97,13 +92,8 @@ Duration World::delay() {
 }
 
 void World::note(const std::string& line) {
-  for (const char c : line) {
-    trace_ = (trace_ ^ static_cast<uint8_t>(c)) * 1099511628211u;
-  }
-  if (verbose_) {
-    std::printf("%10.3f ms  %s\n", static_cast<double>(now_.time_since_epoch().count()) / 1e6,
-                line.c_str());
-  }
+  trace_ = kit::digest(line, trace_);
+  say(line);
 }
 
 void World::run() {
@@ -121,7 +111,7 @@ void World::run() {
   if (profile_.damages_fence) {
     after(std::chrono::microseconds(random_.between(0, span_us)), [this] { damage_fence(); });
   }
-  Instant calm_at = now_ + std::chrono::microseconds(span_us) + 2s;
+  Instant calm_at = now() + std::chrono::microseconds(span_us) + 2s;
   at(calm_at, [this] { heal(); });
   if (profile_.rests) {
     at(calm_at + 15s, [this] { check_owners(); });
@@ -133,13 +123,7 @@ void World::run() {
   }
   at(calm_at + 2500ms, [this] { wake_owners(); });
   at(calm_at + 3s, [this] { final_reads(); });
-  const Instant end = calm_at + 40s;  // sweeps rest between passes
-  while (!tasks_.empty() && tasks_.top().at <= end) {
-    Task task = tasks_.top();
-    tasks_.pop();
-    now_ = task.at;
-    task.what();
-  }
+  run_until(calm_at + 40s);  // sweeps rest between passes
   check();
 }
 
@@ -185,7 +169,7 @@ void World::submit(uint32_t client, uint32_t key, Verb verb) {
   event.client = client + me.connection;
   event.verb = verb;
   event.text = "v" + std::to_string(next_value_++);
-  event.began = now_;
+  event.began = now();
   std::vector<std::string> args = {kNames[static_cast<int>(verb)], of.name};
   if (verb == Verb::kRange) {
     args.insert(args.end(), {"0", "-1"});
@@ -244,7 +228,7 @@ void World::end_of(Proxy& proxy, uint64_t id, quorum::End end, std::string_view 
     reply = wire::RespCursor(reply.substr(4)).skip();
   }
   Event& event = keys_[pending.key].history.at(pending.event);
-  event.ended = now_;
+  event.ended = now();
   event.known = known;
   event.reply = reply;
 }

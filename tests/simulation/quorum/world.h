@@ -23,13 +23,13 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <queue>
 #include <string>
 #include <vector>
 
 #include "consensus/base/random.h"
 #include "proxy/drill/canary/history.h"
 #include "proxy/quorum/coordinator.h"
+#include "tests/simulation/kit/event_queue.h"
 #include "tests/simulation/quorum/counts.h"
 #include "tests/simulation/quorum/lock_audit.h"
 #include "tests/simulation/quorum/owned.h"
@@ -55,7 +55,7 @@ inline constexpr std::chrono::microseconds kLargestSkew{20'000};
 /// Returns the run_id that a server process reports.
 std::string run_id_of(uint32_t backend, uint64_t process);
 
-class World {
+class World : private kit::EventQueue {
  public:
   /// With `runs_scripts`, backends also run the real scripts. The world is otherwise the same.
   World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts);
@@ -69,16 +69,6 @@ class World {
   bool is_undecided() const { return is_undecided_; }
 
  private:
-  struct Task {
-    Instant at;
-    uint64_t order;
-    std::function<void()> what;
-  };
-  struct Later {
-    bool operator()(const Task& a, const Task& b) const {
-      return a.at != b.at ? a.at > b.at : a.order > b.order;
-    }
-  };
   struct Backend {
     SimulatedServer server;
     cluster::Nonce incarnation{};
@@ -138,9 +128,7 @@ class World {
     History history;
   };
 
-  // world.cpp: time, clients, final checks
-  void at(Instant when, std::function<void()> what);
-  void after(Duration delay, std::function<void()> what) { at(now_ + delay, std::move(what)); }
+  // world.cpp: the trace, clients, final checks
   Duration delay();
   void note(const std::string& line);
   void client_turn(uint32_t client);
@@ -242,12 +230,8 @@ class World {
 
   base::Random random_;
   Profile profile_;
-  bool verbose_;
   bool is_calm_ = false;
-  uint64_t trace_ = 14695981039346656037u;
-  Instant now_{};
-  uint64_t order_ = 0;
-  std::priority_queue<Task, std::vector<Task>, Later> tasks_;
+  uint64_t trace_ = kit::kEmptyDigest;
   Counts counts_;
   std::vector<Backend> backends_;
   std::vector<Proxy> proxies_;

@@ -1,12 +1,13 @@
-// The program `raft_simulation`: the Raft group by seed (tests/simulation/seeds.h has its options).
+// The program `raft_simulation`: the Raft group by seed (tests/simulation/kit/seeds.h has its
+// options).
+#include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/raft/cluster.h"
-#include "tests/simulation/seeds.h"
 
 namespace quorate::simulation {
 namespace {
 
-seeds::Outcome run(uint64_t seed, bool verbose) {
-  seeds::Outcome outcome;
+kit::Outcome run(uint64_t seed, bool verbose) {
+  kit::Outcome outcome;
   World world(seed, verbose);
   const Profile profile = draw_profile(world.random);
   outcome.setting = describe(profile);
@@ -27,7 +28,7 @@ seeds::Outcome run(uint64_t seed, bool verbose) {
 
 int main(int argc, char** argv) {
   using namespace quorate;  // NOLINT
-  const seeds::Simulation simulation{
+  const kit::Simulation simulation{
       .run = simulation::run, .names = simulation::kCountNames, .repeat = "make sim"};
-  return seeds::Program(simulation).run(argc, argv);
+  return kit::SeedRunner(simulation).run(argc, argv);
 }

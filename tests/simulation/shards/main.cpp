@@ -1,28 +1,29 @@
 // The program `shards_simulation`: the production failover, cluster map and ack tracker among
-// failing Redis servers, former leaders and proxies with old plans. See ../seeds.h for its options.
+// failing Redis servers, former leaders and proxies with old plans. See ../kit/seeds.h for its
+// options.
 //
 //   --mix NAME     only worlds of this family (mix.h); otherwise the seed chooses
 #include <algorithm>
 #include <string>
 
-#include "tests/simulation/seeds.h"
+#include "tests/simulation/kit/seeds.h"
 #include "tests/simulation/shards/world.h"
 
 int main(int argc, char** argv) {
   using namespace quorate;                    // NOLINT
   using namespace quorate::shard_simulation;  // NOLINT
   const Mix* chosen = nullptr;
-  seeds::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
+  kit::Simulation simulation{.names = kCountNames, .repeat = "make shards-sim"};
   simulation.options = " [--mix NAME]";
   simulation.run = [&](uint64_t seed, bool is_verbose) {
     Scheduler scheduler(seed, is_verbose);
     World world(scheduler, chosen != nullptr ? *chosen : all_mixes()[seed % all_mixes().size()]);
     world.run();
-    return seeds::Outcome{world.setting(),
-                          scheduler.violation(),
-                          scheduler.trace(),
-                          scheduler.events(),
-                          {scheduler.counts().begin(), scheduler.counts().end()}};
+    return kit::Outcome{world.setting(),
+                        scheduler.violation(),
+                        scheduler.time_trace(),
+                        scheduler.events_scheduled(),
+                        {scheduler.counts().begin(), scheduler.counts().end()}};
   };
   simulation.take = [&](std::string_view option, const char* value, bool& took_value) {
     if (option != "--mix" || value == nullptr) return false;
@@ -32,5 +33,5 @@ int main(int argc, char** argv) {
     simulation.repeat += " MIX=" + std::string(value);
     return took_value = true;
   };
-  return seeds::Program(simulation).run(argc, argv);
+  return kit::SeedRunner(simulation).run(argc, argv);
 }

@@ -2,10 +2,8 @@
 // Pipe: one direction of a connection.
 #pragma once
 
-#include <algorithm>
 #include <array>
 #include <chrono>
-#include <cstdio>
 #include <functional>
 #include <string>
 #include <string_view>
@@ -14,13 +12,14 @@
 
 #include "consensus/base/random.h"
 #include "consensus/base/time.h"
+#include "tests/simulation/kit/event_queue.h"
 
 namespace quorate::shard_simulation {
 
 using base::Duration;
 using base::Instant;
 using namespace std::chrono_literals;
-using Action = std::function<void()>;
+using Action = kit::EventQueue::Action;
 
 enum Count : uint8_t {
   kAcknowledged,
@@ -64,29 +63,9 @@ inline constexpr std::array<std::string_view, kCountsEnd> kCountNames = {"acknow
                                                                          "admitted_losses",
                                                                          "adoptions"};
 
-class Scheduler {
+class Scheduler : public kit::EventQueue {
  public:
-  Scheduler(uint64_t seed, bool is_verbose) : random_(seed), is_verbose_(is_verbose) {}
-
-  Instant now() const { return now_; }
-  void at(Instant when, Action action) {
-    events_.push_back({std::max(when, now_), ++planned_, std::move(action)});
-    std::ranges::push_heap(events_, is_later);
-  }
-  void after(Duration delay, Action action) { at(now_ + delay, std::move(action)); }
-  /// Runs the events of the next `span`, or up to a violation.
-  void run_for(Duration span) {
-    const Instant end = now_ + span;
-    while (violation_.empty() && !events_.empty() && events_.front().when <= end) {
-      std::ranges::pop_heap(events_, is_later);
-      const Event event = std::move(events_.back());
-      events_.pop_back();
-      now_ = event.when;
-      trace_ = (trace_ ^ static_cast<uint64_t>(now_.time_since_epoch().count())) * 0x100000001B3u;
-      event.action();
-    }
-    now_ = end;
-  }
+  Scheduler(uint64_t seed, bool verbose) : EventQueue(Instant(1h), verbose), random_(seed) {}
 
   uint64_t draw() { return random_.next(); }
   size_t below(size_t bound) { return random_.next() % bound; }
@@ -96,42 +75,19 @@ class Scheduler {
   }
   Duration latency() { return one_in(50) ? between(1ms, 15ms) : between(50us, 800us); }
 
-  bool is_verbose() const { return is_verbose_; }
-  void say(const char* format, auto... values) const {
-    if (!is_verbose_) return;
-    std::printf("%10.3f ", std::chrono::duration<double, std::milli>(now_ - kStart).count());
-    std::printf(format, values...);
-    std::putchar('\n');
-  }
   void count(Count what) { ++counts_[what]; }
+  /// Keeps the first violation, and stops the events.
   void violate(std::string what) {
     say("VIOLATION %s", what.c_str());
     if (violation_.empty()) violation_ = std::move(what);
+    stop();
   }
 
   const std::array<uint64_t, kCountsEnd>& counts() const { return counts_; }
   const std::string& violation() const { return violation_; }
-  uint64_t trace() const { return trace_; }
-  uint64_t events() const { return planned_; }
 
  private:
-  static constexpr Instant kStart{1h};
-
-  struct Event {
-    Instant when;
-    uint64_t number;
-    Action action;
-  };
-  static constexpr auto is_later = [](const Event& a, const Event& b) {
-    return a.when != b.when ? a.when > b.when : a.number > b.number;
-  };
-
   base::Random random_;
-  bool is_verbose_;
-  Instant now_ = kStart;
-  std::vector<Event> events_;
-  uint64_t planned_ = 0;
-  uint64_t trace_ = 0;
   std::array<uint64_t, kCountsEnd> counts_{};
   std::string violation_;
 };

@@ -1,6 +1,6 @@
-// Seeds: the command line that all simulation programs share. Each program supplies a function that
-// runs one world. Seeds runs one or many seeds, and prints the results and the command that repeats
-// a failure.
+// SeedRunner: the command line that all simulation programs share. Each program supplies a function
+// that runs one world. SeedRunner runs one or many seeds, and prints the results and the command
+// that repeats a failure.
 //
 //   PROGRAM --seed N [--verbose]       one world; the last line: `seed=… trace=…` and the counts
 //   PROGRAM --seeds COUNT [--from N]   many worlds; the last line has the totals
@@ -21,8 +21,9 @@
 #include <vector>
 
 #include "consensus/base/text.h"
+#include "tests/simulation/kit/digest.h"
 
-namespace quorate::seeds {
+namespace quorate::kit {
 
 /// The result of one world.
 struct Outcome {
@@ -44,9 +45,9 @@ struct Simulation {
   std::function<void()> report{};
 };
 
-class Program {
+class SeedRunner {
  public:
-  explicit Program(const Simulation& simulation) : simulation_(simulation) { the_ = this; }
+  explicit SeedRunner(const Simulation& simulation) : simulation_(simulation) { the_ = this; }
 
   int run(int argc, char** argv) {
     if (!parse(argc, argv)) {
@@ -120,7 +121,7 @@ class Program {
       if (traces_) std::printf("%llu %016llx\n", number(seed_), number(outcome.trace));
       for (size_t what = 0; what < total.size(); ++what) total[what] += outcome.counts[what];
       events += outcome.events;
-      traces = (traces ^ outcome.trace) * 0x100000001B3u;  // FNV-1a, a whole trace at a time
+      traces = fnv_step(traces, outcome.trace);
     }
     bool complete = true;
     for (size_t i = 0; i < total.size(); ++i) {
@@ -170,7 +171,7 @@ class Program {
 
   static constexpr int kMaxKept = 32 << 20;  ///< bytes; the largest threshold that malloc accepts
 
-  static inline Program* the_ = nullptr;
+  static inline SeedRunner* the_ = nullptr;
   const Simulation& simulation_;
   uint64_t from_ = 1;
   uint64_t seeds_ = 1;
@@ -182,4 +183,4 @@ class Program {
   bool allow_zero_ = false;
 };
 
-}  // namespace quorate::seeds
+}  // namespace quorate::kit
