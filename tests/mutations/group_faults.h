@@ -8,79 +8,65 @@
 
 namespace quorate::mutations {
 
-struct GroupFault {
-  int number;
-  std::string_view name;
-  std::string_view what;
-};
-
-constexpr GroupFault fault(cluster::Mutation mutation, std::string_view name,
-                           std::string_view what) {
-  return {static_cast<int>(mutation), name, what};
-}
-constexpr GroupFault fault(group::Mutation mutation, std::string_view name, std::string_view what) {
-  return {static_cast<int>(mutation), name, what};
-}
-
 inline constexpr std::array kGroupFaults = {
     // The map.
-    fault(cluster::Mutation::kReuseSessions, "reuse_sessions",
+    Fault(cluster::Mutation::kReuseSessions, "reuse_sessions",
           "a session gets the number of one that has ended"),
-    fault(cluster::Mutation::kForgetFloor, "forget_floor", "ejects below min_up"),
-    fault(cluster::Mutation::kForgetZone, "forget_zone", "ejects a whole zone by evidence"),
-    fault(cluster::Mutation::kForgetEpoch, "forget_epoch", "the ring changes and keeps its epoch"),
-    fault(cluster::Mutation::kEpochOfPoolOnly, "epoch_of_pool_only",
+    Fault(cluster::Mutation::kForgetFloor, "forget_floor", "ejects below min_up"),
+    Fault(cluster::Mutation::kForgetZone, "forget_zone", "ejects a whole zone by evidence"),
+    Fault(cluster::Mutation::kForgetEpoch, "forget_epoch", "the ring changes and keeps its epoch"),
+    Fault(cluster::Mutation::kEpochOfPoolOnly, "epoch_of_pool_only",
           "two pools get the same epoch"),
-    fault(cluster::Mutation::kApplyWithoutCheck, "apply_without_check",
+    Fault(cluster::Mutation::kApplyWithoutCheck, "apply_without_check",
           "applies what was allowed when it was proposed"),
-    fault(cluster::Mutation::kKeepStandIn, "keep_stand_in",
+    Fault(cluster::Mutation::kKeepStandIn, "keep_stand_in",
           "a stand-in stays though the backend is back"),
-    fault(cluster::Mutation::kForgetOwners, "forget_owners",
+    Fault(cluster::Mutation::kForgetOwners, "forget_owners",
           "slots stay with a session that has ended"),
-    fault(cluster::Mutation::kForgetVersion, "forget_version",
+    Fault(cluster::Mutation::kForgetVersion, "forget_version",
           "allows a change of a newer version than the cluster uses"),
     // Evidence.
-    fault(group::Mutation::kEjectByOneVoter, "eject_by_one_voter",
+    Fault(group::Mutation::kEjectByOneVoter, "eject_by_one_voter",
           "ejects without a majority of voters"),
-    fault(group::Mutation::kEjectAfterOneFailure, "eject_after_one_failure",
+    Fault(group::Mutation::kEjectAfterOneFailure, "eject_after_one_failure",
           "one slow answer is enough"),
-    fault(group::Mutation::kTrustOldEvidence, "trust_old_evidence",
+    Fault(group::Mutation::kTrustOldEvidence, "trust_old_evidence",
           "what a voter saw long ago still counts"),
-    fault(group::Mutation::kTrustLateReports, "trust_late_reports",
+    Fault(group::Mutation::kTrustLateReports, "trust_late_reports",
           "a report is dated by its arrival"),
-    fault(group::Mutation::kForgetBackoff, "forget_backoff",
+    Fault(group::Mutation::kForgetBackoff, "forget_backoff",
           "a backend that flaps comes back at once"),
-    fault(group::Mutation::kForgetPauses, "forget_pauses",
+    Fault(group::Mutation::kForgetPauses, "forget_pauses",
           "a leader that was held up takes everybody for dead"),
     // Observers.
-    fault(group::Mutation::kFeedSkipsEntries, "feed_skips_entries",
+    Fault(group::Mutation::kFeedSkipsEntries, "feed_skips_entries",
           "an observer is not sent every change"),
-    fault(group::Mutation::kObserverSkipsGaps, "observer_skips_gaps",
+    Fault(group::Mutation::kObserverSkipsGaps, "observer_skips_gaps",
           "an observer takes changes though some before are missing"),
     // Requests.
-    fault(group::Mutation::kUnknownMeansRefused, "unknown_means_refused",
+    Fault(group::Mutation::kUnknownMeansRefused, "unknown_means_refused",
           "says that a request was refused when nobody knows"),
-    fault(group::Mutation::kForwardTwice, "forward_twice",
+    Fault(group::Mutation::kForwardTwice, "forward_twice",
           "carries out a forwarded request as often as it arrives"),
     // Releases.
-    fault(group::Mutation::kSkipUnknownChange, "skip_unknown_change",
+    Fault(group::Mutation::kSkipUnknownChange, "skip_unknown_change",
           "goes on after a committed change that it does not know"),
-    fault(group::Mutation::kRaiseWithoutLearners, "raise_without_learners",
+    Fault(group::Mutation::kRaiseWithoutLearners, "raise_without_learners",
           "raises the version above a learner or a leaving voter"),
-    fault(group::Mutation::kRaiseWithoutObservers, "raise_without_observers",
+    Fault(group::Mutation::kRaiseWithoutObservers, "raise_without_observers",
           "raises the version above a connected observer"),
-    fault(group::Mutation::kRaiseOnRequest, "raise_on_request",
+    Fault(group::Mutation::kRaiseOnRequest, "raise_on_request",
           "an operator can raise the version above a member"),
-    fault(group::Mutation::kTrustSilentMembers, "trust_silent_members",
+    Fault(group::Mutation::kTrustSilentMembers, "trust_silent_members",
           "a member that is down counts with its last release"),
-    fault(group::Mutation::kMissDowngrade, "miss_downgrade",
+    Fault(group::Mutation::kMissDowngrade, "miss_downgrade",
           "a member that was downgraded counts with its former release"),
-    fault(group::Mutation::kAdmitTooOld, "admit_too_old", "a proxy that is too old may connect"),
-    fault(group::Mutation::kLeadThoughOutdated, "lead_though_outdated",
+    Fault(group::Mutation::kAdmitTooOld, "admit_too_old", "a proxy that is too old may connect"),
+    Fault(group::Mutation::kLeadThoughOutdated, "lead_though_outdated",
           "a leader that applies no changes keeps leading"),
-    fault(group::Mutation::kVersionReportToFirstRelease, "version_report_to_first_release",
+    Fault(group::Mutation::kVersionReportToFirstRelease, "version_report_to_first_release",
           "release 0.1.0 is sent a message that it does not know"),
-    fault(group::Mutation::kSendUnreadableRequest, "send_unreadable_request",
+    Fault(group::Mutation::kSendUnreadableRequest, "send_unreadable_request",
           "a voter is sent a request that it cannot decode"),
 };
 

@@ -2,19 +2,14 @@
 #pragma once
 
 #include <array>
-#include <string_view>
 
 #include "consensus/raft/mutation.h"
+#include "tests/simulation/kit/planted_faults.h"
 
 namespace quorate::mutations {
 
+using kit::Fault;
 using raft::Mutation;
-
-struct Fault {
-  Mutation mutation;
-  std::string_view name;
-  std::string_view what;
-};
 
 inline constexpr std::array kFaults = {
     // Elections.

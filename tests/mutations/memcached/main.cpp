@@ -1,30 +1,17 @@
-// The program `memcached_mutations` plants each fault of memcached's replicas in turn, and shows
-// the simulated world that catches it.
-//
-//   memcached_mutations [NAME...]     the last line: caught N of M
-//
-// memcached_simulation_mutant must be in this program's directory.
+// The program `memcached_mutations` plants each fault of memcached's replicas. See
+// tests/simulation/kit/planted_faults.h for the options.
 #include <array>
-#include <cstdio>
-#include <filesystem>
 #include <string>
-#include <string_view>
-#include <vector>
 
 #include "proxy/memcached/shards/mutation.h"
-#include "tests/mutations/trial.h"
+#include "tests/simulation/kit/planted_faults.h"
 
+namespace quorate::mutations {
 namespace {
 
-using quorate::memcached::Mutation;
+using memcached::Mutation;
 
-struct CopiesFault {
-  Mutation mutation;
-  std::string_view name;
-  std::string_view what;
-};
-
-constexpr auto kFaults = std::to_array<CopiesFault>({
+constexpr auto kFaults = std::to_array<kit::Fault>({
     {Mutation::kSkipCheck, "skip-check", "M13: a copy is confirmed without its check"},
     {Mutation::kCopyLivesOn, "copy-lives-on", "M14: an unchecked copy does not die in 3 s"},
     {Mutation::kConfirmByTouch, "confirm-by-touch", "M15: a touch makes any copy permanent"},
@@ -51,25 +38,28 @@ constexpr auto kFaults = std::to_array<CopiesFault>({
 static_assert(kFaults.size() + 1 ==
               static_cast<size_t>(Mutation::kEnd) - static_cast<size_t>(Mutation::kNone));
 
+kit::Run simulate(const kit::Options& options, uint64_t seeds, int mutation) {
+  const std::string program = options.folder + "memcached_simulation_mutant";
+  return kit::run(program + " --allow-zero --seeds " + std::to_string(seeds), mutation);
+}
+
+kit::Failures without_fault(const kit::Options& options) {
+  const kit::Run simulation = simulate(options, 1000, kit::kNoFault);
+  if (simulation.passed) return {};
+  return {describe_simulation(simulation)};
+}
+
+kit::Failures with_fault(const kit::Options& options, const kit::Fault& fault) {
+  const kit::Run simulation = simulate(options, options.seeds, fault.number);
+  if (!simulation.has_failed()) return {};
+  return {describe_simulation(simulation)};
+}
+
 }  // namespace
+}  // namespace quorate::mutations
 
 int main(int argc, char** argv) {
   using namespace quorate::mutations;  // NOLINT
-  const std::vector<std::string> names(argv + 1, argv + argc);
-  const auto folder = std::filesystem::absolute(argv[0]).parent_path();
-  const std::string command =
-      (folder / "memcached_simulation_mutant").string() + " --allow-zero --seeds ";
-  if (!run(command + "1000", 0).passed) {
-    std::printf("the simulation fails without a fault\n");
-    return 1;
-  }
-  Trial trial(names);
-  for (const CopiesFault& fault : kFaults) {
-    if (!trial.wants(fault.name)) continue;
-    const Run simulation = run(command + "50000", static_cast<int>(fault.mutation));
-    std::vector<std::string> by;
-    if (!simulation.passed && simulation.has_ended) by.push_back(describe_simulation(simulation));
-    trial.planted(fault.name, fault.what, by);
-  }
-  return trial.end() ? 0 : 1;
+  return quorate::kit::plant_faults(
+      {{kFaults.begin(), kFaults.end()}, 50'000, without_fault, with_fault}, argc, argv);
 }

@@ -3,28 +3,17 @@
 #pragma once
 
 #include <array>
-#include <string_view>
 
 #include "consensus/cluster/failover_mutation.h"
 #include "proxy/relay/shards/mutation.h"
+#include "tests/simulation/kit/planted_faults.h"
 
 namespace quorate::mutations {
-
-struct ShardFault {
-  constexpr ShardFault(auto mutation, std::string_view its_name, std::string_view its_effect,
-                       std::string_view its_mix)
-      : number(static_cast<int>(mutation)), name(its_name), what(its_effect), mix(its_mix) {}
-
-  int number;
-  std::string_view name;
-  std::string_view what;
-  std::string_view mix;
-};
 
 inline constexpr auto kShardFaults = [] {
   using enum cluster::ShardMutation;
   using Ack = relay::Mutation;
-  return std::to_array<ShardFault>({
+  return std::to_array<kit::Fault>({
       {Ack::kReplyBeforeAck, "M1", "a reply leaves before the ack", "lagging"},
       {Ack::kReadsDoNotWait, "M2", "reads are not held", "lagging"},
       {kPromoteJoiningReplica, "M3", "a joining replica may be promoted", "joins"},

@@ -1,29 +1,25 @@
-// The program `shards_mutations` plants each fault of shards in turn, and shows the first simulated
-// world that catches it.
+// The program `shards_mutations` plants each fault of Redis shards, and shows the first simulated
+// world that catches it. See tests/simulation/kit/planted_faults.h for the options.
 //
-//   shards_mutations [--quick] [NAME...]     the last line: caught N of M
-//
-// A fault counts as caught only if the worlds up to that one pass without the fault. --quick checks
-// only the last of them. shards_simulation_mutant must be in this program's directory.
-#include <filesystem>
+// The worlds up to that one must pass without the fault. --quick checks only the last of them.
 #include <string>
-#include <vector>
 
 #include "tests/mutations/shards/faults.h"
-#include "tests/mutations/trial.h"
+#include "tests/simulation/kit/planted_faults.h"
 
 namespace quorate::mutations {
 namespace {
 
-/// Returns how the simulation has caught the fault, or nothing.
-std::vector<std::string> catch_fault(const std::string& program, const ShardFault& fault,
-                                     bool is_quick) {
-  const std::string command = program + " --allow-zero --mix " + std::string(fault.mix);
-  const Run planted = run(command + " --seeds 50000", fault.number);
+kit::Failures with_fault(const kit::Options& options, const kit::Fault& fault) {
+  const std::string mix(fault.mix);
+  const std::string command = options.folder + "shards_simulation_mutant --allow-zero --mix " + mix;
+  const kit::Run planted =
+      kit::run(command + " --seeds " + std::to_string(options.seeds), fault.number);
   const std::string seed = first_with(planted, " SEED=");
-  if (planted.passed || !planted.has_ended || seed.empty()) return {};
-  if (!run(command + (is_quick ? " --seed " : " --seeds ") + seed, 0).passed) return {};
-  return {std::string(fault.mix) + " " + describe_simulation(planted)};
+  if (!planted.has_failed() || seed.empty()) return {};
+  const std::string worlds = (options.is_quick ? " --seed " : " --seeds ") + seed;
+  if (!kit::run(command + worlds, kit::kNoFault).passed) return {};
+  return {mix + " " + describe_simulation(planted)};
 }
 
 }  // namespace
@@ -31,14 +27,6 @@ std::vector<std::string> catch_fault(const std::string& program, const ShardFaul
 
 int main(int argc, char** argv) {
   using namespace quorate::mutations;  // NOLINT
-  std::vector<std::string> names(argv + 1, argv + argc);
-  const bool is_quick = std::erase(names, "--quick") > 0;
-  const std::string folder = std::filesystem::path(argv[0]).parent_path().string();
-  const std::string program = (folder.empty() ? "." : folder) + "/shards_simulation_mutant";
-  Trial trial(names);
-  for (const ShardFault& fault : kShardFaults) {
-    if (!trial.wants(fault.name)) continue;
-    trial.planted(fault.name, fault.what, catch_fault(program, fault, is_quick));
-  }
-  return trial.end() ? 0 : 1;
+  return quorate::kit::plant_faults(
+      {{kShardFaults.begin(), kShardFaults.end()}, 50'000, nullptr, with_fault}, argc, argv);
 }
