@@ -1,8 +1,8 @@
 # Builds consensus/ and its tests again, with planted faults that can be switched on. Only
 # `make mutations` builds these targets.
 set(tests ${PROJECT_SOURCE_DIR}/tests)
-file(GLOB raft_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/base/*.cpp
-     ${PROJECT_SOURCE_DIR}/consensus/raft/*.cpp ${PROJECT_SOURCE_DIR}/consensus/storage/*.cpp)
+file(GLOB raft_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/raft/*.cpp
+     ${PROJECT_SOURCE_DIR}/consensus/storage/*.cpp)
 file(GLOB simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/raft/*.cpp)
 file(GLOB conversation_sources CONFIGURE_DEPENDS ${tests}/conversation/raft/*.cpp)
 file(GLOB unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/raft/*.cpp
@@ -12,6 +12,7 @@ list(REMOVE_ITEM simulation_sources ${tests}/simulation/raft/simulated_disk.cpp)
 add_library(raft_mutant STATIC ${raft_sources} ${tests}/simulation/raft/simulated_disk.cpp)
 quorate_units(raft_mutant)
 target_compile_definitions(raft_mutant PUBLIC QUORATE_MUTATIONS)
+target_link_libraries(raft_mutant PUBLIC quorate_base)
 quorate_test_program(simulation_mutant ${simulation_sources} ${tests}/conversation/raft/words.cpp)
 quorate_test_program(raft_conversations_mutant ${conversation_sources})
 quorate_test_program(raft_unit_tests_mutant ${tests}/unit/main.cpp ${unit_sources})
@@ -19,8 +20,7 @@ foreach(program simulation_mutant raft_conversations_mutant raft_unit_tests_muta
   target_link_libraries(${program} PRIVATE raft_mutant)
 endforeach()
 
-file(GLOB_RECURSE group_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/ring/*.cpp
-     ${PROJECT_SOURCE_DIR}/consensus/cluster/*.cpp
+file(GLOB_RECURSE group_sources CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/consensus/cluster/*.cpp
      ${PROJECT_SOURCE_DIR}/consensus/group/*.cpp)
 file(GLOB group_simulation_sources CONFIGURE_DEPENDS ${tests}/simulation/group/*.cpp)
 file(GLOB group_unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/cluster/cluster_*.cpp
