@@ -27,7 +27,7 @@ file(GLOB group_unit_sources CONFIGURE_DEPENDS ${tests}/unit/consensus/cluster/c
      ${tests}/unit/consensus/group/*.cpp)
 add_library(group_mutant STATIC ${group_sources})
 quorate_units(group_mutant)
-target_link_libraries(group_mutant PUBLIC raft_mutant ${HASHKIT})
+target_link_libraries(group_mutant PUBLIC raft_mutant)
 quorate_test_program(group_simulation_mutant ${group_simulation_sources}
   ${tests}/simulation/raft/network.cpp)
 quorate_test_program(group_unit_tests_mutant ${tests}/unit/main.cpp ${group_unit_sources})
