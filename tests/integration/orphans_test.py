@@ -93,6 +93,26 @@ class Orphans(cluster.ClusterTest):
         rows = post(id=sweep)["servers"]
         self.assertEqual([sum(row[name] for row in rows) for name in ("strays", "deleted")], [len(KEYS)] * 2)
 
+    def test_a_cancelled_sweep_deletes_nothing_more(self):
+        proxy, servers = self.redis_pool(2, **LONG_TIMEOUTS)
+        for server in servers:
+            Redis.write(server.address, b"old")
+            server.freeze()
+
+        def post(**body):
+            request = urllib.request.Request(f"http://{proxy.admin}/api/v1/orphans", json.dumps(body).encode(),
+                                             {"Authorization": f"Bearer {proxy.token()}"})
+            with urllib.request.urlopen(request) as page:
+                return json.load(page)
+
+        sweep = post(delete=True)["id"]
+        post(id=sweep, cancel=True)
+        for server in servers:
+            server.thaw()
+        wait_until(lambda: post(id=sweep)["done"], "the sweep to end")
+        self.assertTrue(all(row["problem"] for row in post(id=sweep)["servers"]))
+        self.assertEqual(self.orphans(proxy), len(KEYS))
+
     def test_deleting_says_that_a_joining_backend_will_leave_more_orphans(self):
         proxy, _ = self.redis_pool(1, readmit_after=100)
         self.backend(proxy, "add", self.redis().address, "--yes")

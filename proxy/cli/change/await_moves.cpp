@@ -4,12 +4,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <ostream>
 #include <set>
-#include <sstream>
-#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_job.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
@@ -19,10 +17,7 @@ namespace {
 
 using namespace std::chrono_literals;
 using Json = nlohmann::ordered_json;
-using Clock = std::chrono::steady_clock;
 
-constexpr auto kPollInterval = 250ms;
-constexpr auto kLineInterval = 5s;
 constexpr uint32_t kBarWidth = 30;
 /// A reachable backend is admitted within this time.
 constexpr double kStallSeconds = 5;
@@ -52,19 +47,20 @@ std::string hint_to_recover(const Json& status, const std::string& pool) {
   return {};
 }
 
-/// Prints why a backend cannot receive keys. Each reason is printed once.
-void print_refusals(const Json& pool, std::set<std::string>& printed, std::ostream& err) {
+/// Returns a line for each backend that cannot receive keys. Each reason is returned once.
+std::string new_refusals(const Json& pool, std::set<std::string>& printed) {
+  std::string lines;
   for (const Json& backend : pool.at("backends")) {
+    const std::string address = backend.value("address", "");
     const std::string failure = backend.value("copy_failure", "");
-    if (!failure.empty() && printed.insert(backend.value("address", "")).second) {
-      err << "\ncopies fail at " << backend.value("address", "") << ": " << failure << "\n";
+    if (!failure.empty() && printed.insert(address).second) {
+      lines += fmt::format("copies fail at {}: {}\n", address, failure);
     }
     const std::string why = backend.value("refusal", "");
-    if (why.empty()) continue;
-    const std::string line =
-        fmt::format("{} cannot receive keys: {}", backend.value("address", ""), why);
-    if (printed.insert(line).second) err << "\n" << line << "\n";
+    const std::string line = fmt::format("{} cannot receive keys: {}\n", address, why);
+    if (!why.empty() && printed.insert(line).second) lines += line;
   }
+  return lines;
 }
 
 }  // namespace
@@ -100,52 +96,42 @@ std::string MoveProgress::text(uint32_t width) const {
 }
 
 int await_moves(const AwaitOptions& options, std::ostream& err) {
+  const JobStatus lost{.exit_code = kExitUnreachable,
+                       .message = "quorate: " + options.admin +
+                                  " no longer reports the progress of pool " + options.pool +
+                                  "; data keeps moving in the background\n"};
   MoveProgress progress;
   std::set<std::string> printed;
-  const auto began = Clock::now();
-  auto next_line = began + kLineInterval;
-  for (int failed_polls = 0; failed_polls < kMaxFailedPolls;
-       std::this_thread::sleep_for(kPollInterval)) {
-    std::ostringstream ignored;
-    const AdminAnswer answer = admin_get(options.admin, "/api/v1/status", ignored);
-    if (answer.exit_code != kExitOk || answer.status != 200 || !answer.body.is_object()) {
-      ++failed_polls;
-      continue;
-    }
+  int failed_polls = 0;
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    const auto status = poll_status(options.admin);
+    if (!status) return ++failed_polls < kMaxFailedPolls ? JobStatus{} : lost;
     failed_polls = 0;
-    const Json* pool = pool_of(answer.body, options.pool);
-    if (pool == nullptr) break;
-    if (answer.body.at("cluster").value("applied", uint64_t{0}) < options.index) continue;
+    const Json* pool = pool_of(*status, options.pool);
+    if (pool == nullptr) return lost;
+    if (applied_index(*status) < options.index) return {};
     const Json& slots = pool->at("replication").at("slots");
-    const auto now = Clock::now();
     progress.on_left(slots.value("total", 0u) - slots.value("in_place", 0u),
-                     slots.value("held", 0u), std::chrono::duration<double>(now - began).count());
-    if (options.terminal) {
-      err << "\r" << progress.text(kBarWidth) << "\x1b[K" << std::flush;
-    } else if (now >= next_line) {
-      next_line = now + kLineInterval;
-      err << progress.text(kBarWidth) << "\n";
-    }
-    print_refusals(*pool, printed, err);
-    if (const std::string hint = hint_to_recover(answer.body, options.pool);
-        options.ends_if_one_is_down && !hint.empty()) {
-      err << "\nquorate: the new server is in the pool, but no slot moves without a "
-             "majority\nnext: "
-          << config::printable(hint) << "\n";
-      return kExitFailed;
-    }
+                     slots.value("held", 0u), std::chrono::duration<double>(waited).count());
+    JobStatus now{.progress = progress.text(kBarWidth), .message = new_refusals(*pool, printed)};
+    const std::string hint = hint_to_recover(*status, options.pool);
     const bool waits_for_all =
         options.all && !(options.ends_if_one_is_down && keeps_a_backend_that_is_down(*pool));
-    if (!progress.is_done() && (waits_for_all || !progress.is_stalled())) continue;
-    if (options.terminal) err << "\n";
-    if (!progress.is_done()) {
-      err << progress.held() << " slots have fewer replicas until more backends are available\n";
+    if (options.ends_if_one_is_down && !hint.empty()) {
+      now.message +=
+          "quorate: the new server is in the pool, but no slot moves without a majority\nnext: " +
+          config::printable(hint) + "\n";
+      now.exit_code = kExitFailed;
+    } else if (progress.is_done()) {
+      now.exit_code = kExitOk;
+    } else if (!waits_for_all && progress.is_stalled()) {
+      now.message += fmt::format("{} slots have fewer replicas until more backends are available\n",
+                                 progress.held());
+      now.exit_code = kExitOk;
     }
-    return kExitOk;
-  }
-  err << "quorate: " << options.admin << " no longer reports the progress of pool " << options.pool
-      << "; data keeps moving in the background\n";
-  return kExitUnreachable;
+    return now;
+  };
+  return await_job({.poll = poll, .interval = 250ms, .redraws = options.terminal}, err);
 }
 
 }  // namespace quorate::cli

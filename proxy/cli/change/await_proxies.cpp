@@ -4,11 +4,10 @@
 
 #include <algorithm>
 #include <chrono>
-#include <ostream>
 #include <sstream>
-#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_job.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
 
@@ -53,16 +52,15 @@ struct ChangeProgress {
 };
 
 ChangeProgress ask_for_progress(const std::string& admin, const Json& done, uint64_t& index) {
-  std::ostringstream ignored;
-  const AdminAnswer status = admin_get(admin, "/api/v1/status", ignored);
-  if (status.status != 200 || !status.body.is_object()) return {admin + " does not answer"};
-  const auto applied = status.body.at("cluster").value("applied", uint64_t{0});
+  const auto status = poll_status(admin);
+  if (!status) return {admin + " does not answer"};
+  const uint64_t applied = applied_index(*status);
   if (index == 0) index = applied;  // the pool had the settings already
   if (applied < index) return {admin + " has not applied the change"};
   auto lagging = proxies_without(admin, index);
   if (!lagging) return {"no leader answers"};
   ChangeProgress found{lagging->empty() ? "" : lag_text(*lagging), *lagging};
-  for (const Json& pool : status.body.at("pools")) {
+  for (const Json& pool : status->at("pools")) {
     const bool fences = pool.contains("shards") && at(pool, "protocol") == "redis" &&
                         at(pool, "consistency") != "none";
     if (pool.at("name") != done.at("awaits").at("fenced_pool") || !fences) continue;
@@ -92,32 +90,25 @@ std::optional<std::vector<LaggingProxy>> proxies_without(const std::string& admi
 
 int await_proxies(const std::string& admin, const Json& done, std::ostream& err) {
   using namespace std::chrono_literals;
-  using std::chrono::steady_clock;
-  const auto began = steady_clock::now();
-  auto next_line = began + 500ms;
   auto index = done.value("index", uint64_t{0});
-  for (;; std::this_thread::sleep_for(20ms)) {
+  const auto poll = [&](base::Duration waited) -> JobStatus {
     const auto [outstanding, lagging] = ask_for_progress(admin, done, index);
-    const auto now = steady_clock::now();
+    if (!outstanding.empty()) {
+      if (waited < 1min) return {.progress = "waiting: " + outstanding};
+      return {.exit_code = kExitFailed,
+              .message = "quorate: the change is made, but does not hold yet: " + outstanding +
+                         "\nbring such a proxy back to the cluster, or stop it and run quorate "
+                         "member remove\n"};
+    }
+    if (lagging.empty()) return {.exit_code = kExitOk};
     // The leader hears a little later what a healthy proxy has applied.
-    const bool is_settled =
-        now >= began + 1s || std::ranges::all_of(lagging, &LaggingProxy::is_down);
-    if (outstanding.empty() && is_settled) {
-      if (lagging.empty()) return kExitOk;
-      err << lag_text(lagging) << ": such a proxy is fenced at the servers of pool "
-          << at(done.at("awaits"), "fenced_pool") << ", until it has reached the cluster\n";
-      return kExitOk;
-    }
-    if (outstanding.empty()) continue;
-    if (now >= began + 1min) {
-      err << "quorate: the change is made, but does not hold yet: " << outstanding
-          << "\nbring such a proxy back to the cluster, or stop it and run quorate member remove\n";
-      return kExitFailed;
-    }
-    if (now < next_line) continue;
-    next_line = now + 5s;
-    err << "waiting: " << outstanding << "\n";
-  }
+    if (waited < 1s && !std::ranges::all_of(lagging, &LaggingProxy::is_down)) return {};
+    return {.exit_code = kExitOk,
+            .message = lag_text(lagging) + ": such a proxy is fenced at the servers of pool " +
+                       at(done.at("awaits"), "fenced_pool") +
+                       ", until it has reached the cluster\n"};
+  };
+  return await_job({.poll = poll, .interval = 20ms, .first_line = 500ms}, err);
 }
 
 }  // namespace quorate::cli

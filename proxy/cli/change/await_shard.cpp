@@ -3,11 +3,9 @@
 #include <fmt/format.h>
 
 #include <chrono>
-#include <ostream>
-#include <sstream>
-#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_job.h"
 #include "proxy/cli/status/shard_tables.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
@@ -76,13 +74,12 @@ Outstanding outstanding_in(const Json& pool, const Json& awaits) {
 }
 
 Outstanding ask_for_outstanding(const std::string& admin, const Json& done) {
-  std::ostringstream ignored;
-  const AdminAnswer answer = admin_get(admin, "/api/v1/status", ignored);
-  if (answer.status != 200 || !answer.body.is_object()) return {.text = admin + " does not answer"};
-  if (answer.body.at("cluster").value("applied", uint64_t{0}) < done.value("index", uint64_t{0})) {
+  const auto status = poll_status(admin);
+  if (!status) return {.text = admin + " does not answer"};
+  if (applied_index(*status) < done.value("index", uint64_t{0})) {
     return {.text = admin + " has not applied the change"};
   }
-  for (const Json& pool : answer.body.at("pools")) {
+  for (const Json& pool : status->at("pools")) {
     if (pool.at("name") == done.at("pool")) return outstanding_in(pool, done.at("awaits"));
   }
   const Json& awaits = done.at("awaits");
@@ -94,24 +91,18 @@ Outstanding ask_for_outstanding(const std::string& admin, const Json& done) {
 
 int await_shard(const std::string& admin, const Json& done, std::ostream& err) {
   using namespace std::chrono_literals;
-  using std::chrono::steady_clock;
-  auto next_line = steady_clock::now() + 5s;
-  auto give_up_at = steady_clock::now() + 1min;
-  for (;; std::this_thread::sleep_for(50ms)) {
+  base::Duration timeout = 1min;
+  const auto poll = [&](base::Duration waited) -> JobStatus {
     const Outstanding left = ask_for_outstanding(admin, done);
-    if (left.text.empty()) return kExitOk;
-    const auto now = steady_clock::now();
-    if (left.is_copying) give_up_at = now + 1min;
-    if (!left.refusal.empty() || now >= give_up_at) {
-      err << "quorate: " << left.text << (left.refusal.empty() ? "" : ": ")
-          << config::printable(left.refusal)
-          << "\nthe cluster keeps trying; quorate backend list shows the progress\n";
-      return kExitFailed;
-    }
-    if (now < next_line) continue;
-    next_line = now + 5s;
-    err << "waiting: " << left.text << "\n";
-  }
+    if (left.text.empty()) return {.exit_code = kExitOk};
+    if (left.is_copying) timeout = waited + 1min;
+    if (left.refusal.empty() && waited < timeout) return {.progress = "waiting: " + left.text};
+    return {.exit_code = kExitFailed,
+            .message = "quorate: " + left.text + (left.refusal.empty() ? "" : ": ") +
+                       config::printable(left.refusal) +
+                       "\nthe cluster keeps trying; quorate backend list shows the progress\n"};
+  };
+  return await_job({.poll = poll}, err);
 }
 
 }  // namespace quorate::cli

@@ -2,12 +2,11 @@
 
 #include <chrono>
 #include <cstdint>
-#include <ostream>
-#include <sstream>
-#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_job.h"
 #include "proxy/cli/change/await_proxies.h"
+#include "proxy/exit_code.h"
 
 namespace quorate::cli {
 
@@ -30,13 +29,10 @@ bool shows_drained(const Json& status, const std::string& pool_name, const std::
 /// the backend is seen drained. Sets `absent` to a note about the proxies that are down.
 std::string use_of_drained(const std::string& admin, const std::string& pool,
                            const std::string& name, uint64_t& index, std::string& absent) {
-  std::ostringstream ignored;
   if (index == 0) {
-    const AdminAnswer status = admin_get(admin, "/api/v1/status", ignored);
-    if (!status.body.is_object() || !shows_drained(status.body, pool, name)) {
-      return "its pool still needs it";
-    }
-    index = status.body.at("cluster").value("applied", uint64_t{0});
+    const auto status = poll_status(admin);
+    if (!status || !shows_drained(*status, pool, name)) return "its pool still needs it";
+    index = applied_index(*status);
   }
   const auto lagging = proxies_without(admin, index);
   if (!lagging) return "no leader answers";
@@ -53,19 +49,17 @@ std::string use_of_drained(const std::string& admin, const std::string& pool,
 
 void report_drained(const std::string& admin, const std::string& name,
                     const nlohmann::ordered_json& done, std::ostream& err) {
-  const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(5);
   uint64_t index = 0;
   std::string absent;
-  std::string use = use_of_drained(admin, at(done, "pool"), name, index, absent);
-  while (!use.empty() && std::chrono::steady_clock::now() < deadline) {
-    std::this_thread::sleep_for(std::chrono::milliseconds(50));
-    use = use_of_drained(admin, at(done, "pool"), name, index, absent);
-  }
-  if (use.empty()) {
-    err << name << " is drained (safe to stop)" << absent << "\n";
-  } else {
-    err << "do not stop " << name << " yet: " << use << "; see quorate backend list\n";
-  }
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    const std::string use = use_of_drained(admin, at(done, "pool"), name, index, absent);
+    if (!use.empty() && waited < std::chrono::seconds(5)) return {};
+    return {.exit_code = kExitOk,
+            .message = use.empty() ? name + " is drained (safe to stop)" + absent + "\n"
+                                   : "do not stop " + name + " yet: " + use +
+                                         "; see quorate backend list\n"};
+  };
+  await_job({.poll = poll}, err);
 }
 
 }  // namespace quorate::cli

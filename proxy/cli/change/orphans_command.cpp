@@ -6,9 +6,9 @@
 #include <chrono>
 #include <ostream>
 #include <sstream>
-#include <thread>
 
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/await_job.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 #include "proxy/exit_code.h"
@@ -22,18 +22,28 @@ using Json = nlohmann::ordered_json;
 /// Starts a sweep, polls until it ends, and returns the last reply. Prints a failure on `err`.
 AdminAnswer await_sweep(const std::string& list, Json request, std::ostream& err) {
   const std::string admin = answering_admin(list, true);  // only this proxy knows the sweep
-  using std::chrono::milliseconds;
-  for (milliseconds wait{5};; wait = std::min(2 * wait, milliseconds(500))) {
-    AdminAnswer answer = admin_post(admin, "/api/v1/orphans", request.dump(), err);
+  AdminAnswer answer;
+  const auto poll = [&](base::Duration) -> JobStatus {
+    answer = admin_post(admin, "/api/v1/orphans", request.dump(), err);
     if (!answer.body.is_object()) answer.body = Json::object();
-    if (answer.exit_code == kExitOk && answer.status != 200) {
-      err << "quorate: " << answer.body.value("text", excerpt_of(answer)) << "\n";
-      answer.exit_code = kExitFailed;
+    if (answer.exit_code != kExitOk) return {.exit_code = answer.exit_code};
+    if (answer.status != 200) {
+      return {.exit_code = kExitFailed,
+              .message = "quorate: " + answer.body.value("text", excerpt_of(answer)) + "\n"};
     }
-    if (answer.exit_code != kExitOk || answer.body.value("done", true)) return answer;
+    if (answer.body.value("done", true)) return {.exit_code = kExitOk};
     request = {{"id", answer.body.at("id")}};
-    std::this_thread::sleep_for(wait);
-  }
+    return {};
+  };
+  // Release 0.2.0 takes this for a poll, and ends the sweep 10 s later.
+  const auto cancel = [&] {
+    request["cancel"] = true;
+    admin_post(admin, "/api/v1/orphans", request.dump(), err, std::chrono::seconds(1));
+  };
+  const int exit_code =
+      await_job({.poll = poll, .cancel = cancel, .interval = std::chrono::milliseconds(500)}, err);
+  answer.exit_code = exit_code;
+  return answer;
 }
 
 uint64_t sum_over(const Json& servers, const char* field) {
@@ -81,7 +91,7 @@ bool has_joining_backend(const Json& status, const std::string& name) {
 
 /// Returns true if the proxy has applied the change, and no backend of its pool is still joining.
 bool is_on_the_ring(const Json& status, const Json& done) {
-  return status.at("cluster").value("applied", uint64_t{0}) >= done.value("index", uint64_t{0}) &&
+  return applied_index(status) >= done.value("index", uint64_t{0}) &&
          !has_joining_backend(status, done.value("pool", ""));
 }
 
@@ -155,18 +165,18 @@ int delete_orphans_before(const ChangeOptions& options, const Json& change, std:
 }
 
 int delete_orphans_after(const ChangeOptions& options, const Json& done, std::ostream& err) {
-  constexpr std::chrono::milliseconds kBetweenLooks{100};
-  for (auto looks = std::chrono::minutes(1) / kBetweenLooks; looks > 0; --looks) {
+  const auto poll = [&](base::Duration waited) -> JobStatus {
     const AdminAnswer status = admin_get(options.admin, "/api/v1/status", err);
-    if (!status.body.is_object()) break;
-    if (is_on_the_ring(status.body, done)) {
-      return delete_orphans(options.admin, {{"pool", done.at("pool")}}, "after", err);
-    }
-    std::this_thread::sleep_for(kBetweenLooks);
-  }
-  err << "quorate: the change is not on the ring yet. Afterwards, run: quorate backend orphans "
-         "--delete\n";
-  return kExitFailed;
+    if (status.body.is_object() && is_on_the_ring(status.body, done)) return {.exit_code = kExitOk};
+    if (status.body.is_object() && waited < std::chrono::minutes(1)) return {};
+    return {.exit_code = kExitFailed,
+            .message =
+                "quorate: the change is not on the ring yet. Afterwards, run: quorate backend "
+                "orphans --delete\n"};
+  };
+  const int code = await_job({.poll = poll, .interval = std::chrono::milliseconds(100)}, err);
+  return code == kExitOk ? delete_orphans(options.admin, {{"pool", done.at("pool")}}, "after", err)
+                         : code;
 }
 
 }  // namespace quorate::cli

@@ -6,7 +6,6 @@
 #include <nlohmann/json.hpp>
 
 #include "proxy/admin/replies.h"
-#include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/common/untrusted_json.h"
 #include "proxy/control/changes/operator_plan.h"
@@ -17,6 +16,7 @@ namespace {
 
 constexpr uint64_t kKeysForPlan = 1'000'000;
 constexpr std::chrono::seconds kSweepTimeout{10};
+constexpr const char* kOutdatedRing = "the ring has changed, or the cluster is unreachable";
 
 OrphanJob::Answer orphan_answer(int status, nlohmann::ordered_json body) {
   body["ok"] = status == 200;
@@ -42,9 +42,12 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
   auto body = common::parse_untrusted_json<nlohmann::json>(text);
   if (!body.is_object()) return orphan_refusal("invalid", "the body is not a JSON object");
   if (body.contains("id")) {
-    if (deletes_ && !context.has_leader) is_outdated_ = true;
-    return id_ != 0 && body["id"] == id_ ? progress()
-                                         : orphan_refusal("gone", "this sweep no longer exists");
+    if (deletes_ && !context.has_leader) job_.cancel(kOutdatedRing);
+    if (job_.id() == 0 || body["id"] != job_.id()) {
+      return orphan_refusal("gone", "this sweep no longer exists");
+    }
+    if (body["cancel"] == true) job_.cancel();
+    return progress();
   }
   std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
   OperatorCommand command;
@@ -65,7 +68,7 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
         "pool " + pool->name +
             " has no orphaned keys: it has replicas or discovery, or places keys at random");
   }
-  if (!is_done_) return orphan_refusal("busy", "another sweep for orphans is under way");
+  if (job_.is_running()) return orphan_refusal("busy", "another sweep for orphans is under way");
   deletes_ = body["delete"] == true;
   if (deletes_ && !context.has_leader) {
     return orphan_refusal("no_leader",
@@ -83,26 +86,17 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
 
 void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
                       std::vector<ServerInUse> others, bool is_for_plan) {
-  ++id_;
   pool_ = pool.id;
   pool_name_ = pool.name;
   epoch_ = pool.epoch;
   servers_.clear();
-  asked_at_ = common::monotonic_now();
-  is_outdated_ = false;
-  is_done_ = false;
   SweepOptions order{.protocol = pool.protocol, .deletes = deletes_, .timeout = kSweepTimeout};
   if (is_for_plan) {  // an operator waits, perhaps to remove a server that has failed
     order.max_keys = kKeysForPlan / std::max<size_t>(finders.size(), 1);
     order.timeout = std::max<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(2));
   }
-  thread_ = std::jthread([this, order, all = std::move(finders),
-                          in_use = std::move(others)](std::stop_token stop) mutable {
-    order.interruption = [&]() -> std::string {
-      if (is_outdated_) return "the ring has changed, or the cluster is unreachable";
-      const bool is_abandoned = common::monotonic_now() - asked_at_.load() > kSweepTimeout;
-      return is_abandoned || stop.stop_requested() ? "the sweep was interrupted" : "";
-    };
+  order.interruption = [this] { return job_.interruption(); };
+  job_.start([this, order, all = std::move(finders), in_use = std::move(others)] {
     const auto refusals =
         order.deletes ? find_aliases(all, in_use, order) : std::vector<std::string>(all.size());
     for (size_t i = 0; i < all.size(); ++i) {
@@ -117,13 +111,13 @@ void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> fin
           "orphans deleted",
           {{"pool", pool_name_}, {"backend", swept.label}, {"keys", swept.counts.deleted}});
     }
-    is_done_ = true;
   });
 }
 
 OrphanJob::Answer OrphanJob::progress() {
-  asked_at_ = common::monotonic_now();
-  admin::SweepReply reply{.ok = true, .id = id_, .pool = pool_name_, .done = is_done_};
+  job_.on_poll();
+  admin::SweepReply reply{
+      .ok = true, .id = job_.id(), .pool = pool_name_, .done = !job_.is_running()};
   if (reply.done) {
     auto& servers = reply.servers.emplace();
     for (const SweptServer& server : servers_) {
@@ -143,7 +137,7 @@ OrphanJob::Answer OrphanJob::progress() {
 void OrphanJob::on_plan(const relay::ServingPlan& plan) {
   const bool is_same = pool_ < plan.pools.size() && plan.pools[pool_] != nullptr &&
                        plan.pools[pool_]->epoch == epoch_;
-  if (!is_same) is_outdated_ = true;
+  if (!is_same) job_.cancel(kOutdatedRing);
 }
 
 }  // namespace quorate::control

@@ -1,22 +1,23 @@
-// OrphanJob: POST /api/v1/orphans. Runs one sweep for orphans at a time, on a thread of its own.
+// OrphanJob: POST /api/v1/orphans. Runs one sweep for orphans at a time, as a Job.
 //
 //   {"pool":"cache","delete":false}     starts a sweep; the reply has the sweep's "id"
 //   {"change":{"do":"backend add",…}} starts a sweep that previews this change without making it,
 //                                     and counts at most a million keys
 //   {"id":7}                          polls: returns "done", and then the counts of the "servers"
+//   {"id":7,"cancel":true}            also asks the sweep to end
 //
 // A sweep ends early if its pool's ring changes, or if no poll arrives for 10 s.
 // Called on the control thread only.
 #pragma once
 
-#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "proxy/control/changes/io/orphan_sweep.h"
+#include "proxy/control/io/job.h"
 #include "proxy/control/plan/plan_builder.h"
 
 namespace quorate::control {
@@ -36,23 +37,19 @@ class OrphanJob {
   Answer answer(const std::string& text, const Context& context);
   /// Ends the sweep if its pool's ring has changed. REQUIRES: no worker has `plan` yet.
   void on_plan(const relay::ServingPlan& plan);
-  bool is_sweeping() const { return !is_done_; }
+  bool is_sweeping() const { return job_.is_running(); }
 
  private:
   void begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
              std::vector<ServerInUse> others, bool is_for_plan);
   Answer progress();
 
-  uint64_t id_ = 0;
   cluster::PoolId pool_ = 0;
   std::string pool_name_;
   uint64_t epoch_ = 0;
   bool deletes_ = false;
-  std::atomic<bool> is_outdated_{false};
-  std::atomic<base::Instant> asked_at_{};
-  std::atomic<bool> is_done_{true};
-  std::vector<SweptServer> servers_;  // belongs to the thread until is_done_
-  std::jthread thread_;               // declared last, so that the thread is joined first
+  std::vector<SweptServer> servers_;   // belongs to the job while it runs
+  Job job_{std::chrono::seconds(10)};  // declared last, so that its thread ends first
 };
 
 }  // namespace quorate::control
