@@ -4,7 +4,7 @@
 // and may fail; commit() closes the old ones. A socket whose address stays is never closed, even if
 // the address moves to another pool.
 //
-// Runs on the control loop. Called by Process.
+// Runs on the control loop. Called by Process and its components.
 #pragma once
 
 #include <cstdint>

@@ -35,29 +35,34 @@ void MemoryMonitor::set_limit(uint64_t bytes) {
                       {"workers", facts_.workers},
                       {"needed", facts_.workers * limits::kMemoryPerWorker}});
   }
+  ask_workers();  // their allowances follow the limit
 }
 
-bool MemoryMonitor::on_received(size_t bytes) {
+void MemoryMonitor::on_received(size_t bytes) {
   unmeasured_ += bytes;
-  if (unmeasured_ < budget_.limit / kUnmeasuredDivisor) return false;
+  if (unmeasured_ < budget_.limit / kUnmeasuredDivisor) return;
   unmeasured_ = 0;
   budget_.resident = common::resident_bytes();
-  return budget_.is_tight();
+  if (budget_.is_tight()) ask_workers();
 }
 
-bool MemoryMonitor::on_tick(base::Instant now) {
+void MemoryMonitor::on_tick(const control::Tick& tick) {
   size_t resident = common::resident_bytes();
   smallest_ = std::min(smallest_, resident);
   const bool is_steady =
       std::max(resident, after_trim_) - std::min(resident, after_trim_) < limits::kMiB;
   if (resident > smallest_ + kWorthTrimming &&
-      now >= last_trim_ + (is_steady ? kSteadyTrimPause : kTrimPause)) {
+      tick.now >= last_trim_ + (is_steady ? kSteadyTrimPause : kTrimPause)) {
     common::trim_heap();
-    last_trim_ = now;
+    last_trim_ = tick.now;
     resident = after_trim_ = common::resident_bytes();
   }
   budget_.resident = resident;
-  return budget_.is_tight();
+  if (budget_.is_tight()) ask_workers();
+}
+
+void MemoryMonitor::ask_workers() const {
+  for (const auto& worker : workers_) worker->measure_memory();
 }
 
 }  // namespace quorate::process

@@ -7,23 +7,29 @@
 #include <cstdint>
 
 #include "consensus/base/time.h"
+#include "proxy/control/io/component.h"
+#include "proxy/control/io/worker_queries.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::process {
 
-class MemoryMonitor {
+class MemoryMonitor final : public control::Component {
  public:
-  explicit MemoryMonitor(relay::ProcessFacts& facts) : facts_(facts), budget_(facts.memory) {}
+  MemoryMonitor(relay::ProcessFacts& facts, const control::Workers& workers)
+      : facts_(facts), workers_(workers), budget_(facts.memory) {}
 
   /// Applies max_memory, at the start and after a reload. REQUIRES: facts.workers is set.
   void set_limit(uint64_t bytes);
-  /// Returns true if the budget is tight, so that the workers must measure. Measures the process.
-  bool on_tick(base::Instant now);
+  /// Measures the process. The workers then measure their part if the budget is tight.
+  void on_tick(const control::Tick& tick) override;
   /// Like on_tick(), after a read from a peer. Measures only after many bytes.
-  bool on_received(size_t bytes);
+  void on_received(size_t bytes);
 
  private:
+  void ask_workers() const;
+
   const relay::ProcessFacts& facts_;
+  const control::Workers& workers_;
   relay::MemoryBudget& budget_;
   size_t smallest_ = SIZE_MAX;  // the resident size without any burst
   size_t after_trim_ = 0;

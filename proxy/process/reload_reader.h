@@ -1,6 +1,6 @@
 // ReloadReader: reads the files of a reload and resolves its new `listen` names. A thread does
-// that, because a pipe, a network file system or DNS can block it. One read runs at a time. Process
-// applies the result (reloading.cpp).
+// that, because a pipe, a network file system or DNS can block it. One read runs at a time.
+// Reloader applies the result.
 #pragma once
 
 #include <functional>

@@ -34,7 +34,9 @@ ServiceManager::Reloading::~Reloading() {
   if (manager_.state_ == State::kServing) manager_.say("READY=1");
 }
 
-ServiceManager::ServiceManager() {
+ServiceManager::ServiceManager(const control::Workers& workers,
+                               const control::IncidentTracker& incident_tracker)
+    : workers_(workers), incident_tracker_(incident_tracker) {
   if (const char* name = std::getenv("NOTIFY_SOCKET"); name != nullptr) socket_ = name;
   // The socket is opened now: clients may use up all descriptors later.
   if (!socket_.empty()) descriptor_ = ::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
@@ -66,14 +68,13 @@ void ServiceManager::hand_over(pid_t successor) {
   say("MAINPID=" + std::to_string(successor));
 }
 
-void ServiceManager::on_tick(base::Instant now, const control::Workers& workers,
-                             const control::IncidentTracker& incident_tracker) {
+void ServiceManager::on_tick(const control::Tick& tick) {
   if (socket_.empty() || state_ != State::kServing) return;
-  feed_watchdog(now, workers);
-  if (now < next_status_) return;
-  next_status_ = now + kServiceStatusInterval;
-  std::string status = incident_tracker.incidents()
-                           .headline(incident_tracker.now_ms())
+  feed_watchdog(tick.now);
+  if (tick.now < next_status_) return;
+  next_status_ = tick.now + kServiceStatusInterval;
+  std::string status = incident_tracker_.incidents()
+                           .headline(incident_tracker_.now_ms())
                            .substr(0, kLongestServiceStatus);
   // A headline may quote a server. A line break in it would begin another message.
   std::ranges::replace_if(
@@ -81,13 +82,13 @@ void ServiceManager::on_tick(base::Instant now, const control::Workers& workers,
   if (status != status_ && say("STATUS=" + status)) status_ = std::move(status);
 }
 
-void ServiceManager::feed_watchdog(base::Instant now, const control::Workers& workers) {
+void ServiceManager::feed_watchdog(base::Instant now) {
   if (feeding_interval_ == base::Duration{} || now < next_feeding_ || !question_.expired()) return;
   if (!say("WATCHDOG=1")) return;
   next_feeding_ = now + feeding_interval_;
   const auto question = std::make_shared<bool>();
   question_ = question;
-  for (const auto& worker : workers) worker->report(false, [question](relay::WorkerReport) {});
+  for (const auto& worker : workers_) worker->report(false, [question](relay::WorkerReport) {});
 }
 
 bool ServiceManager::say(std::string_view message) const {

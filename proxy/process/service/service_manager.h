@@ -14,11 +14,12 @@
 
 #include "consensus/base/time.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 
 namespace quorate::process {
 
-class ServiceManager {
+class ServiceManager final : public control::Component {
  public:
   /// Says RELOADING when it is constructed, and READY when it is destroyed.
   class Reloading {
@@ -33,10 +34,8 @@ class ServiceManager {
   };
 
   /// Reads the environment and leaves it as it is, for the next program.
-  ServiceManager();
-  ~ServiceManager();
-  ServiceManager(const ServiceManager&) = delete;
-  ServiceManager& operator=(const ServiceManager&) = delete;
+  ServiceManager(const control::Workers& workers, const control::IncidentTracker& incident_tracker);
+  ~ServiceManager() override;
 
   /// Says that clients are accepted.
   void ready();
@@ -45,16 +44,17 @@ class ServiceManager {
   void hand_over(pid_t successor);
   /// Keeps the line in `systemctl status` true. Feeds the watchdog, but only while every worker
   /// answers: systemd restarts a process in which one thread hangs.
-  void on_tick(base::Instant now, const control::Workers& workers,
-               const control::IncidentTracker& incident_tracker);
+  void on_tick(const control::Tick& tick) override;
 
  private:
   enum class State { kStarting, kServing, kStopping, kHandedOver };
 
-  void feed_watchdog(base::Instant now, const control::Workers& workers);
+  void feed_watchdog(base::Instant now);
   /// Returns false if the message was not sent.
   bool say(std::string_view message) const;
 
+  const control::Workers& workers_;
+  const control::IncidentTracker& incident_tracker_;
   std::string socket_;
   int descriptor_ = -1;
   base::Duration feeding_interval_{};  ///< zero without a watchdog

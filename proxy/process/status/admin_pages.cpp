@@ -21,18 +21,14 @@
 
 namespace quorate::process {
 
-void AdminPages::set_membership(member::Membership& membership,
-                                const member::ClockSync* clock_sync) {
+void AdminPages::set_membership(member::Membership& membership) {
   membership_ = &membership;
-  clock_sync_ = clock_sync;
   is_alone_ = !from_.settings.cluster.grouped();
 }
 
-void AdminPages::set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses) {
-  listen_addresses_ = std::move(addresses);
-}
+void AdminPages::on_plan() { listen_addresses_ = from_.listeners.by_pool(from_.topology.plan()); }
 
-void AdminPages::on_topology() {
+void AdminPages::on_map() {
   const cluster::ClusterMap& map = from_.topology.map();
   epochs_.on_map(map.generation, map.index, map.epoch);
 }
@@ -138,7 +134,7 @@ void AdminPages::metrics(std::function<void(std::string)> answer) {
     usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
     usage.reserved_bytes = from_.facts.memory.reserved;
     usage.max_memory = from_.facts.memory.limit;
-    if (clock_sync_ != nullptr) usage.clock_skew_seconds = clock_sync_->skew_seconds();
+    if (from_.clock_sync) usage.clock_skew_seconds = from_.clock_sync->skew_seconds();
     const member::MemberStatus now = member_status();
     const control::GroupReport group{.role = now.role,
                                      .leads = now.leads,

@@ -16,6 +16,7 @@
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/faults/io/fault_distributor.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/metrics/io/stats_collector.h"
 #include "proxy/control/plan/epoch_table.h"
 #include "proxy/control/plan/shares.h"
@@ -23,11 +24,12 @@
 #include "proxy/control/shards/progress_table.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/clock_sync.h"
+#include "proxy/process/listeners.h"
 #include "proxy/process/status/listen_texts.h"
 
 namespace quorate::process {
 
-class AdminPages final : public admin::Pages {
+class AdminPages final : public admin::Pages, public control::Component {
  public:
   /// The parts of the process that the pages show. All must outlive the pages.
   struct Sources {
@@ -45,16 +47,16 @@ class AdminPages final : public admin::Pages {
     const admin::AccessControl& access;
     const drill::DrillAgent& drills;
     const control::StatsCollector& stats;
+    const Listeners& listeners;
+    const std::optional<member::ClockSync>& clock_sync;  ///< only in a cluster
   };
 
   AdminPages(const Sources& sources, control::WorkerQueries& queries)
       : from_(sources), queries_(queries) {}
 
-  /// `clock_sync` is nullptr without a cluster. REQUIRES: the loop has not run yet.
-  void set_membership(member::Membership& membership, const member::ClockSync* clock_sync);
-  void set_listen_addresses(std::map<cluster::PoolId, ListenTexts> addresses);
-  /// Called after each new map.
-  void on_topology();
+  void set_membership(member::Membership& membership) override;
+  void on_map() override;
+  void on_plan() override;
 
   admin::Readiness readiness() override;
   /// Only a starting proxy waits for its pools and for the first check of each server. A later pool
@@ -89,7 +91,6 @@ class AdminPages final : public admin::Pages {
   const Sources from_;
   control::WorkerQueries& queries_;
   member::Membership* membership_ = nullptr;
-  const member::ClockSync* clock_sync_ = nullptr;
   bool has_been_ready_ = false;
   bool is_alone_ = false;  ///< true if this proxy is in no cluster
   std::map<cluster::PoolId, ListenTexts> listen_addresses_;

@@ -1,7 +1,7 @@
 // Predecessor: the new process's side of an upgrade (protocol.h). Receives the listening sockets,
 // says when this process can serve, and receives clients until the old process ends.
 //
-// Runs on the control loop. Called by Process.
+// Runs on the control loop. Called by Takeover.
 #pragma once
 
 #include <uv.h>

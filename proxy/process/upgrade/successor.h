@@ -1,6 +1,6 @@
 // Successor: the old process's side of an upgrade, from the start of the new program until that
 // program serves (protocol.h). If anything goes wrong, the new program is killed, and the old
-// process has lost nothing. Runs on the control loop. Called by Process.
+// process has lost nothing. Runs on the control loop. Called by Upgrader.
 #pragma once
 
 #include <functional>

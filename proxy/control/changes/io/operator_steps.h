@@ -3,7 +3,7 @@
 // The group may refuse a later step for a moment: for example, a removed member stays in the group
 // until all members know of the removal. So a refused step is retried, except for the first step.
 //
-// Runs on the control loop. Called by Process.
+// Runs on the control loop. Called by ChangeApi.
 #pragma once
 
 #include <uv.h>

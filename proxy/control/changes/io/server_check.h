@@ -2,7 +2,7 @@
 //
 // A thread inspects each server as `quorate check --online` does, with this proxy's login and TLS.
 // It changes nothing at a server. The other members tell whether their files give the server its
-// password. Runs on the control loop. Called by Process.
+// password. Runs on the control loop. Called by ChangeApi.
 #pragma once
 
 #include <uv.h>

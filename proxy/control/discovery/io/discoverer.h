@@ -13,10 +13,11 @@
 #include "proxy/client/async_client.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/discovery/discovery.h"
+#include "proxy/control/io/component.h"
 
 namespace quorate::control {
 
-class Discoverer {
+class Discoverer : public Component {
  public:
   /// Called when the discovered servers of `pool` have changed.
   using OnFound = std::function<void(const std::string& pool)>;
@@ -35,7 +36,7 @@ class Discoverer {
   /// Returns the discovered servers by pool name.
   std::map<std::string, FoundServers> all_found() const;
   /// The loop must keep running until the handles are closed.
-  void close();
+  void close() override;
 
  private:
   struct Pool;

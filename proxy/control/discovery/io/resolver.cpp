@@ -32,8 +32,9 @@ struct Resolver::Query {
   std::string name;
 };
 
-void Resolver::on_tick(member::Membership& membership, base::Instant now) {
-  if (settings_.cluster.role == config::MemberRole::kObserver) return;
+void Resolver::on_tick(const Tick& tick) {
+  const auto& [membership, now, is_serving] = tick;
+  if (!is_serving || settings_.cluster.role == config::MemberRole::kObserver) return;
   look_up_names(now);
   problems_.clear();
   std::optional<cluster::Change> change;

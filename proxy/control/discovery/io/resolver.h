@@ -15,19 +15,18 @@
 
 #include "proxy/control/changes/operator_command.h"
 #include "proxy/control/discovery/dns_changes.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/plan/io/topology.h"
 
 namespace quorate::control {
 
-class Resolver {
+class Resolver final : public Component {
  public:
   /// All arguments must outlive this object, which uses none of them before on_tick().
   Resolver(uv_loop_t* loop, const config::Settings& settings, const Topology& topology)
       : loop_(loop), settings_(settings), topology_(topology) {}
-  Resolver(const Resolver&) = delete;
-  Resolver& operator=(const Resolver&) = delete;
 
-  void on_tick(member::Membership& membership, base::Instant now);
+  void on_tick(const Tick& tick) override;
   /// Returns why a pool does not follow DNS, by pool.
   const std::map<std::string, std::string>& problems() const { return problems_; }
   /// Returns why an operator may not do this, or "".
@@ -35,7 +34,7 @@ class Resolver {
   /// The map of the process that this one replaces has the pool already, from the same entries.
   void keep(const config::PoolSettings& pool) { applied_[pool.name] = pool; }
   /// The loop must keep running until the lookups have ended.
-  void close();
+  void close() override;
 
  private:
   struct Query;

@@ -8,6 +8,7 @@
 
 #include "backends/io/fault_injector.h"
 #include "proxy/control/faults/io/fault_tracker.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/plan/io/topology.h"
 
@@ -17,17 +18,19 @@ namespace quorate::control {
 link::FaultTable fault_table_of(const ActiveFaults& faults, const cluster::ClusterMap& map,
                                 const ProxyName& self);
 
-class FaultDistributor {
+class FaultDistributor final : public Component {
  public:
   /// The arguments must outlive this object. The loop need not be initialized yet.
   FaultDistributor(uv_loop_t* loop, FaultTracker& faults, const Topology& topology,
                    const Workers& workers);
 
-  /// Builds the table again. Called when a fault begins or ends, and when backends have changed.
-  void update();
+  void on_plan() override { update(); }
   const link::FaultTable& table() const { return injector_.table(); }
 
  private:
+  /// Builds the table again, when a fault begins or ends, and when backends have changed.
+  void update();
+
   const FaultTracker& faults_;
   const Topology& topology_;
   const Workers& workers_;

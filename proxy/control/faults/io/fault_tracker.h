@@ -11,11 +11,12 @@
 
 #include "proxy/config/settings.h"
 #include "proxy/control/faults/active_faults.h"
+#include "proxy/control/io/component.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::control {
 
-class FaultTracker {
+class FaultTracker final : public Component {
  public:
   using Listener = std::function<void(const FaultEvent&)>;
 
@@ -32,7 +33,7 @@ class FaultTracker {
   /// Takes the leases that are in force. Called by DrillAgent.
   void update(const std::map<cluster::LeaseId, cluster::Lease>& leases);
   /// The loop must keep running until the timer is closed.
-  void close();
+  void close() override;
 
   const ActiveFaults& active() const { return active_; }
   /// Returns this proxy as faults name it. A proxy without [cluster] is named "-".

@@ -64,7 +64,7 @@ void HealthChecker::set_membership(member::Membership& membership) {
   is_alone_ = !settings_.cluster.grouped();
 }
 
-void HealthChecker::update_targets() {
+void HealthChecker::on_plan() {
   const bool ordered = membership_ != nullptr && membership_->orders_probes();
   std::vector<ProbeTarget> targets;
   for (const config::PoolSettings& pool : settings_.pools) {

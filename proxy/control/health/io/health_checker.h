@@ -18,6 +18,7 @@
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/health/health.h"
 #include "proxy/control/health/io/prober.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/phase.h"
 #include "proxy/control/plan/io/topology.h"
@@ -26,23 +27,22 @@ namespace quorate::control {
 
 class IncidentTracker;
 
-class HealthChecker {
+class HealthChecker final : public Component {
  public:
   /// All arguments must outlive this object.
   HealthChecker(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                 const config::Settings& settings, const Topology& topology, const Workers& workers,
                 Discoverer& discoverer, IncidentTracker& incident_tracker);
 
-  /// REQUIRES: the loop has not run yet.
-  void set_membership(member::Membership& membership);
+  void set_membership(member::Membership& membership) override;
   /// Probes the backends of the current plan from now on.
-  void update_targets();
+  void on_plan() override;
   /// Makes the map agree with Health again, after a reload has redefined pools.
   void on_reload();
   void forget(cluster::PoolId pool) { health_.remove_pool(pool); }
   void on_probe_order(const group::ProbeOrder& order);
   void on_link_events(uint32_t worker, const std::vector<relay::LinkEvent>& events);
-  void close() { prober_.close(); }
+  void close() override { prober_.close(); }
 
   const Health& health() const { return health_; }
 

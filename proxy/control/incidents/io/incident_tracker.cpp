@@ -75,9 +75,8 @@ void IncidentTracker::set_admin_port(uint16_t admin_port) {
   admin_option_ = admin_option_of(from_.settings, admin_port);
 }
 
-void IncidentTracker::set_membership(member::Membership& membership, uint16_t admin_port) {
+void IncidentTracker::set_membership(member::Membership& membership) {
   membership_ = &membership;
-  set_admin_port(admin_port);
   std::error_code error;
   config_file_ = std::filesystem::absolute(from_.config_file, error).string();
   if (error) config_file_ = from_.config_file;
@@ -200,13 +199,13 @@ void IncidentTracker::on_reports(const std::vector<relay::WorkerReport>& reports
   failures_.on_reports(reports, from_.topology.plan(), incidents(), injected_, now_ms());
 }
 
-void IncidentTracker::on_tick() {
-  const base::Instant tick = common::monotonic_now();
-  const base::Duration delay = tick - tick_due_.value_or(tick);
-  local_health_.on_delay(delay, tick);
+void IncidentTracker::on_tick(const Tick& tick) {
+  if (!tick.is_serving) return;
+  const base::Duration delay = tick.now - tick_due_.value_or(tick.now);
+  local_health_.on_delay(delay, tick.now);
   host_load_.on_tick(delay, runnable_threads_per_core);
-  if (!has_free_descriptor()) lacks_descriptors_until_ = tick + kDescriptorShortageTime;
-  tick_due_ = tick + std::chrono::milliseconds(100);
+  if (!has_free_descriptor()) lacks_descriptors_until_ = tick.now + kDescriptorShortageTime;
+  tick_due_ = tick.now + std::chrono::milliseconds(100);
   const member::MemberStatus member_status = membership_->member_status();
   if (has_caught_up_) {
     note_leader(member_status);

@@ -26,6 +26,7 @@
 #include "proxy/control/incidents/map_change_reporter.h"
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/timeline.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/io/quorum_controller.h"
@@ -33,7 +34,7 @@
 
 namespace quorate::control {
 
-class IncidentTracker {
+class IncidentTracker final : public Component {
  public:
   /// All must outlive the tracker, which uses none of them before set_membership().
   struct Sources {
@@ -51,22 +52,21 @@ class IncidentTracker {
   IncidentTracker(const Sources& sources, MapChangeReporter::LostKeys lost_keys)
       : from_(sources), map_reporter_(std::move(lost_keys)) {}
 
+  void set_membership(member::Membership& membership) override;
   /// `admin_port` is the port that was bound, or 0.
-  void set_membership(member::Membership& membership, uint16_t admin_port);
   void set_admin_port(uint16_t admin_port);
 
   /// Logs the events. They come before the map that they have changed.
   void on_group_events(const std::vector<group::Event>& events);
-  /// Call it after each map, and after each plan that the workers have got.
-  void on_topology();
+  void on_map() override { on_topology(); }
+  void on_plan() override { on_topology(); }
 
   /// Returns the absolute path of the configuration file.
   const std::string& config_file() const { return config_file_; }
   void on_probe(const ProbeResult& result);
   void on_no_connection(cluster::BackendId backend, std::string_view refusal);
   void on_reports(const std::vector<relay::WorkerReport>& reports);
-  /// REQUIRES: a call every 100 ms.
-  void on_tick();
+  void on_tick(const Tick& tick) override;
 
   /// Returns the incident list of this moment.
   const IncidentList& fresh_incidents();
@@ -86,6 +86,7 @@ class IncidentTracker {
   uint64_t now_ms() const;
 
  private:
+  void on_topology();
   void catch_up(const member::MemberStatus& member_status);
   void note_leader(const member::MemberStatus& member_status);
   void note_drill();

@@ -4,11 +4,11 @@
 
 namespace quorate::control {
 
-void StatsCollector::on_tick(base::Instant now) {
-  if (now < next_ || is_asking_) return;
+void StatsCollector::on_tick(const Tick& tick) {
+  if (tick.now < next_ || is_asking_) return;
   is_asking_ = true;
   constexpr base::Duration kStep = RecentStats::kStep;
-  next_ = (now - next_ < kStep ? next_ : now) + kStep;
+  next_ = (tick.now - next_ < kStep ? next_ : tick.now) + kStep;
   queries_.gather_samples([this](const std::vector<relay::Sample>& samples) {
     top_.on_samples(samples, common::monotonic_now());
   });

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/metrics/recent_stats.h"
 #include "proxy/control/metrics/top.h"
@@ -13,7 +14,7 @@
 
 namespace quorate::control {
 
-class StatsCollector {
+class StatsCollector final : public Component {
  public:
   using Listener = std::function<void(const std::vector<relay::WorkerReport>&)>;
 
@@ -21,7 +22,7 @@ class StatsCollector {
   StatsCollector(const Topology& topology, WorkerQueries& queries)
       : topology_(topology), queries_(queries) {}
 
-  void on_tick(base::Instant now);
+  void on_tick(const Tick& tick) override;
   /// Passes each second's reports to `listener`, too. They say nothing about single clients.
   void subscribe(Listener listener) { listeners_.push_back(std::move(listener)); }
   /// Drops the stats of a pool that is no longer served.

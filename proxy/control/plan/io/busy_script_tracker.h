@@ -7,18 +7,22 @@
 #include <map>
 #include <string>
 
+#include "proxy/control/io/component.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/member/membership.h"
 #include "proxy/relay/shared/busy_script_list.h"
 
 namespace quorate::control {
 
-class BusyScriptTracker {
+class BusyScriptTracker final : public Component {
  public:
   BusyScriptTracker(const Topology& topology, relay::BusyScriptList& list)
       : topology_(topology), list_(list) {}
 
-  void on_map() { list_.set_agreed(topology_.map().busy_scripts); }
+  void on_map() override { list_.set_agreed(topology_.map().busy_scripts); }
+  void on_tick(const Tick& tick) override {
+    if (tick.is_serving) share(tick.membership, tick.now);
+  }
   /// Proposes the local records that the cluster lacks, and forgets the others.
   void share(member::Membership& membership, base::Instant now);
   /// Returns true if `request` is `script allow` for a script that only this proxy has refused. The

@@ -30,8 +30,9 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
 
 }  // namespace
 
-void FilePools::on_tick(member::Membership& membership, const config::Settings& settings,
-                        base::Instant now) {
+void FilePools::on_tick(const Tick& tick) {
+  const auto& [membership, now, is_serving] = tick;
+  if (!is_serving) return;
   const member::MemberStatus member_status = membership.member_status();
   if (!member_status.leads) next_transfer_ = now + kDelayBeforeTransfer;
   const bool has_log = member_status.role == "voter" || member_status.role == "learner";
@@ -39,7 +40,7 @@ void FilePools::on_tick(member::Membership& membership, const config::Settings& 
   const auto map = membership.map();
   const auto self = map->members.find(cluster::MemberId{member_status.id});
   if (self == map->members.end()) return;
-  cluster::NotePools note{self->first, pools_in_file(settings, *map)};
+  cluster::NotePools note{self->first, pools_in_file(settings_, *map)};
   if (!self->second.has_named_pools || self->second.pools != note.pools) {
     cluster::Change change(std::move(note));
     if (!cluster::validate(*map, change)) request(membership, std::move(change));

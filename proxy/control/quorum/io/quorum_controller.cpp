@@ -33,13 +33,13 @@ QuorumController::QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, cons
 
 void QuorumController::set_membership(member::Membership& membership) { membership_ = &membership; }
 
-void QuorumController::on_tick() {
-  if (phase_ != Phase::kStopping) slot_requests_.propose_due(*membership_, common::monotonic_now());
-  if (phase_ != Phase::kServing) return;
-  watch_copies(common::monotonic_now());
+void QuorumController::on_tick(const Tick& tick) {
+  slot_requests_.propose_due(tick.membership, tick.now);
+  if (!tick.is_serving) return;
+  watch_copies(tick.now);
   const auto is_quorum_pool = [](const auto& pool) { return pool != nullptr && pool->is_quorum(); };
   if (std::ranges::any_of(topology_.plan_for_workers()->pools, is_quorum_pool))
-    admit_and_move(common::monotonic_now());
+    admit_and_move(tick.now);
 }
 
 void QuorumController::admit_and_move(base::Instant now) {

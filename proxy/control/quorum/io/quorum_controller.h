@@ -5,12 +5,13 @@
 //   SlotMover          moves slots to the backends where they belong
 //   CopyAlarms         reports failed copies and lost keys
 //
-// Runs on the control loop. Process calls on_tick() ten times a second.
+// Runs on the control loop. A component of Process.
 #pragma once
 
 #include <uv.h>
 
 #include "proxy/control/health/health.h"
+#include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/phase.h"
 #include "proxy/control/plan/io/topology.h"
@@ -21,17 +22,16 @@
 
 namespace quorate::control {
 
-class QuorumController {
+class QuorumController final : public Component {
  public:
   /// All arguments must outlive this object.
   QuorumController(uv_loop_t* loop, io::ReadBuffer& buffer, const Phase& phase,
                    const config::Settings& settings, const Topology& topology, const Health& health,
                    WorkerQueries& queries);
 
-  /// REQUIRES: the loop has not run yet.
-  void set_membership(member::Membership& membership);
-  void on_tick();
-  void close() { admission_.close(); }
+  void set_membership(member::Membership& membership) override;
+  void on_tick(const Tick& tick) override;
+  void close() override { admission_.close(); }
 
   SlotRequests& slot_requests() { return slot_requests_; }
   const ReplicaAdmission& admission() const { return admission_; }

@@ -2,7 +2,7 @@
 // group. Each server has one connection, which ends at its first failure. Before each command, the
 // same connection shows whose data the server has.
 //
-// Runs on the control loop. Process calls step() ten times a second.
+// Runs on the control loop. ShardService calls step() ten times a second.
 #pragma once
 
 #include <uv.h>

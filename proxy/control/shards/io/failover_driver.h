@@ -7,7 +7,7 @@
 //
 // This class decides nothing. Each term of leadership has a Failover of its own, and answers from
 // an earlier term are dropped. A step always runs from a timer, never within a callback of the
-// membership. Runs on the control loop. Called by Process.
+// membership. Runs on the control loop. Called by ShardService.
 #pragma once
 
 #include <uv.h>

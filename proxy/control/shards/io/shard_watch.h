@@ -7,7 +7,7 @@
 //   the leader     LossTracker     finds out what each failover has lost
 //                  join refusals   go into the map when they change, so every proxy can show them
 //
-// Runs on the control loop. Process calls on_tick() ten times a second.
+// Runs on the control loop. ShardService calls on_tick() ten times a second.
 #pragma once
 
 #include <uv.h>

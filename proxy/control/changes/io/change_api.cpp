@@ -1,0 +1,143 @@
+#include "proxy/control/changes/io/change_api.h"
+
+#include <algorithm>
+#include <variant>
+#include <vector>
+
+#include "proxy/control/changes/io/outcome_page.h"
+#include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/plan/seed.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Returns a refusal if the command removes a voter, and too few of the others run. The cluster
+/// could then not even undo the removal. The leader ends the session of a member that is down.
+std::string refusal_for_voters(const OperatorCommand& command, const cluster::ClusterMap& map,
+                               const group::Connectivity& table) {
+  const auto* step =
+      command.steps.empty() ? nullptr : std::get_if<raft::Change>(&command.steps.front());
+  const auto* removal = step != nullptr ? std::get_if<raft::Remove>(&step->front()) : nullptr;
+  if (removal == nullptr || map.members.at(removal->id).role != cluster::MemberRole::kVoter)
+    return {};
+  size_t voters = 0;
+  std::vector<std::string> down;
+  for (const auto& [id, member] : map.members) {
+    if (member.role != cluster::MemberRole::kVoter || id == removal->id) continue;
+    ++voters;
+    const bool has_session = std::ranges::any_of(
+        map.sessions, [id = id](const auto& one) { return one.second.member == id; });
+    const bool runs = has_session && (table.members.empty() || table.find(id) != nullptr);
+    if (!runs) down.push_back(member.name);
+  }
+  if (down.empty() || 2 * down.size() < voters) return {};
+  return "the other voters would have no majority, because member " + down.front() +
+         " is down: start or remove that member first";
+}
+
+/// Returns a refusal if the command adds a server that would get none of its pool's passwords.
+std::string refusal_for_logins(const OperatorCommand& command, const config::Settings& settings,
+                               const cluster::ClusterMap& map) {
+  const std::vector<std::string> before = withheld_passwords(settings, map);
+  for (const std::string& warning : withheld_passwords(settings, map_after(command, map))) {
+    if (std::ranges::find(before, warning) == before.end()) {
+      return warning + "; then repeat this command";
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+void ChangeApi::set_membership(member::Membership& membership) {
+  membership_ = &membership;
+  steps_.emplace(loop_, phase_, membership);
+}
+
+void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
+  if (const std::string why = refusal_(); !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
+  }
+  if (!settings_.cluster.grouped() && needs_cluster(body)) {
+    return answer(409, outcome_json({}, "invalid",
+                                    "this proxy is in no cluster: edit its configuration file and "
+                                    "run quorate reload. Replicas need a [cluster] and a restart"));
+  }
+  if (const std::string why = membership_->member_status().outdated; !why.empty()) {
+    return answer(409, outcome_json({}, "invalid", why));
+  }
+  if (busy_scripts_.allows_locally(body)) {
+    OperatorCommand allowed;
+    allowed.text = "allow the script at this proxy";
+    return steps_->carry_out(std::move(allowed), std::move(answer));
+  }
+  const auto planned = command_of(body);
+  if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
+  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  // An adoption exchanges the addresses of servers that the pool has already.
+  if (request.skips_check || request.action == "pool adopt")
+    return steps_->carry_out(planned.value(), std::move(answer));
+  // `backend add` may come before its server starts: that server waits, and takes nobody's place.
+  const bool replaces = request.action == "backend replace";
+  const auto on_checked = [this, body, answer,
+                           replaces](const std::vector<ServerCheck::Failure>& failures) {
+    auto command = command_of(body);  // the map may have changed during the check
+    if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
+    for (const ServerCheck::Failure& failure : failures) {
+      if (failure.is_absent ? replaces : !failure.is_warning) {
+        return answer(409, outcome_json({}, "invalid",
+                                        "nothing was changed, because " + failure.text +
+                                            " (--skip-check changes it anyway)"));
+      }
+      command.value().consequences.push_back(
+          failure.text + (failure.is_absent ? "; it is not used until it passes" : ""));
+    }
+    steps_->carry_out(std::move(command).value(), answer);
+  };
+  server_check_.check(settings_, *membership_, topology_.map(),
+                      map_after(planned.value(), topology_.map()), on_checked);
+}
+
+OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
+  if (const std::string why = refusal_(); !why.empty()) {
+    return {409, outcome_json({}, "busy", why)};
+  }
+  return orphan_job_.answer(
+      body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
+             topology_.member_status(*membership_).has_leader});
+}
+
+base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::string& body) const {
+  if (std::string why = refusal_(); !why.empty()) return base::Failure{std::move(why)};
+  auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()));
+  if (!parsed.ok()) return parsed;
+  const OperatorCommand& command = parsed.value();
+  for (const std::string& why :
+       {resolver_.refusal_for(command), refusal_for_removal(command),
+        refusal_for_voters(command, topology_.map(), *membership_->connectivity()),
+        refusal_for_logins(command, settings_, topology_.map())}) {
+    if (!why.empty()) return base::Failure{why};
+  }
+  return parsed;
+}
+
+/// Returns why `command` must not remove a pool, or an empty text. A pool that is created anew
+/// cannot use the keys of its servers if they have versions.
+std::string ChangeApi::refusal_for_removal(const OperatorCommand& command) const {
+  const std::string& name = command.removed_pool;
+  if (name.empty()) return {};
+  if (std::ranges::count(settings_.pools, name, &config::PoolSettings::name) != 0) {
+    return "this proxy still serves pool " + name +
+           ": delete the pool from the file of each proxy, and run quorate reload first";
+  }
+  if (!topology_.map().find_pool(name)->rules.is_quorum()) return {};
+  const auto plan = topology_.plan_for_workers();
+  const bool has_clients = std::ranges::any_of(plan->pools, [&](const auto& pool) {
+    return pool != nullptr && pool->name == name && facts_.pool_clients[pool->id].load() != 0;
+  });
+  if (!has_clients) return {};
+  return "pool " + name + " still has clients at this proxy; try again after drain_timeout";
+}
+
+}  // namespace quorate::control

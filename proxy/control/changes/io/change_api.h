@@ -1,0 +1,74 @@
+// ChangeApi: answers an operator's commands, POST /api/v1/change and POST /api/v1/orphans.
+//
+//   request ─► OperatorCommand ─► this proxy's refusals ─► ServerCheck ─► OperatorSteps ─► group
+//
+// A component of Process. Called by AdminCommands.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "proxy/control/changes/io/operator_steps.h"
+#include "proxy/control/changes/io/orphan_job.h"
+#include "proxy/control/changes/io/server_check.h"
+#include "proxy/control/discovery/io/resolver.h"
+#include "proxy/control/io/component.h"
+#include "proxy/control/plan/io/busy_script_tracker.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/relay/shared/process_facts.h"
+
+namespace quorate::control {
+
+class ChangeApi final : public Component {
+ public:
+  /// `refusal` returns why the process takes no command now, or "". The references must outlive
+  /// this object.
+  ChangeApi(uv_loop_t* loop, const Phase& phase, const config::Settings& settings,
+            const relay::ProcessFacts& facts, const Topology& topology, const Resolver& resolver,
+            const ReplicaAdmission& admission, BusyScriptTracker& busy_scripts,
+            std::function<std::string()> refusal)
+      : loop_(loop),
+        phase_(phase),
+        settings_(settings),
+        facts_(facts),
+        topology_(topology),
+        resolver_(resolver),
+        admission_(admission),
+        busy_scripts_(busy_scripts),
+        refusal_(std::move(refusal)) {}
+
+  void set_membership(member::Membership& membership) override;
+  /// REQUIRES: no worker has the plan yet.
+  void on_plan() override { orphan_job_.on_plan(topology_.plan()); }
+  void close() override { server_check_.close(); }
+
+  void change(const std::string& body, OperatorSteps::Answer answer);
+  OrphanJob::Answer orphans(const std::string& body);
+  bool is_sweeping() const { return orphan_job_.is_sweeping(); }
+
+ private:
+  /// Returns the command that `body` asks for, or why this proxy refuses it.
+  base::Result<OperatorCommand, std::string> command_of(const std::string& body) const;
+  std::string refusal_for_removal(const OperatorCommand& command) const;
+
+  uv_loop_t* loop_;
+  const Phase& phase_;
+  const config::Settings& settings_;
+  const relay::ProcessFacts& facts_;
+  const Topology& topology_;
+  const Resolver& resolver_;
+  const ReplicaAdmission& admission_;
+  BusyScriptTracker& busy_scripts_;
+  const std::function<std::string()> refusal_;
+  member::Membership* membership_ = nullptr;
+  std::optional<OperatorSteps> steps_;  ///< set with the membership
+  ServerCheck server_check_{loop_};
+  OrphanJob orphan_job_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,47 @@
+#include "proxy/control/shards/io/shard_service.h"
+
+namespace quorate::control {
+
+ShardService::ShardService(uv_loop_t* loop, io::ReadBuffer& buffer,
+                           const config::Settings& settings, const Topology& topology,
+                           relay::ProcessFacts& facts, const ReplicaAdmission& admission,
+                           const IncidentTracker& incident_tracker)
+    : loop_(loop),
+      buffer_(buffer),
+      settings_(settings),
+      topology_(topology),
+      admission_(admission),
+      incident_tracker_(incident_tracker),
+      watch_(loop, buffer, settings, topology, facts,
+             [this](cluster::BackendSerial server) { return report_of(server); }),
+      memcached_(loop, buffer, topology) {}
+
+void ShardService::set_membership(member::Membership& membership) {
+  redis_.emplace(loop_, buffer_, settings_, membership);
+}
+
+void ShardService::wake() {
+  if (redis_) redis_->wake();
+}
+
+void ShardService::on_tick(const Tick& tick) {
+  watch_.on_tick(tick.membership, incident_tracker_.backends(), incident_tracker_.has_caught_up());
+  redis_->on_tick();
+  if (tick.is_serving) memcached_.step(tick.membership);
+}
+
+void ShardService::close() {
+  watch_.close();
+  if (redis_) redis_->close();
+  memcached_.close();
+}
+
+failover::ServerReport ShardService::report_of(cluster::BackendSerial server) const {
+  const cluster::ClusterMap& map = topology_.map();
+  const cluster::PoolRules& pool = map.pools.at(map.backends.at(server).pool).rules;
+  if (pool.is_quorum()) return admission_.report_of(server);
+  return pool.protocol == cluster::Protocol::kRedis ? redis_->report_of(server)
+                                                    : memcached_.report_of(server);
+}
+
+}  // namespace quorate::control

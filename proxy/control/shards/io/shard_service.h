@@ -1,0 +1,47 @@
+// ShardService: the control thread's work for pools with shards. It runs the failover of Redis
+// shards and of memcached shards, and the watch that reports on both. A component of Process.
+#pragma once
+
+#include <uv.h>
+
+#include <optional>
+
+#include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/io/component.h"
+#include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/shards/io/cache_failover_driver.h"
+#include "proxy/control/shards/io/failover_driver.h"
+#include "proxy/control/shards/io/shard_watch.h"
+
+namespace quorate::control {
+
+class ShardService final : public Component {
+ public:
+  /// All arguments must outlive this object.
+  ShardService(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+               const Topology& topology, relay::ProcessFacts& facts,
+               const ReplicaAdmission& admission, const IncidentTracker& incident_tracker);
+
+  void set_membership(member::Membership& membership) override;
+  /// Makes the failover take a step soon. Called for each map of the membership.
+  void wake();
+  void on_tick(const Tick& tick) override;
+  void close() override;
+
+  const ShardWatch& watch() const { return watch_; }
+
+ private:
+  failover::ServerReport report_of(cluster::BackendSerial server) const;
+
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  const config::Settings& settings_;
+  const Topology& topology_;
+  const ReplicaAdmission& admission_;
+  const IncidentTracker& incident_tracker_;
+  ShardWatch watch_;
+  std::optional<FailoverDriver> redis_;  ///< set with the membership
+  CacheFailoverDriver memcached_;
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,64 @@
+// DrillService: this proxy's part in drills. It joins the agent, the API and the reports, and
+// admits canary keys while a drill runs. A component of Process.
+#pragma once
+
+#include <uv.h>
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include "proxy/control/io/component.h"
+#include "proxy/control/io/worker_queries.h"
+#include "proxy/drill/api/io/drill_agent.h"
+#include "proxy/drill/api/io/drill_api.h"
+#include "proxy/drill/record/io/report_service.h"
+
+namespace quorate::drill {
+
+class DrillService final : public control::Component {
+ public:
+  /// The references must outlive this object.
+  DrillService(uv_loop_t* loop, const control::Phase& phase, const config::Settings& settings,
+               control::Topology& topology, control::FaultTracker& faults,
+               control::Timeline& timeline, const control::Workers& workers,
+               control::WorkerQueries& queries, std::function<void()> publish_plan)
+      : loop_(loop),
+        phase_(phase),
+        settings_(settings),
+        topology_(topology),
+        faults_(faults),
+        timeline_(timeline),
+        workers_(workers),
+        queries_(queries),
+        publish_plan_(std::move(publish_plan)) {}
+
+  void set_membership(member::Membership& membership) override;
+  void on_map() override { update(); }
+  void on_tick(const control::Tick&) override { update(); }
+  void on_message(const member::DrillMessage& message);
+  void close() override;
+
+  DrillAgent& agent() { return agent_; }
+  /// These two REQUIRE that set_membership() was called.
+  DrillApi& api() { return *api_; }
+  ReportService& reports() { return *reports_; }
+
+ private:
+  void update();
+
+  uv_loop_t* loop_;
+  const control::Phase& phase_;
+  const config::Settings& settings_;
+  control::Topology& topology_;
+  control::FaultTracker& faults_;
+  control::Timeline& timeline_;
+  const control::Workers& workers_;
+  control::WorkerQueries& queries_;
+  const std::function<void()> publish_plan_;
+  DrillAgent agent_{topology_, faults_, timeline_};
+  std::optional<DrillApi> api_;
+  std::optional<ReportService> reports_;
+};
+
+}  // namespace quorate::drill

@@ -1,0 +1,57 @@
+// AdminCommands: passes each POST request of the admin port to the part that carries it out.
+// Runs on the control loop. Called by the admin API.
+#pragma once
+
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "proxy/admin/admin_api.h"
+#include "proxy/control/changes/io/change_api.h"
+#include "proxy/drill/api/io/drill_service.h"
+#include "proxy/process/reloader.h"
+#include "proxy/process/upgrade/upgrader.h"
+
+namespace quorate::process {
+
+class AdminCommands final : public admin::Commands {
+ public:
+  using Answer = std::function<void(int status, std::string json)>;
+
+  /// The references must outlive this object.
+  AdminCommands(const control::Topology& topology, control::WorkerQueries& queries,
+                control::ChangeApi& changes, drill::DrillService& drills, Reloader& reloader,
+                Upgrader& upgrader)
+      : topology_(topology),
+        queries_(queries),
+        changes_(changes),
+        drills_(drills),
+        reloader_(reloader),
+        upgrader_(upgrader) {}
+
+  std::pair<int, std::string> orphans(const std::string& body) override {
+    return changes_.orphans(body);
+  }
+  void change(const std::string& body, Answer answer) override {
+    changes_.change(body, std::move(answer));
+  }
+  void order_drill(const std::string& body, Answer answer) override;
+  admin::Drills& drills() override { return drills_.reports(); }
+  void reload(bool is_dry_run, Reloader::Answer answer) override {
+    reloader_.reload(is_dry_run, std::move(answer));
+  }
+  void begin_upgrade(const std::string& body, Answer answer) override {
+    upgrader_.begin(body, std::move(answer));
+  }
+  bool unpause(const std::string& name) override;
+
+ private:
+  const control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  control::ChangeApi& changes_;
+  drill::DrillService& drills_;
+  Reloader& reloader_;
+  Upgrader& upgrader_;
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,116 @@
+#include "proxy/process/admin_port.h"
+
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "proxy/admin/tls_note.h"
+#include "proxy/admin/token.h"
+#include "proxy/common/log.h"
+#include "proxy/config/text_of.h"
+#include "proxy/process/listeners.h"
+#include "proxy/process/random_hex.h"
+
+namespace quorate::process {
+
+std::string AdminPort::bind() {
+  if (settings_.admin.listen) {
+    const common::ListenSpec spec = admin_spec(settings_.admin);
+    const auto opened = sockets_.open(spec, 1);
+    if (!opened.ok()) return opened.error();
+    socket_ = opened.value();
+    key_ = spec.key;
+  }
+  incident_tracker_.set_admin_port(port());
+  return {};
+}
+
+std::string AdminPort::serve() {
+  if (socket_ == nullptr) return {};
+  const auto created = port() == inherited_port_
+                           ? base::Result<std::string, std::string>(inherited_token_)
+                           : admin::create_token(port());
+  // Without a token file, the admin port still serves its pages but accepts no change.
+  if (!created.ok()) common::log_warn("no token for the admin port", {{"why", created.error()}});
+  token_ = created.ok() ? created.value() : random_hex(64);
+  if (!server_)
+    server_.emplace(loop_, buffer_, admin::make_admin_api(pages_, commands_, access_, token_));
+  apply_tls();
+  const int status = server_->listen(socket_->copy());
+  return status == 0 ? "" : uv_strerror(status);
+}
+
+void AdminPort::close() {
+  if (server_) server_->close();
+  if (socket_ != nullptr && port() != inherited_port_) admin::remove_token(port());
+}
+
+std::string AdminPort::prepare(const config::AdminSettings& next, bool is_dry_run) {
+  if (config::text_of(next.listen) == config::text_of(settings_.admin.listen)) return {};
+  move_ = Move{};
+  if (!next.listen) return {};
+  common::ListenSpec spec = admin_spec(next);
+  if (socket_ != nullptr) spec.leaving = {key_};
+  int error = EADDRINUSE;
+  if (!sockets_.is_open(spec.key)) {
+    const auto opened = sockets_.open(spec, 1);
+    if (!opened.ok()) return opened.error() + " (admin.listen)";
+    move_ = Move{opened.value(), spec.key};
+    // The server sets the real backlog.
+    error = is_dry_run || move_->socket->is_replacement() ? 0 : move_->socket->listen(1);
+  }
+  if (error == 0) return {};
+  return "cannot listen on " + spec.text + ": " + std::strerror(error) + " (admin.listen)";
+}
+
+void AdminPort::commit() {
+  if (!move_) {
+    if (socket_ != nullptr) apply_tls();
+    return;
+  }
+  if (socket_ != nullptr) {
+    server_->stop_listening();
+    admin::remove_token(port());
+    sockets_.close(key_);
+  }
+  socket_ = move_->socket;
+  key_ = move_->key;
+  move_.reset();
+  incident_tracker_.set_admin_port(port());
+  if (const std::string why = serve(); !why.empty()) {
+    common::log_error("cannot listen",
+                      {{"address", admin_spec(settings_.admin).text}, {"why", why}});
+  }
+}
+
+void AdminPort::abandon() {
+  if (move_ && move_->socket != nullptr) sockets_.close(move_->key);
+  move_.reset();
+}
+
+void AdminPort::begin_takeover(uint16_t port, std::string token) {
+  inherited_port_ = port;
+  inherited_token_ = std::move(token);
+}
+
+void AdminPort::end_takeover() {
+  const uint16_t former = std::exchange(inherited_port_, uint16_t{0});
+  if (former != 0 && former != port()) admin::remove_token(former);
+}
+
+void AdminPort::hand_over() {
+  if (socket_ == nullptr) return;
+  server_->wind_down();
+  socket_ = nullptr;  // so the token file stays
+  sockets_.close(key_);
+}
+
+void AdminPort::apply_tls() {
+  server_->set_tls(settings_.admin.tls);
+  const std::string why = admin::leave_tls_note(port(), settings_, config_file_);
+  if (!why.empty()) {
+    common::log_warn("commands will need --cacert for the admin port", {{"why", why}});
+  }
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,90 @@
+// AdminPort: the socket, the token file and the HTTP server of the admin port, from the start
+// through reloads and upgrades. The routes are in admin/admin_api.h. A component of Process.
+#pragma once
+
+#include <uv.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "proxy/admin/admin_api.h"
+#include "proxy/admin/http_server.h"
+#include "proxy/common/listening_sockets.h"
+#include "proxy/control/incidents/io/incident_tracker.h"
+#include "proxy/control/io/component.h"
+
+namespace quorate::process {
+
+class AdminPort final : public control::Component {
+ public:
+  /// The references must outlive this object.
+  AdminPort(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Settings& settings,
+            const std::string& config_file, common::ListeningSockets& sockets,
+            control::IncidentTracker& incident_tracker, admin::AccessControl& access,
+            admin::Pages& pages, admin::Commands& commands)
+      : loop_(loop),
+        buffer_(buffer),
+        settings_(settings),
+        config_file_(config_file),
+        sockets_(sockets),
+        incident_tracker_(incident_tracker),
+        access_(access),
+        pages_(pages),
+        commands_(commands) {}
+
+  /// These two return an error text, or "". They do nothing if the port is turned off.
+  std::string bind();
+  std::string serve();
+  void close() override;
+
+  /// Returns 0 if the port is turned off.
+  uint16_t port() const { return socket_ != nullptr ? socket_->port() : uint16_t{0}; }
+  const std::string& token() const { return token_; }
+
+  // A reload has two steps, as in Listeners.
+  /// Returns an error text, or "". Opens the socket of another address. commit() or abandon() must
+  /// follow in both cases.
+  std::string prepare(const config::AdminSettings& next, bool is_dry_run);
+  /// Open connections stay. REQUIRES: the settings are the new ones.
+  void commit();
+  void abandon();
+
+  // The new process of an upgrade.
+  /// Until end_takeover(), the token file of `port` belongs to the old process, and its token stays
+  /// in use.
+  void begin_takeover(uint16_t port, std::string token);
+  void end_takeover();
+
+  // The old process.
+  /// Leaves the socket and the token file to the new process, and answers the last requests.
+  void hand_over();
+  bool is_unused() const { return !server_ || server_->is_unused(); }
+
+ private:
+  struct Move {
+    const common::ListeningSocket* socket = nullptr;  ///< nullptr turns the port off
+    std::string key{};
+  };
+
+  void apply_tls();
+
+  uv_loop_t* loop_;
+  io::ReadBuffer& buffer_;
+  const config::Settings& settings_;
+  const std::string& config_file_;
+  common::ListeningSockets& sockets_;
+  control::IncidentTracker& incident_tracker_;
+  admin::AccessControl& access_;
+  admin::Pages& pages_;
+  admin::Commands& commands_;
+  const common::ListeningSocket* socket_ = nullptr;
+  std::string key_;  ///< of socket_
+  std::string token_;
+  std::optional<Move> move_;     ///< between prepare() and commit(), if the address changes
+  uint16_t inherited_port_ = 0;  ///< of the old process, during a takeover
+  std::string inherited_token_;
+  std::optional<admin::HttpServer> server_;
+};
+
+}  // namespace quorate::process

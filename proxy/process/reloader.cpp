@@ -1,0 +1,164 @@
+#include "proxy/process/reloader.h"
+
+#include <algorithm>
+#include <chrono>
+
+#include "proxy/common/clock.h"
+#include "proxy/common/log.h"
+#include "proxy/config/diff.h"
+#include "proxy/config/reload.h"
+#include "proxy/control/plan/seed.h"
+
+namespace quorate::process {
+
+namespace {
+
+constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
+
+std::vector<std::string> reload_lines(const config::Settings& running,
+                                      const config::Settings& wanted) {
+  std::vector<std::string> lines;
+  for (const config::Change& change : config::diff(running, wanted)) {
+    // In a cluster the agreed settings apply, not the file. A warning names a difference.
+    const bool is_agreed = change.moves_keys || (change.reload == config::Reload::kAgreed &&
+                                                 change.path.starts_with("pool."));
+    if (!is_agreed || !running.cluster.grouped()) lines.push_back(config::render(change));
+  }
+  return lines;
+}
+
+/// Returns a line for each difference between the file and the cluster.
+std::string cluster_warnings(const config::Settings& next, const cluster::ClusterMap& map) {
+  if (!map.cluster) return {};
+  std::string text;
+  config::Settings known = next;
+  std::erase_if(known.pools, [&](const config::PoolSettings& pool) {
+    const bool proposes =
+        next.cluster.grouped() && next.cluster.role != config::MemberRole::kObserver &&
+        pool.discovery == config::Discovery::kNone && map.find_pool(pool.name) == nullptr &&
+        control::wait_for_version(next, pool.name, map).empty();
+    if (proposes)
+      text += "note: pool " + pool.name +
+              " serves when the cluster has created it; see quorate status\n";
+    return proposes;
+  });
+  for (const std::string& difference : control::differences(known, map)) {
+    text += "warning: " + difference + "\n";
+  }
+  for (const auto& [serial, pool] : map.pools) {
+    if (!next.cluster.grouped() ||
+        std::ranges::count(next.pools, pool.rules.name, &config::PoolSettings::name) != 0)
+      continue;
+    text += "note: the cluster still has pool " + pool.rules.name +
+            "; when no file has it, run quorate pool remove -p " + pool.rules.name + "\n";
+  }
+  return text;
+}
+
+}  // namespace
+
+void Reloader::reload(bool is_dry_run, Answer answer) {
+  waiting_.push_back({is_dry_run, std::move(answer)});
+  read();
+}
+
+void Reloader::on_signal() {
+  if (upgrader_.postpones_reload()) {
+    common::open_log(settings_.log);
+    return;
+  }
+  has_signal_ = true;
+  read();
+}
+
+void Reloader::on_tick(const control::Tick& tick) {
+  if (waiting_.empty() || tick.now - read_began_ < kLongestReloadRead) return;
+  admin::ReloadOutcome refusal;
+  refusal.diagnostics = "error: an earlier reload still waits for " + config_file_ +
+                        ", or for a file or a host that it names\n";
+  for (const Request& request : std::exchange(waiting_, {})) request.answer(refusal);
+}
+
+/// A request never uses a read that has begun before it, because the file may have changed since.
+void Reloader::read() {
+  if (reader_.is_reading() || (waiting_.empty() && !has_signal_)) return;
+  const bool has_signal = std::exchange(has_signal_, false);
+  if (has_signal || !std::ranges::all_of(waiting_, &Request::is_dry_run)) {
+    reloading_.emplace(service_);
+  }
+  read_began_ = common::monotonic_now();
+  reader_.read(
+      config_file_, settings_.log, has_signal, sockets_.list(),
+      [this, has_signal, requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
+        if (has_signal && !upgrader_.postpones_reload()) {
+          common::print_error_output(try_reload(files, false).diagnostics);
+        }
+        for (const Request& request : requests) answer_request(files, request);
+        reloading_.reset();
+        read();
+      });
+}
+
+void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
+  admin::ReloadOutcome outcome = try_reload(files, request.is_dry_run);
+  if (!outcome.ok || request.is_dry_run) return request.answer(std::move(outcome));
+  queries_.gather_counters(
+      [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
+}
+
+admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, bool is_dry_run) {
+  admin::ReloadOutcome outcome;
+  const config::LoadResult& loaded = files.loaded;
+  if (!loaded.ok()) {
+    outcome.diagnostics = config::render(loaded.error(), config::Colour::kNever);
+    if (is_dry_run) return outcome;
+    for (const config::Diagnostic& one : loaded.error()) {
+      common::log_error("configuration", {{"line", one.line}, {"problem", one.message}});
+    }
+    common::log_error("reload refused, the old configuration stays",
+                      {{"file", config_file_}, {"errors", loaded.error().size()}});
+    return outcome;
+  }
+  outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
+  const config::Settings& wanted = loaded.value().settings;
+  config::Settings next = config::live_settings(settings_, wanted);
+  if (next.cluster.tls && next.cluster.tls.profile != wanted.cluster.tls.profile) {
+    outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
+  }
+
+  std::string why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  if (std::string upgrading = upgrader_.refusal_for_changes(); !upgrading.empty())
+    why = std::move(upgrading);
+  if (phase_ != control::Phase::kServing) why = "this process is stopping";
+  if (!topology_.registry().has_room_for(next)) {
+    why = "too many removed pools still have clients; try again after drain_timeout";
+  }
+  if (why.empty()) why = files.log_problem;
+  if (why.empty() && !files.listen_hosts) why = files.listen_hosts.error();
+  if (why.empty()) sockets_.set_resolved(files.listen_hosts.value());
+  if (why.empty()) why = listeners_.prepare(next, facts_.workers, is_dry_run);
+  if (why.empty()) why = admin_port_.prepare(next.admin, is_dry_run);
+  outcome.ok = why.empty();
+  if (outcome.ok) outcome.changes = reload_lines(settings_, wanted);
+  if (!outcome.ok || is_dry_run) {
+    listeners_.abandon();
+    admin_port_.abandon();
+    outcome.diagnostics +=
+        outcome.ok ? (next.cluster.grouped() ? cluster_warnings(next, topology_.map()) : "")
+                   : "error: " + why + "\n";
+    if (!is_dry_run)
+      common::log_error("reload refused, the old configuration stays", {{"why", why}});
+    return outcome;
+  }
+
+  for (const std::string& line : outcome.changes) common::log_info("reload", {{"change", line}});
+  listeners_.commit();
+  upcalls_.apply_settings(std::move(next));
+  admin_port_.commit();
+  outcome.diagnostics += cluster_warnings(settings_, topology_.map());
+  upcalls_.renew_ready_file();
+  common::log_info("reloaded", {{"changes", outcome.changes.size()}});
+  return outcome;
+}
+
+}  // namespace quorate::process

@@ -1,0 +1,88 @@
+// Reloader: reloads the configuration, all or nothing, for SIGHUP and for POST /api/v1/reload.
+// Everything that can fail comes first: the file, the refusals, the new sockets. After that the
+// reload cannot be refused any more. A component of Process.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "proxy/admin/admin_api.h"
+#include "proxy/control/io/component.h"
+#include "proxy/process/admin_port.h"
+#include "proxy/process/listeners.h"
+#include "proxy/process/reload_reader.h"
+#include "proxy/process/service/service_manager.h"
+#include "proxy/process/upgrade/upgrader.h"
+
+namespace quorate::process {
+
+class Reloader final : public control::Component {
+ public:
+  using Answer = std::function<void(admin::ReloadOutcome)>;
+  struct Upcalls {
+    /// Makes `next` the settings of the process.
+    std::function<void(config::Settings next)> apply_settings;
+    std::function<void()> renew_ready_file;
+  };
+
+  /// The references must outlive this object.
+  Reloader(common::Mailbox& mailbox, const std::string& config_file, const control::Phase& phase,
+           const config::Settings& settings, const relay::ProcessFacts& facts,
+           control::Topology& topology, control::WorkerQueries& queries,
+           common::ListeningSockets& sockets, Listeners& listeners, AdminPort& admin_port,
+           ServiceManager& service, Upgrader& upgrader, Upcalls upcalls)
+      : config_file_(config_file),
+        phase_(phase),
+        settings_(settings),
+        facts_(facts),
+        topology_(topology),
+        queries_(queries),
+        sockets_(sockets),
+        listeners_(listeners),
+        admin_port_(admin_port),
+        service_(service),
+        upgrader_(upgrader),
+        upcalls_(std::move(upcalls)),
+        reader_(mailbox) {}
+
+  /// Answers when all workers use the new configuration.
+  void reload(bool is_dry_run, Answer answer);
+  /// Also reopens the log file.
+  void on_signal();
+  /// Refuses the requests that have waited for long behind a read that hangs.
+  void on_tick(const control::Tick& tick) override;
+  void close() override { reader_.close(); }
+
+ private:
+  struct Request {
+    bool is_dry_run = false;
+    Answer answer;
+  };
+
+  void read();
+  void answer_request(const ReloadFiles& files, const Request& request);
+  admin::ReloadOutcome try_reload(const ReloadFiles& files, bool is_dry_run);
+
+  const std::string& config_file_;
+  const control::Phase& phase_;
+  const config::Settings& settings_;
+  const relay::ProcessFacts& facts_;
+  control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  common::ListeningSockets& sockets_;
+  Listeners& listeners_;
+  AdminPort& admin_port_;
+  ServiceManager& service_;
+  Upgrader& upgrader_;
+  const Upcalls upcalls_;
+  ReloadReader reader_;
+  base::Instant read_began_{};
+  std::optional<ServiceManager::Reloading> reloading_;
+  std::vector<Request> waiting_;  ///< these need the next read
+  bool has_signal_ = false;       ///< so does a SIGHUP
+};
+
+}  // namespace quorate::process

@@ -1,0 +1,66 @@
+// StateTransfer: the state that a new process inherits in an upgrade (protocol.h), besides sockets
+// and clients: backend ids, the map of a proxy without a cluster, readiness, scripts and pauses.
+// Upgrader calls the half that writes this state, and Takeover the half that reads it.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "proxy/control/discovery/io/resolver.h"
+#include "proxy/process/membership_driver.h"
+#include "proxy/process/status/admin_pages.h"
+#include "proxy/process/upgrade/channel.h"
+#include "proxy/process/upgrade/protocol.h"
+#include "proxy/process/upgrade/script_transfer.h"
+
+namespace quorate::process {
+
+class StateTransfer {
+ public:
+  /// The references must outlive this object.
+  StateTransfer(const config::Settings& settings, relay::ProcessFacts& facts,
+                control::Topology& topology, control::WorkerQueries& queries,
+                control::Resolver& resolver, const control::Health& health,
+                const MembershipDriver& membership, AdminPages& pages)
+      : settings_(settings),
+        facts_(facts),
+        topology_(topology),
+        queries_(queries),
+        resolver_(resolver),
+        health_(health),
+        membership_(membership),
+        pages_(pages) {}
+
+  // The old process.
+  void fill_in(upgrade::Offer& offer);
+  /// Sends all scripts, and then the Commit.
+  void send_commit(upgrade::Channel& channel);
+  /// Sends the scripts that clients have loaded since then.
+  void send_new_scripts(upgrade::Channel& channel);
+
+  // The new process.
+  /// REQUIRES: no plan is built yet.
+  void inherit_backend_ids(const upgrade::Offer& offer);
+  /// Returns an error text, or "". Continues the old process's map, so that the file's pools are
+  /// then defined as in a reload. REQUIRES: there is no cluster.
+  std::string inherit_map(const upgrade::Offer& offer);
+  /// Returns a warning for each part of the old process's map that does not apply any more.
+  std::vector<std::string> warnings(const upgrade::Offer& offer) const;
+  /// Returns what works in the old process, but not yet in this one, or "".
+  std::string blocker(const upgrade::Offer& offer);
+  void on_script(const upgrade::Script& script);
+  void on_commit(const upgrade::Commit& commit);
+
+ private:
+  const config::Settings& settings_;
+  relay::ProcessFacts& facts_;
+  control::Topology& topology_;
+  control::WorkerQueries& queries_;
+  control::Resolver& resolver_;
+  const control::Health& health_;
+  const MembershipDriver& membership_;
+  AdminPages& pages_;
+  upgrade::ScriptTransfer scripts_;
+};
+
+}  // namespace quorate::process
