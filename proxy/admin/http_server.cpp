@@ -154,8 +154,6 @@ void HttpServer::set_tls(tls::Choice choice) {
 }
 
 int HttpServer::listen(int descriptor) {
-  if (!std::exchange(is_open_, true)) uv_timer_init(loop_, &timer_);
-  timer_.data = this;
   listener_ = new uv_tcp_t;
   uv_tcp_init(loop_, listener_);
   listener_->data = this;
@@ -198,7 +196,7 @@ void HttpServer::drop_outdated() {
 void HttpServer::close() {
   stop_listening();
   handshakes_.close();
-  if (std::exchange(is_open_, false)) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+  timer_.close();
   while (!connections_.empty()) drop(*connections_.begin()->second);
 }
 
@@ -329,13 +327,9 @@ void HttpServer::give_turn() {
 void HttpServer::set_timer() {
   const base::Instant deadline = scheduler_.next_deadline();
   if (deadline == base::kNever) return;
-  const auto wait =
-      std::chrono::ceil<std::chrono::milliseconds>(deadline - common::monotonic_now());
   // With 0 ms, libuv may run the timer again before it reads any socket.
-  uv_update_time(loop_);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* timer) { static_cast<HttpServer*>(timer->data)->give_turn(); },
-      static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
+  constexpr base::Duration kSoonest = std::chrono::milliseconds(1);
+  timer_.start(std::max(deadline - common::monotonic_now(), kSoonest), [this] { give_turn(); });
 }
 
 void HttpServer::respond(uint64_t connection_id, const HttpResponse& response) {

@@ -16,6 +16,7 @@
 #include "backends/io/tls_acceptor.h"
 #include "backends/tls/choice.h"
 #include "proxy/admin/request_scheduler.h"
+#include "proxy/common/timer.h"
 
 namespace quorate::admin {
 
@@ -89,8 +90,7 @@ class HttpServer : public io::Stream::Listener {
   tls::Choice tls_;
   io::TlsAcceptor handshakes_;
   uv_tcp_t* listener_ = nullptr;
-  uv_timer_t timer_{};
-  bool is_open_ = false;  ///< from the first listen() to close()
+  common::Timer timer_{loop_};
   bool winds_down_ = false;
   RequestScheduler scheduler_;
   uint64_t last_id_ = 0;

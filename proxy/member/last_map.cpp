@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <cstdio>
 #include <cstring>
 #include <fstream>
@@ -21,7 +22,7 @@ namespace quorate::member {
 
 namespace {
 
-constexpr uint64_t kPauseMs = 1000;
+constexpr std::chrono::seconds kWritePause{1};
 constexpr std::string_view kFileName = "last-map";
 
 std::string head_of(std::string_view bytes) {
@@ -89,13 +90,11 @@ struct LastMap::Write {
 };
 
 LastMap::LastMap(uv_loop_t* loop, const std::string& folder)
-    : loop_(loop), file_(folder + "/" + std::string(kFileName)), timer_(new uv_timer_t) {
+    : loop_(loop), file_(folder + "/" + std::string(kFileName)), timer_(loop) {
   ::mkdir(folder.c_str(), 0700);  // for an observer; the first write reports a failure
-  uv_timer_init(loop_, timer_);
-  timer_->data = this;
 }
 
-LastMap::~LastMap() { ASSERT(timer_ == nullptr && !writing_); }
+LastMap::~LastMap() { ASSERT(timer_.is_closed() && !writing_); }
 
 std::shared_ptr<const cluster::ClusterMap> LastMap::read() {
   std::ifstream file(file_, std::ios::binary);
@@ -119,16 +118,13 @@ bool LastMap::is_news(const cluster::ClusterMap& map) const {
 }
 
 void LastMap::keep(std::shared_ptr<const cluster::ClusterMap> map) {
-  if (!map->cluster || timer_ == nullptr) return;
+  if (!map->cluster || timer_.is_closed()) return;
   if (kept_ != nullptr && serve_the_same(*kept_, *map)) {
     pending_ = nullptr;
     return;
   }
   pending_ = std::move(map);
-  if (writing_ || uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0) return;
-  uv_timer_start(
-      timer_, [](uv_timer_t* timer) { static_cast<LastMap*>(timer->data)->begin_write(); },
-      kPauseMs, 0);
+  if (!writing_ && !timer_.is_active()) timer_.start(kWritePause, [this] { begin_write(); });
 }
 
 void LastMap::begin_write() {
@@ -157,14 +153,13 @@ void LastMap::end_write(const std::string& problem) {
     common::log_warn("cannot save the cluster map", {{"file", file_}, {"why", problem}});
   }
   if (pending_ == nullptr) return;
-  if (timer_ == nullptr) return begin_write();
+  if (timer_.is_closed()) return begin_write();
   keep(std::exchange(pending_, nullptr));
 }
 
 void LastMap::close() {
-  if (timer_ == nullptr) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(timer_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
+  if (timer_.is_closed()) return;
+  timer_.close();
   if (!writing_) begin_write();
 }
 

@@ -15,6 +15,7 @@
 
 #include "consensus/base/result.h"
 #include "consensus/cluster/cluster_map.h"
+#include "proxy/common/timer.h"
 
 namespace quorate::member {
 
@@ -48,7 +49,7 @@ class LastMap {
   std::shared_ptr<const cluster::ClusterMap> pending_;
   bool writing_ = false;
   std::string logged_problem_;  ///< the problem that was logged last
-  uv_timer_t* timer_;
+  common::Timer timer_;
 };
 
 // The file has one line with the version and the hexadecimal CRC-32C of the rest. The map follows

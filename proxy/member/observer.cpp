@@ -28,11 +28,10 @@ std::vector<std::string> texts_of(const std::vector<config::Address>& addresses)
 
 Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::ClusterSettings& settings,
                    Upcalls upcalls)
-    : loop_(loop),
-      settings_(settings),
+    : settings_(settings),
       upcalls_(std::move(upcalls)),
       map_(std::make_shared<const cluster::ClusterMap>()),
-      timer_(new uv_timer_t) {
+      timer_(loop) {
   peer::Local local;
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
@@ -78,8 +77,6 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   port.max_memory = upcalls_.max_memory;
   port.on_received = upcalls_.on_received;
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), std::move(port));
-  uv_timer_init(loop_, timer_);
-  timer_->data = this;
 
   const group::ProcessInfo self{.name = settings.member,
                                 .address = {},
@@ -97,7 +94,7 @@ Observer::Observer(uv_loop_t* loop, io::ReadBuffer& buffer, const config::Cluste
   pump();
 }
 
-Observer::~Observer() { ASSERT(timer_ == nullptr); }
+Observer::~Observer() { ASSERT(timer_.is_closed()); }
 
 void Observer::request(group::Request request, Answer answer) {
   const group::RequestId id{++last_request_};
@@ -122,7 +119,7 @@ std::shared_ptr<const group::Connectivity> Observer::connectivity() const {
 
 void Observer::pump() {
   again_ = true;
-  if (pumping_ || timer_ == nullptr) return;
+  if (pumping_ || timer_.is_closed()) return;
   pumping_ = true;
   while (std::exchange(again_, false)) {
     group::ObserverOutput output = core_->take_output();
@@ -148,7 +145,10 @@ void Observer::pump() {
   pumping_ = false;
   port_->flush();
   if (again_) return pump();
-  arm_timer();
+  timer_.start_at(core_->next_deadline(), [this] {
+    core_->on_time(monotonic_now());
+    pump();
+  });
 }
 
 void Observer::connect_to_owners() {
@@ -165,32 +165,11 @@ Delivery Observer::forward_to_member(raft::MemberId to, std::string_view bytes, 
   return port_->outbox().forward_to_member(to, bytes, std::move(more));
 }
 
-void Observer::arm_timer() {
-  const base::Instant deadline = core_->next_deadline();
-  if (deadline == base::kNever) {
-    uv_timer_stop(timer_);
-    return;
-  }
-  const auto wait =
-      std::chrono::ceil<std::chrono::milliseconds>(deadline - monotonic_now()).count();
-  uv_update_time(loop_);
-  uv_timer_start(
-      timer_,
-      [](uv_timer_t* timer) {
-        auto& observer = *static_cast<Observer*>(timer->data);
-        observer.core_->on_time(monotonic_now());
-        observer.pump();
-      },
-      static_cast<uint64_t>(std::max<int64_t>(wait, 0)), 0);
-}
-
 void Observer::close() {
   upcalls_ = {};
   requests_.clear();
   port_->close();
-  if (timer_ == nullptr) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(timer_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
+  timer_.close();
 }
 
 MemberStatus Observer::member_status() const {

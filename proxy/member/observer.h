@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "consensus/group/observer_core.h"
+#include "proxy/common/timer.h"
 #include "proxy/config/settings.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/peer_port.h"
@@ -53,10 +54,8 @@ class Observer final : public Membership {
  private:
   void pump();
   void connect_to_owners();
-  void arm_timer();
   void ask_members(std::vector<std::string> addresses, std::function<void(MemberTable)> answer);
 
-  uv_loop_t* loop_;
   const config::ClusterSettings settings_;
   Upcalls upcalls_;
   std::optional<PeerPort> port_;
@@ -69,7 +68,7 @@ class Observer final : public Membership {
   uint64_t last_request_ = 0;
   bool pumping_ = false;
   bool again_ = false;
-  uv_timer_t* timer_ = nullptr;
+  common::Timer timer_;
 };
 
 }  // namespace quorate::member

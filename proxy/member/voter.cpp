@@ -15,7 +15,7 @@ namespace quorate::member {
 
 namespace {
 
-constexpr uint64_t kSetupIntervalMs = 100;
+constexpr std::chrono::milliseconds kSetupInterval{100};
 
 group::Options options_of(const config::ClusterSettings& settings) {
   group::Options options;
@@ -27,12 +27,6 @@ group::Options options_of(const config::ClusterSettings& settings) {
   return options;
 }
 
-void close_timer(uv_timer_t*& timer) {
-  if (timer == nullptr) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(timer, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
-}
-
 }  // namespace
 
 // ---- Start.
@@ -40,15 +34,14 @@ void close_timer(uv_timer_t*& timer) {
 Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
              const config::ClusterSettings& settings, std::vector<cluster::DefinePool> seeds,
              Upcalls upcalls)
-    : loop_(loop),
-      mailbox_(mailbox),
+    : mailbox_(mailbox),
       settings_(settings),
       seeds_(std::move(seeds)),
       upcalls_(std::move(upcalls)),
       own_address_(settings.own_address()->text()),
       map_(std::make_shared<const cluster::ClusterMap>()),
-      timer_(new uv_timer_t),
-      setup_timer_(new uv_timer_t) {
+      timer_(loop),
+      setup_timer_(loop) {
   peer::Local local;
   local.hello.cluster = settings.name;
   local.hello.name = settings.member;
@@ -60,12 +53,9 @@ Voter::Voter(uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
   local.refusal = [this](const peer::Hello& remote) { return refusal_for(remote); };
   local.agreed_name = [this](raft::MemberId id) { return agreed_name(id); };
   port_.emplace(loop, buffer, std::move(local), settings.tls, random_number(), port_upcalls());
-  uv_timer_init(loop_, timer_);
-  uv_timer_init(loop_, setup_timer_);
-  timer_->data = setup_timer_->data = this;
 }
 
-Voter::~Voter() { ASSERT(timer_ == nullptr); }
+Voter::~Voter() { ASSERT(timer_.is_closed()); }
 
 base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
     uv_loop_t* loop, io::ReadBuffer& buffer, common::Mailbox& mailbox,
@@ -83,15 +73,11 @@ base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
 
 void Voter::begin(DataDir found) {
   directory_ = found.directory.get();
-  uv_timer_start(
-      setup_timer_,
-      [](uv_timer_t* timer) {
-        auto& voter = *static_cast<Voter*>(timer->data);
-        voter.measure_delay();
-        voter.watch_disk();
-        voter.tick();
-      },
-      1, kSetupIntervalMs);
+  setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval, [this] {
+    measure_delay();
+    watch_disk();
+    tick();
+  });
   if (found.identity) {
     identity_ = *found.identity;
     const raft::Durable durable = std::move(found.durable);
@@ -286,7 +272,10 @@ void Voter::pump() {
   port_->flush();
   // flush() may have closed a connection, which can produce more output.
   if (again_) return pump();
-  arm_timer();
+  timer_.start_at(group_->next_deadline(), [this] {
+    group_->on_time(common::monotonic_now());
+    pump();
+  });
 }
 
 bool Voter::carry_out(group::Output& output) {
@@ -345,7 +334,7 @@ bool Voter::carry_out(group::Output& output) {
 void Voter::measure_delay() {
   const base::Instant now = common::monotonic_now();
   if (group_) group_->on_local_delay(now - tick_due_.value_or(now), now);
-  tick_due_ = now + std::chrono::milliseconds(kSetupIntervalMs);
+  tick_due_ = now + kSetupInterval;
 }
 
 void Voter::watch_disk() {
@@ -360,32 +349,13 @@ void Voter::watch_disk() {
   if (disk_stall_.has_failed()) stop_member(std::string(cluster::kDiskIsStalled));
 }
 
-void Voter::arm_timer() {
-  const base::Instant deadline = group_->next_deadline();
-  if (deadline == base::kNever) {
-    uv_timer_stop(timer_);
-    return;
-  }
-  const auto wait =
-      std::chrono::ceil<std::chrono::milliseconds>(deadline - common::monotonic_now()).count();
-  uv_update_time(loop_);
-  uv_timer_start(
-      timer_,
-      [](uv_timer_t* timer) {
-        auto& voter = *static_cast<Voter*>(timer->data);
-        voter.group_->on_time(common::monotonic_now());
-        voter.pump();
-      },
-      static_cast<uint64_t>(std::max<int64_t>(wait, 0)), 0);
-}
-
 void Voter::stop_member(const std::string& why) {
   if (!stopped_.empty()) return;
   stopped_ = why;
   common::log_error("member stopped; the pools are still served", {{"why", why}});
   port_->close();
-  uv_timer_stop(timer_);
-  uv_timer_stop(setup_timer_);
+  timer_.stop();
+  setup_timer_.stop();
   for (auto& [id, answer] : std::exchange(requests_, {})) answer(group::Unknown{});
   if (upcalls_.on_stopped) upcalls_.on_stopped(why);
 }
@@ -398,8 +368,8 @@ void Voter::close() {
   port_->close();
   if (disk_) disk_->stop();
   waiting_.reset();
-  close_timer(timer_);
-  close_timer(setup_timer_);
+  timer_.close();
+  setup_timer_.close();
 }
 
 }  // namespace quorate::member

@@ -25,6 +25,7 @@
 #include "consensus/group/disk_stall_detector.h"
 #include "consensus/group/group.h"
 #include "proxy/common/mailbox.h"
+#include "proxy/common/timer.h"
 #include "proxy/config/settings.h"
 #include "proxy/member/data_dir.h"
 #include "proxy/member/disk_thread.h"
@@ -93,7 +94,6 @@ class Voter final : public Membership {
   void start_group(const raft::Durable& durable);
   void pump();
   bool carry_out(group::Output& output);
-  void arm_timer();
   void measure_delay();
   void watch_disk();
   void stop_member(const std::string& why);
@@ -123,7 +123,6 @@ class Voter final : public Membership {
   MemberTable table() const;
   MemberTable with_programs(MemberTable table) const;
 
-  uv_loop_t* loop_;
   common::Mailbox& mailbox_;
   const config::ClusterSettings settings_;
   std::vector<cluster::DefinePool> seeds_;
@@ -153,8 +152,8 @@ class Voter final : public Membership {
   std::string stopped_;
   bool pumping_ = false;
   bool again_ = false;
-  uv_timer_t* timer_ = nullptr;  ///< the group's deadline
-  uv_timer_t* setup_timer_ = nullptr;
+  common::Timer timer_;  ///< the group's deadline
+  common::Timer setup_timer_;
   std::optional<base::Instant> tick_due_;
 };
 

@@ -14,7 +14,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr uint64_t kTickMs = 50;
+constexpr std::chrono::milliseconds kPortTick{50};
 constexpr int kBacklog = 256;
 constexpr io::HandshakeLimits kPeerHandshakes{.max = 4096, .timeout = 2s};
 constexpr size_t kLongestQuestion = 4096;
@@ -40,15 +40,11 @@ PeerPort::PeerPort(uv_loop_t* loop, io::ReadBuffer& buffer, peer::Local local, t
       handshakes_(loop, tls::Party::kMember, kPeerHandshakes),
       members_(seed),
       outbox_(links_, members_, upcalls_.on_member_lost),
-      timer_(new uv_timer_t) {
-  uv_timer_init(loop_, timer_);
-  timer_->data = this;
-  uv_timer_start(
-      timer_, [](uv_timer_t* timer) { static_cast<PeerPort*>(timer->data)->tick(); }, kTickMs,
-      kTickMs);
+      timer_(loop) {
+  timer_.repeat(kPortTick, kPortTick, [this] { tick(); });
 }
 
-PeerPort::~PeerPort() { ASSERT(timer_ == nullptr); }
+PeerPort::~PeerPort() { ASSERT(timer_.is_closed()); }
 
 int PeerPort::listen(int descriptor) {
   listener_ = new uv_tcp_t;
@@ -62,7 +58,7 @@ int PeerPort::listen(int descriptor) {
 }
 
 void PeerPort::close() {
-  if (timer_ == nullptr) return;
+  if (timer_.is_closed()) return;
   upcalls_ = {};
   dialer_.close();
   handshakes_.close();
@@ -72,8 +68,7 @@ void PeerPort::close() {
     uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
              [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
   }
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(timer_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
+  timer_.close();
 }
 
 // ---- Opening connections.
@@ -151,7 +146,7 @@ void PeerPort::on_read(io::Stream& stream, const char* bytes, size_t count) {
 /// May close any connection, including `link`.
 void PeerPort::keep_budget(const PeerLink& link) {
   budget_.set(link.id(), link.connection()->held_bytes(), link.connection()->peer_is_restricted());
-  while (timer_ != nullptr) {
+  while (!timer_.is_closed()) {
     const auto id = budget_.to_close(upcalls_.max_memory());
     if (!id) return;
     expel(*links_.find(*id), "limit", "peers hold too much memory or too many connections");

@@ -27,6 +27,7 @@
 #include "backends/tls/peer.h"
 #include "consensus/group/output.h"
 #include "proxy/common/refusals.h"
+#include "proxy/common/timer.h"
 #include "proxy/member/membership.h"
 #include "proxy/member/peers/dialed_members.h"
 #include "proxy/member/peers/drill_links.h"
@@ -178,7 +179,7 @@ class PeerPort final : private io::Stream::Listener {
   DrillLinks drill_links_{links_, local_};
   PeerFaults faults_;  ///< empty while no fault is active
   uv_tcp_t* listener_ = nullptr;
-  uv_timer_t* timer_ = nullptr;
+  common::Timer timer_;
   peer::PeerBudget budget_;
   common::Refusals refusals_{"peer refused",
                              {"handshake", "secret", "name", "frame", "message", "order", "limit"}};

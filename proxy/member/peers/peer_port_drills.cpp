@@ -22,7 +22,7 @@ PeerFault PeerPort::fault_on(const PeerLink& link) const {
 }
 
 void PeerPort::inject(PeerFaults faults) {
-  if (timer_ == nullptr) return;
+  if (timer_.is_closed()) return;
   faults_ = std::move(faults);
   for (const uint64_t id : links_.established()) {
     PeerLink* link = links_.find(id);
@@ -47,7 +47,7 @@ bool PeerPort::survives_faults(PeerLink& link) {
 }
 
 void PeerPort::keep_drill_links(std::set<std::string> addresses) {
-  if (timer_ == nullptr) return;
+  if (timer_.is_closed()) return;
   drill_links_.want(std::move(addresses));
   for (const uint64_t id : drill_links_.take_unwanted()) {
     if (PeerLink* link = links_.find(id)) lose(*link, "the drill is over");

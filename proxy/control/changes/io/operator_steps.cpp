@@ -1,8 +1,10 @@
 #include "proxy/control/changes/io/operator_steps.h"
 
+#include <chrono>
 #include <utility>
 
 #include "proxy/common/log.h"
+#include "proxy/common/timer.h"
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/member/group_log.h"
 
@@ -11,25 +13,7 @@ namespace quorate::control {
 namespace {
 
 constexpr int kStepAttempts = 50;
-constexpr uint64_t kStepPauseMs = 100;
-
-void call_later(uv_loop_t* loop, uint64_t milliseconds, std::function<void()> callback) {
-  struct Timer {
-    uv_timer_t handle{};
-    std::function<void()> callback;
-  };
-  auto* timer = new Timer{.handle = {}, .callback = std::move(callback)};
-  uv_timer_init(loop, &timer->handle);
-  timer->handle.data = timer;
-  uv_timer_start(
-      &timer->handle,
-      [](uv_timer_t* handle) {
-        static_cast<Timer*>(handle->data)->callback();
-        uv_close(reinterpret_cast<uv_handle_t*>(handle),
-                 [](uv_handle_t* closed) { delete static_cast<Timer*>(closed->data); });
-      },
-      milliseconds, 0);
-}
+constexpr std::chrono::milliseconds kStepPause{100};
 
 }  // namespace
 
@@ -54,8 +38,8 @@ void OperatorSteps::on_outcome(Progress progress, const group::Outcome& outcome)
     if (++progress.next < progress.command.steps.size()) return send_step(std::move(progress));
   } else if (std::holds_alternative<group::Refused>(outcome) && progress.next > 0 &&
              ++progress.attempts < kStepAttempts) {
-    return call_later(loop_, kStepPauseMs,
-                      [this, retry = std::move(progress)] { send_step(retry); });
+    return common::call_later(loop_, kStepPause,
+                              [this, retry = std::move(progress)] { send_step(retry); });
   }
   common::log_info("operator's change",
                    {{"what", progress.command.text}, {"outcome", member::text_of(outcome)}});

@@ -38,16 +38,8 @@ void FaultTracker::update(const std::map<cluster::LeaseId, cluster::Lease>& leas
 
 void FaultTracker::set_timer() {
   for (FaultEvent& event : active_.take_events()) untold_.push_back(std::move(event));
-  const base::Instant now = common::monotonic_now();
-  const base::Instant due = untold_.empty() ? active_.next_deadline() : now;
-  if (due == base::kNever || is_closed_) return;
-  if (timer_.data == nullptr) uv_timer_init(loop_, &timer_);
-  timer_.data = this;
-  const auto wait = std::chrono::ceil<std::chrono::milliseconds>(due - now);
-  uv_update_time(loop_);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* timer) { static_cast<FaultTracker*>(timer->data)->on_timer(); },
-      static_cast<uint64_t>(std::max<int64_t>(wait.count(), 0)), 0);
+  const base::Instant due = untold_.empty() ? active_.next_deadline() : common::monotonic_now();
+  timer_.start_at(due, [this] { on_timer(); });
 }
 
 void FaultTracker::on_timer() {
@@ -58,11 +50,6 @@ void FaultTracker::on_timer() {
     for (const Listener& listener : listeners_) listener(event);
   }
   set_timer();
-}
-
-void FaultTracker::close() {
-  is_closed_ = true;
-  if (timer_.data != nullptr) uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
 }
 
 ProxyName FaultTracker::self() const {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/common/timer.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/faults/active_faults.h"
 #include "proxy/control/io/component.h"
@@ -22,7 +23,7 @@ class FaultTracker final : public Component {
 
   /// The arguments must outlive this object. The loop need not be initialized yet.
   FaultTracker(uv_loop_t* loop, const config::Settings& settings, const relay::ProcessFacts& facts)
-      : loop_(loop), settings_(settings), facts_(facts) {}
+      : settings_(settings), facts_(facts), timer_(loop) {}
   FaultTracker(const FaultTracker&) = delete;
   FaultTracker& operator=(const FaultTracker&) = delete;
 
@@ -33,7 +34,7 @@ class FaultTracker final : public Component {
   /// Takes the leases that are in force. Called by DrillAgent.
   void update(const std::map<cluster::LeaseId, cluster::Lease>& leases);
   /// The loop must keep running until the timer is closed.
-  void close() override;
+  void close() override { timer_.close(); }
 
   const ActiveFaults& active() const { return active_; }
   /// Returns this proxy as faults name it. A proxy without [cluster] is named "-".
@@ -45,14 +46,12 @@ class FaultTracker final : public Component {
   void set_timer();
   void on_timer();
 
-  uv_loop_t* loop_;
   const config::Settings& settings_;
   const relay::ProcessFacts& facts_;
   ActiveFaults active_;
   std::vector<FaultEvent> untold_;
   std::vector<Listener> listeners_;
-  uv_timer_t timer_{};  ///< initialized at its first use
-  bool is_closed_ = false;
+  common::Timer timer_;
 };
 
 }  // namespace quorate::control

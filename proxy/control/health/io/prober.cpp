@@ -11,6 +11,7 @@
 #include "backends/wire/resp_write.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/timer.h"
 #include "proxy/control/control_link.h"
 
 namespace quorate::control {
@@ -38,7 +39,7 @@ bool is_client_limit_error(std::string_view bytes) {
 
 }  // namespace
 
-// One backend's probe. Freed when its timer is closed.
+// One backend's probe.
 struct Prober::Probe {
   Prober* prober;
   ProbeTarget target;
@@ -48,7 +49,7 @@ struct Prober::Probe {
   link::Link binary;
   bool speaks_binary = false;
   io::Stream* stream = nullptr;
-  uv_timer_t timer{};
+  common::Timer timer{prober->loop_};
   uint64_t round = 0;  // round counter, to detect late results of earlier rounds
   bool in_round = false;
   uint64_t order = 0;  // the order that started this round, or 0
@@ -92,25 +93,18 @@ Prober::Prober(uv_loop_t* loop, io::ReadBuffer& buffer, uint64_t seed, OnResult 
 
 Prober::~Prober() { ASSERT(probes_.empty()); }
 
-void Prober::schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*)) {
-  // libuv counts whole milliseconds, so the timer may fire up to 1 ms early.
-  const auto ms = std::chrono::ceil<std::chrono::milliseconds>(wait).count() + 1;
-  uv_update_time(probe.prober->loop_);
-  uv_timer_start(&probe.timer, then, static_cast<uint64_t>(std::max<int64_t>(ms, 0)), 0);
+void Prober::schedule(Probe& probe, base::Duration wait, void (Prober::*then)(Probe&)) {
+  // A timer may fire up to 1 ms early.
+  probe.timer.start(wait + std::chrono::milliseconds(1),
+                    [&probe, then] { (probe.prober->*then)(probe); });
 }
 
 void Prober::schedule_round(Probe& probe, base::Duration wait) {
-  schedule(probe, wait, [](uv_timer_t* timer) {
-    auto& due = *static_cast<Probe*>(timer->data);
-    due.prober->begin_round(due);
-  });
+  schedule(probe, wait, &Prober::begin_round);
 }
 
 void Prober::schedule_expiry(Probe& probe, base::Duration wait) {
-  schedule(probe, wait, [](uv_timer_t* timer) {
-    auto& late = *static_cast<Probe*>(timer->data);
-    late.prober->on_round_expired(late);
-  });
+  schedule(probe, wait, &Prober::on_round_expired);
 }
 
 void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
@@ -133,8 +127,6 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
       continue;
     }
     auto* probe = new Probe(*this, target);
-    uv_timer_init(loop_, &probe->timer);
-    probe->timer.data = probe;
     kept[target.backend->id] = probe;
     if (target.interval == base::Duration::zero()) continue;
     // The first round starts at once. Later rounds spread out, as each follows its own reply.
@@ -143,8 +135,9 @@ void Prober::set_targets(const std::vector<ProbeTarget>& targets) {
   for (auto& [id, probe] : probes_) {
     if (probe->stream != nullptr) probe->stream->close();
     probe->link().close(chunks_);
-    uv_close(reinterpret_cast<uv_handle_t*>(&probe->timer),
-             [](uv_handle_t* handle) { delete static_cast<Probe*>(handle->data); });
+    probe->timer.close();
+    // This call may come from within a result of the probe.
+    common::call_later(loop_, {}, [removed = probe] { delete removed; });
   }
   probes_ = std::move(kept);
 }
@@ -261,10 +254,7 @@ void Prober::dial(Probe& probe) {
   const io::Endpoint endpoint = client::endpoint_of(backend);
   if (endpoint.tls) {
     schedule(probe, probe.began + probe.target.timeout / 2 - common::monotonic_now(),
-             [](uv_timer_t* timer) {
-               auto& slow = *static_cast<Probe*>(timer->data);
-               slow.prober->tcp_check_during_dial(slow);
-             });
+             &Prober::tcp_check_during_dial);
   }
   dialer_.dial_backend(
       endpoint, probe.target.timeout * kRoundsToConnect,
@@ -474,7 +464,7 @@ void Prober::end_round(Probe& probe, std::string failure) {
   probe.in_round = false;
   // Jitter keeps many proxies from probing at the same instant.
   const int64_t interval = probe.target.interval.count();
-  uv_timer_stop(&probe.timer);
+  probe.timer.stop();
   if (interval > 0) {
     schedule_round(probe, base::Duration{interval - random_.between(0, interval / 10)});
   }

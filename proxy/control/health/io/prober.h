@@ -102,7 +102,7 @@ class Prober : public io::Stream::Listener {
   void miss(Probe& probe, Symptom symptom, std::string why);
   void end_round(Probe& probe, std::string failure);
   static void schedule_round(Probe& probe, base::Duration wait);
-  static void schedule(Probe& probe, base::Duration wait, void (*then)(uv_timer_t*));
+  static void schedule(Probe& probe, base::Duration wait, void (Prober::*then)(Probe&));
 
   uv_loop_t* loop_;
   io::Dialer dialer_;

@@ -12,32 +12,34 @@
 
 namespace quorate::control {
 
+namespace {
+
+/// A timer of 0 ms that is started from a timer would keep libuv from reading its sockets.
+constexpr base::Duration kSoonestStep = std::chrono::milliseconds(1);
+
+}  // namespace
+
 FailoverDriver::FailoverDriver(uv_loop_t* loop, io::ReadBuffer& buffer,
                                const config::Settings& settings, member::Membership& membership)
-    : membership_(membership), requests_(loop, buffer, settings, failover_, [this] { wake(); }) {
-  uv_timer_init(loop, &timer_);
-  timer_.data = this;
-}
+    : membership_(membership),
+      timer_(loop),
+      requests_(loop, buffer, settings, failover_, [this] { wake(); }) {}
 
 void FailoverDriver::wake() {
-  // A timer of 0 ms that is started from a timer would keep libuv from reading its sockets.
-  if (uv_is_active(reinterpret_cast<uv_handle_t*>(&timer_)) == 0 ||
-      uv_timer_get_due_in(&timer_) > 1) {
-    step_after(1);
-  }
+  if (!timer_.is_active() || timer_.due_in() > kSoonestStep)
+    timer_.start(kSoonestStep, [this] { step(); });
 }
 
 void FailoverDriver::on_tick() {
   const uint64_t before = term_;
-  if (is_closed_ || !follow_term()) return;
+  if (timer_.is_closed() || !follow_term()) return;
   if (term_ != before) wake();
   requests_.retry_postponed(*membership_.map());
 }
 
 void FailoverDriver::close() {
-  is_closed_ = true;
+  timer_.close();
   requests_.close();
-  uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
 }
 
 failover::ServerReport FailoverDriver::report_of(cluster::BackendSerial backend) const {
@@ -64,8 +66,7 @@ void FailoverDriver::step() {
   note_connectivity(*map);
   const failover::Failover::Output output = failover_->step(*map, now);
   if (output.wake != base::kNever) {
-    const auto wait = std::chrono::ceil<std::chrono::milliseconds>(output.wake - now);
-    step_after(static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)));
+    timer_.start(std::max(output.wake - now, kSoonestStep), [this] { step(); });
   }
   for (const cluster::BackendSerial backend : output.finished) requests_.forget(backend);
   for (const failover::ServerRequest& request : output.requests) requests_.run(request, *map);
@@ -79,14 +80,6 @@ void FailoverDriver::note_connectivity(const cluster::ClusterMap& map) {
   table_index_ = map.index;
   const raft::MemberId self{membership_.member_status().id};
   failover_->set_answering_others(table->answering_others(map, self));
-}
-
-void FailoverDriver::step_after(uint64_t wait_ms) {
-  if (is_closed_) return;
-  uv_update_time(timer_.loop);
-  uv_timer_start(
-      &timer_, [](uv_timer_t* timer) { static_cast<FailoverDriver*>(timer->data)->step(); },
-      wait_ms, 0);
 }
 
 void FailoverDriver::propose(const failover::ShardProposal& proposal) {

@@ -16,6 +16,7 @@
 #include <memory>
 
 #include "consensus/failover/failover.h"
+#include "proxy/common/timer.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/shards/io/server_requests.h"
 #include "proxy/member/membership.h"
@@ -43,14 +44,12 @@ class FailoverDriver {
   bool follow_term();
   void step();
   void note_connectivity(const cluster::ClusterMap& map);
-  void step_after(uint64_t wait_ms);
   void propose(const failover::ShardProposal& proposal);
 
   member::Membership& membership_;
   std::shared_ptr<const group::Connectivity> table_;  ///< the one that `failover_` knows
   raft::Index table_index_ = 0;                       ///< of the map at that time
-  uv_timer_t timer_{};
-  bool is_closed_ = false;
+  common::Timer timer_;
   uint64_t term_ = 0;  ///< the term of `failover_`, or 0
   std::unique_ptr<failover::Failover> failover_;
   ServerRequests requests_;

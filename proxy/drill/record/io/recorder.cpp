@@ -49,15 +49,12 @@ std::map<std::string, uint64_t> failovers_before(const cluster::ClusterMap& map,
 Recorder::Recorder(uv_loop_t* loop, const control::Topology& topology,
                    const control::Timeline& timeline, const control::FaultTracker& faults,
                    control::WorkerQueries& queries)
-    : topology_(topology), timeline_(timeline), faults_(faults), queries_(queries) {
-  uv_timer_init(loop, &timer_);
-  timer_.data = this;
-}
+    : topology_(topology), timeline_(timeline), faults_(faults), queries_(queries), timer_(loop) {}
 
 void Recorder::update(const std::optional<control::RunningDrill>& running) {
   if (!running) {
     if (!std::exchange(is_running_, false)) return;
-    uv_timer_stop(&timer_);
+    timer_.stop();
     return sample([] {});
   }
   if (is_running_ && running->number == drill()) return;
@@ -77,17 +74,12 @@ void Recorder::update(const std::optional<control::RunningDrill>& running) {
 void Recorder::set_timer() {
   constexpr int64_t kSoonestMs = kSampleMs / 10;  // the timer may fire a little early
   const int64_t wait_ms = kSampleMs - (faults_.cluster_ms() + kSoonestMs) % kSampleMs + kSoonestMs;
-  uv_update_time(timer_.loop);
-  uv_timer_start(
-      &timer_,
-      [](uv_timer_t* timer) {
-        auto* recorder = static_cast<Recorder*>(timer->data);
-        // A worker that hangs gets no further questions from the timer.
-        recorder->sample([recorder] {
-          if (recorder->is_running_) recorder->set_timer();
-        });
-      },
-      static_cast<uint64_t>(wait_ms), 0);
+  timer_.start(std::chrono::milliseconds(wait_ms), [this] {
+    // A worker that hangs gets no further questions from the timer.
+    sample([this] {
+      if (is_running_) set_timer();
+    });
+  });
 }
 
 void Recorder::sample(std::function<void()> then) {
@@ -178,7 +170,7 @@ void Recorder::get_observations(bool is_brief, std::function<void(Observations)>
 
 void Recorder::close() {
   is_running_ = false;
-  uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+  timer_.close();
 }
 
 }  // namespace quorate::drill

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 
+#include "proxy/common/timer.h"
 #include "proxy/control/faults/io/fault_tracker.h"
 #include "proxy/control/faults/running_drill.h"
 #include "proxy/control/incidents/timeline.h"
@@ -51,7 +52,7 @@ class Recorder {
   const control::Timeline& timeline_;
   const control::FaultTracker& faults_;
   control::WorkerQueries& queries_;
-  uv_timer_t timer_{};
+  common::Timer timer_;
   Observations observations_;
   relay::RecordedPools counted_;  ///< the workers' sums at the last sample
   /// Each pool's last failover before the drill. Its loss may be counted during the drill.
