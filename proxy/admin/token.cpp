@@ -9,7 +9,6 @@
 
 #include <array>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <fstream>
@@ -17,6 +16,7 @@
 #include <tuple>
 
 #include "consensus/base/assert.h"
+#include "proxy/common/atomic_file.h"
 
 namespace quorate::admin {
 
@@ -64,12 +64,8 @@ std::string note_name_of(uint16_t port) { return "/admin-" + std::to_string(port
 
 /// Returns an error message, or an empty string.
 std::string write_private_file(const std::string& path, std::string_view text) {
-  ::unlink(path.c_str());
-  const int fd = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (fd < 0) return why(path);
-  const bool written = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-  ::close(fd);
-  return written ? "" : why(path);
+  const std::string problem = common::write_atomically(path, text, 0600, common::Durability::kNone);
+  return problem.empty() ? "" : path + ": " + problem;
 }
 
 /// Returns the folder of the newest token. A service and a login session use different directories.
@@ -129,9 +125,7 @@ std::string write_note(uint16_t port, std::string_view text) {
     return {};
   }
   if (!is_private(directory())) return directory() + ": not a private directory of this user";
-  const std::string temporary = path + ".new";
-  if (std::string problem = write_private_file(temporary, text); !problem.empty()) return problem;
-  return std::rename(temporary.c_str(), path.c_str()) == 0 ? "" : why(path);
+  return write_private_file(path, text);
 }
 
 std::string read_note(uint16_t port) {

@@ -6,6 +6,7 @@
 
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
+#include "consensus/storage/replace_file.h"
 #include "proxy/common/log.h"
 #include "proxy/member/peers/named_members.h"
 
@@ -75,16 +76,6 @@ std::optional<std::string> bootstrap(const config::ClusterSettings& settings, Da
 
 constexpr const char* kStoredIndexesFile = "stored-indexes";
 
-storage::Status replace_file(storage::Directory& directory, const std::string& name,
-                             const std::string& bytes) {
-  auto file = directory.create(name + ".new");
-  if (!file) return base::Failure{file.error()};
-  storage::Status done = file.value()->append(bytes);
-  if (done) done = file.value()->sync();
-  if (done) done = directory.rename(name + ".new", name);
-  return done ? directory.sync() : done;
-}
-
 /// Returns the new count, once it is on the disk.
 storage::Result<uint64_t> count_start(storage::Directory& directory) {
   const std::string name = "starts";
@@ -96,7 +87,8 @@ storage::Result<uint64_t> count_start(storage::Directory& directory) {
     if (!text) return base::Failure{text.error()};
     starts += std::strtoull(text.value().c_str(), nullptr, 10);
   }
-  const storage::Status done = replace_file(directory, name, std::to_string(starts) + "\n");
+  const storage::Status done =
+      storage::replace_file(directory, name, std::to_string(starts) + "\n");
   if (!done) return base::Failure{done.error()};
   return starts;
 }
@@ -130,7 +122,7 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
 }
 
 storage::Status save_stored_indexes(storage::Directory& directory, const std::string& bytes) {
-  return replace_file(directory, kStoredIndexesFile, bytes);
+  return storage::replace_file(directory, kStoredIndexesFile, bytes);
 }
 
 storage::Status mark_as_set_back(storage::Directory& directory) {

@@ -6,6 +6,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/storage/replace_file.h"
+
 namespace quorate::member {
 
 namespace {
@@ -53,13 +55,7 @@ storage::Status write_identity(storage::Directory& directory, const Identity& id
                                        {"cluster", hex(identity.cluster)},
                                        {"cluster_high", identity.cluster.high},
                                        {"cluster_low", identity.cluster.low}};
-  const std::string name(kIdentityFile);
-  auto file = directory.create(name + ".new");
-  if (!file) return base::Failure{file.error()};
-  if (auto done = file.value()->append(json.dump(2) + "\n"); !done) return done;
-  if (auto done = file.value()->sync(); !done) return done;
-  if (auto done = directory.rename(name + ".new", name); !done) return done;
-  return directory.sync();
+  return storage::replace_file(directory, std::string(kIdentityFile), json.dump(2) + "\n");
 }
 
 }  // namespace quorate::member

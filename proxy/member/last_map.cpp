@@ -1,14 +1,10 @@
 #include "proxy/member/last_map.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cerrno>
 #include <chrono>
-#include <cstdio>
-#include <cstring>
 #include <fstream>
 #include <iterator>
 #include <tuple>
@@ -16,6 +12,7 @@
 
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/raft/crc32c.h"
+#include "proxy/common/atomic_file.h"
 #include "proxy/common/log.h"
 
 namespace quorate::member {
@@ -27,25 +24,6 @@ constexpr std::string_view kFileName = "last-map";
 
 std::string head_of(std::string_view bytes) {
   return fmt::format("quorate last map 1 {:08x}\n", raft::crc32c(bytes));
-}
-
-/// Returns an error message, or "" on success.
-std::string write_atomically(const std::string& path, std::string_view bytes) {
-  const std::string beside = path + ".new";
-  const int file = ::open(beside.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-  if (file < 0) return std::strerror(errno);
-  bool done = true;
-  while (done && !bytes.empty()) {
-    const ssize_t written = ::write(file, bytes.data(), bytes.size());
-    if (written < 0 && errno == EINTR) continue;
-    done = written >= 0;
-    if (done) bytes.remove_prefix(static_cast<size_t>(written));
-  }
-  done = done && ::fdatasync(file) == 0;
-  const int error = errno;
-  ::close(file);
-  if (!done) return std::strerror(error);
-  return std::rename(beside.c_str(), path.c_str()) == 0 ? "" : std::strerror(errno);
 }
 
 cluster::ClusterMap servable(cluster::ClusterMap map) {
@@ -138,7 +116,8 @@ void LastMap::begin_write() {
       loop_, &write->work,
       [](uv_work_t* work) {
         auto& one = *static_cast<Write*>(work->data);
-        one.problem = write_atomically(one.path, one.bytes);
+        one.problem =
+            common::write_atomically(one.path, one.bytes, 0600, common::Durability::kContent);
       },
       [](uv_work_t* work, int) {
         const std::unique_ptr<Write> one(static_cast<Write*>(work->data));

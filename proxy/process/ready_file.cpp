@@ -1,20 +1,11 @@
 #include "proxy/process/ready_file.h"
 
-#include <cerrno>
-#include <cstdio>
-#include <cstring>
-#include <fstream>
+#include "proxy/common/atomic_file.h"
 
 namespace quorate::process {
 
 std::string write_ready_file(const std::string& path, std::string_view text) {
-  const std::string temporary = path + ".new";
-  errno = 0;
-  std::ofstream file(temporary);
-  file << text;
-  file.close();
-  if (!file.fail() && std::rename(temporary.c_str(), path.c_str()) == 0) return {};
-  return errno != 0 ? std::strerror(errno) : "the write failed";
+  return common::write_atomically(path, text, 0666, common::Durability::kNone);
 }
 
 }  // namespace quorate::process

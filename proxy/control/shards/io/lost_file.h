@@ -7,10 +7,13 @@
 
 #include <cstdint>
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "consensus/base/limits.h"
+#include "proxy/common/atomic_file.h"
 
 namespace quorate::control {
 
@@ -21,12 +24,9 @@ inline constexpr std::string_view kLostFileSuffix = ".resp";
 
 class LostFile {
  public:
-  /// Creates nothing until the first bytes come. `path` must end with kLostFileSuffix.
-  explicit LostFile(std::filesystem::path path);
-  /// Deletes the file, unless keep() has succeeded.
-  ~LostFile();
-  LostFile(const LostFile&) = delete;
-  LostFile& operator=(const LostFile&) = delete;
+  /// Creates nothing until the first bytes come, and leaves nothing without keep(). `path` must end
+  /// with kLostFileSuffix.
+  explicit LostFile(std::filesystem::path path) : path_(std::move(path)) {}
 
   /// keep() reports an error.
   void append(std::string_view bytes);
@@ -34,12 +34,8 @@ class LostFile {
   std::string keep(uint64_t size);
 
  private:
-  bool succeeds(bool has_succeeded);
-
   const std::filesystem::path path_;
-  const std::filesystem::path unfinished_;
-  int descriptor_ = -1;
-  std::string problem_;
+  std::optional<common::AtomicFile> file_;
 };
 
 }  // namespace quorate::control

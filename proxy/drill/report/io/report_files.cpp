@@ -9,22 +9,13 @@
 #include "consensus/base/limits.h"
 #include "consensus/base/text.h"
 #include "consensus/storage/posix_directory.h"
+#include "consensus/storage/replace_file.h"
 #include "proxy/common/log.h"
 #include "proxy/drill/report/report.h"
 
 namespace quorate::drill {
 
 namespace {
-
-storage::Status write_report(storage::Directory& folder, const std::string& name,
-                             const std::string& report) {
-  const std::string unfinished = "unfinished";
-  auto file = folder.create(unfinished);
-  if (!file) return base::Failure{file.error()};
-  storage::Status done = file.value()->append(report);
-  if (done) done = file.value()->sync();
-  return done ? folder.rename(unfinished, name) : done;
-}
 
 /// Returns the last error, or an empty string.
 std::string write_reports(const std::string& path, const std::map<uint64_t, std::string>& reports) {
@@ -36,9 +27,10 @@ std::string write_reports(const std::string& path, const std::map<uint64_t, std:
     if (report.empty()) {
       std::error_code missing;
       std::filesystem::remove(std::filesystem::path(path) / name, missing);
-    } else if (const storage::Status done = write_report(*folder.value(), name, report); !done) {
-      problem = storage::to_string(done.error());
+      continue;
     }
+    const auto done = storage::write_and_rename(*folder.value(), "unfinished", name, report);
+    if (!done) problem = storage::to_string(done.error());
   }
   const storage::Status synced = folder.value()->sync();
   return synced ? problem : storage::to_string(synced.error());
