@@ -3,39 +3,14 @@
 #include <algorithm>
 
 #include "backends/redis/handshake.h"
+#include "backends/redis/info.h"
 #include "backends/redis/quorum/acceptor.h"
-#include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/resp_write.h"
-#include "consensus/base/text.h"
 
 namespace quorate::redis {
 
 namespace {
-
-/// Returns the rest of the line that begins with `name` and a colon.
-std::string_view field(std::string_view info, std::string_view name) {
-  for (size_t at = info.find(name); at != std::string_view::npos; at = info.find(name, at + 1)) {
-    const bool begins_line = at > 0 && (info[at - 1] == '\n' || info[at - 1] == ':');
-    const size_t colon = at + name.size();
-    if (!begins_line || colon >= info.size() || info[colon] != ':') continue;
-    const std::string_view rest = info.substr(colon + 1);
-    return rest.substr(0, rest.find_first_of("\r\n"));
-  }
-  return {};
-}
-
-uint64_t number_in(std::string_view text) {
-  return base::parse_integer<uint64_t>(text).value_or(0);
-}
-
-/// Returns 12 for "keys=12,expires=0,avg_ttl=0".
-uint64_t keys_in(std::string_view keyspace) {
-  constexpr std::string_view kKeys = "keys=";
-  if (!keyspace.starts_with(kKeys)) return 0;
-  keyspace.remove_prefix(kKeys.size());
-  return number_in(keyspace.substr(0, keyspace.find(',')));
-}
 
 bool is_zeros(std::string_view id) {
   return std::ranges::all_of(id, [](char c) { return c == '0'; });
@@ -44,21 +19,22 @@ bool is_zeros(std::string_view id) {
 }  // namespace
 
 Identity read_identity(std::string_view info) {
+  const Info fields(info);
   Identity identity;
-  identity.run_id = field(info, "run_id");
-  identity.role = field(info, "role");
-  identity.replication_id = field(info, "master_replid");
-  identity.second_replication_id = field(info, "master_replid2");
+  identity.run_id = fields["run_id"];
+  identity.role = fields["role"];
+  identity.replication_id = fields["master_replid"];
+  identity.second_replication_id = fields["master_replid2"];
   identity.process = identity.run_id;
   if (!identity.process.empty() && !is_zeros(identity.second_replication_id)) {
     identity.process.append("+").append(identity.replication_id.substr(0, 16));
   }
-  identity.eviction_policy = field(info, "maxmemory_policy");
-  identity.release = release_in(field(info, "redis_version"));
-  identity.evicted_keys = number_in(field(info, "evicted_keys"));
-  identity.keys = keys_in(field(info, "db0"));
-  identity.all_keys = read_progress(info).keys;
-  identity.loading = field(info, "loading") == "1";
+  identity.eviction_policy = fields["maxmemory_policy"];
+  identity.release = release_in(fields["redis_version"]);
+  identity.evicted_keys = fields.number("evicted_keys");
+  identity.keys = info_number(info_attribute(fields["db0"], "keys"));
+  identity.all_keys = fields.keys();
+  identity.loading = fields["loading"] == "1";
   return identity;
 }
 

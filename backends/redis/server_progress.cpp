@@ -1,29 +1,15 @@
 #include "backends/redis/server_progress.h"
 
 #include <algorithm>
-#include <optional>
 
+#include "backends/redis/info.h"
 #include "backends/wire/redis_commands.h"
-#include "consensus/base/text.h"
 
 namespace quorate::redis {
 
 namespace {
 
-constexpr uint64_t kLargestNumber = uint64_t{1} << 56;
 constexpr size_t kLongestInfoId = 64;
-
-uint64_t figure_of(std::string_view text) {
-  return std::min(base::parse_integer<uint64_t>(text).value_or(0), kLargestNumber);
-}
-
-/// Returns 12 for the name "calls=" in "calls=12,usec=7". The first match counts.
-uint64_t figure_named(std::string_view list, std::string_view name) {
-  const size_t at = list.find(name);
-  if (at == std::string_view::npos) return 0;
-  list.remove_prefix(at + name.size());
-  return figure_of(list.substr(0, list.find(',')));
-}
 
 /// `name` is "set" or "xgroup|create".
 bool may_be_write(std::string_view name) {
@@ -34,48 +20,40 @@ bool may_be_write(std::string_view name) {
   return spec != nullptr && spec->flags.has(wire::CommandFlag::kWrite);
 }
 
-void take_info_line(ServerProgress& progress, std::string_view name, std::string_view value) {
+/// Returns the number of write commands that have succeeded.
+uint64_t writes_in(const Info& info) {
   constexpr std::string_view kCalls = "cmdstat_";
-  const std::string_view id = value.substr(0, kLongestInfoId);
-  if (name == "run_id") progress.run_id = id;
-  if (name == "role") progress.is_primary = value == "master";
-  if (name == "loading") progress.is_loading = value == "1";
-  if (name == "master_replid") progress.stream = id;
-  if (name == "master_repl_offset") progress.offset = figure_of(value);
-  if (name == "master_replid2") progress.former_stream = id;
-  if (name == "second_repl_offset") progress.former_end = figure_of(value);
-  if (name == "repl_backlog_first_byte_offset") progress.backlog_begin = figure_of(value);
-  if (name == "repl_backlog_size") progress.backlog_size = figure_of(value);
-  if (name == "used_memory_dataset") progress.data_bytes = figure_of(value);
-  if (name.starts_with("db") && value.starts_with("keys=")) {
-    progress.keys = std::min(progress.keys + figure_named(value, "keys="), kLargestNumber);
+  uint64_t writes = 0;
+  for (const auto& [name, value] : info.fields()) {
+    if (!name.starts_with(kCalls) || !may_be_write(name.substr(kCalls.size()))) continue;
+    const uint64_t calls = info_number(info_attribute(value, "calls"));
+    const uint64_t failed = std::min(calls, info_number(info_attribute(value, "failed_calls")));
+    writes = std::min(writes + calls - failed, kMaxInfoNumber);
   }
-  if (name.starts_with(kCalls) && may_be_write(name.substr(kCalls.size()))) {
-    const uint64_t calls = figure_named(value, "calls=");
-    const uint64_t failed = std::min(calls, figure_named(value, "failed_calls="));
-    progress.writes = std::min(progress.writes + calls - failed, kLargestNumber);
-  }
+  return writes;
 }
 
 }  // namespace
 
 ServerProgress read_progress(std::string_view info) {
+  const Info fields(info);
+  const auto id = [&fields](const char* name) { return fields[name].substr(0, kLongestInfoId); };
   ServerProgress progress;
-  bool appends = false;
-  std::optional<uint64_t> loaded;
-  while (!info.empty()) {
-    const std::string_view line = info.substr(0, info.find("\r\n"));
-    info.remove_prefix(std::min(info.size(), line.size() + 2));
-    const size_t colon = line.find(':');
-    if (colon == std::string_view::npos) continue;
-    const std::string_view name = line.substr(0, colon);
-    const std::string_view value = line.substr(colon + 1);
-    take_info_line(progress, name, value);
-    if (name == "aof_enabled") appends = value == "1";
-    if (name == "rdb_last_load_keys_loaded") loaded = figure_of(value);
-  }
-  progress.loaded_keys = loaded && !appends ? *loaded : progress.keys;
-  if (progress.former_end == 0) progress.former_stream.clear();
+  progress.run_id = id("run_id");
+  progress.is_primary = fields["role"] == "master";
+  progress.is_loading = fields["loading"] == "1";
+  progress.stream = id("master_replid");
+  progress.offset = fields.number("master_repl_offset");
+  progress.former_end = fields.number("second_repl_offset");
+  if (progress.former_end != 0) progress.former_stream = id("master_replid2");
+  progress.backlog_begin = fields.number("repl_backlog_first_byte_offset");
+  progress.backlog_size = fields.number("repl_backlog_size");
+  progress.data_bytes = fields.number("used_memory_dataset");
+  progress.keys = fields.keys();
+  progress.writes = writes_in(fields);
+  const std::string_view loaded = fields["rdb_last_load_keys_loaded"];
+  progress.loaded_keys =
+      loaded.empty() || fields["aof_enabled"] == "1" ? progress.keys : info_number(loaded);
   return progress;
 }
 

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "backends/redis/connection_names.h"
+#include "backends/redis/info.h"
 #include "backends/redis/server_progress.h"
 #include "backends/redis/server_release.h"
 #include "backends/wire/resp_cursor.h"
@@ -32,25 +33,12 @@ constexpr auto kSettingNames = std::to_array<std::string_view>(
 
 using base::cut_at;
 
-/// Returns "5" for the name "ver" in "name=a,ver=5,api=1".
-std::string_view value_named(std::string_view list, std::string_view name) {
-  while (!list.empty()) {
-    std::string_view value = cut_at(list, ',');
-    if (cut_at(value, '=') == name) return value;
-  }
-  return {};
-}
-
-void add_fields(Fields& fields, failover::Software& software, std::string_view info) {
+void take_modules(failover::Software& software, const Info& info) {
   constexpr size_t kMaxModules = 64;
-  while (!info.empty()) {
-    std::string_view line = cut_at(info, '\n');
-    if (line.ends_with('\r')) line.remove_suffix(1);
-    const std::string_view name = cut_at(line, ':');
-    fields.try_emplace(name, line);
-    if (name != "module" || software.modules.size() == kMaxModules) continue;
-    software.modules[sanitized(value_named(line, "name"))] =
-        base::parse_integer<int64_t>(value_named(line, "ver")).value_or(0);
+  for (const std::string_view module : info.modules()) {
+    if (software.modules.size() == kMaxModules) return;
+    software.modules[sanitized(info_attribute(module, "name"))] =
+        base::parse_integer<int64_t>(info_attribute(module, "ver")).value_or(0);
   }
 }
 
@@ -68,29 +56,28 @@ std::string id_in(std::string_view text) {
   return std::string(is_id ? text : std::string_view());
 }
 
-std::vector<uint64_t> acked_offsets(const Fields& info) {
+std::vector<uint64_t> acked_offsets(const Info& info) {
   std::vector<uint64_t> offsets;
-  for (const auto& [name, value] : info) {
+  for (const auto& [name, value] : info.fields()) {
     if (!name.starts_with("slave")) continue;
-    const auto offset = base::parse_integer<uint64_t>(value_named(value, "offset"));
+    const auto offset = base::parse_integer<uint64_t>(info_attribute(value, "offset"));
     if (offset) offsets.push_back(*offset);
   }
   return offsets;
 }
 
-void take_info(failover::ServerState& seen, Fields info) {
+void take_info(failover::ServerState& seen, const Info& info) {
   seen.run_id = id_in(info["run_id"]);
   seen.is_cluster = info["cluster_enabled"] == "1";
   seen.is_loading = info["loading"] == "1" || info["async_loading"] == "1";
   seen.appends = info["aof_enabled"] == "1";
-  for (const auto& [name, value] : info) {
-    if (name.starts_with("db")) seen.keys += number_or_zero<uint64_t>(value_named(value, "keys"));
-  }
+  seen.keys = info.keys();
+  take_modules(seen.software, info);
   if (seen.mark.origin && seen.keys != 0) --seen.keys;
   seen.software.is_valkey = !info["valkey_version"].empty();
   seen.software.release =
       release_in(info[seen.software.is_valkey ? "valkey_version" : "redis_version"]);
-  seen.apply_errors = number_or_zero<uint64_t>(info["unexpected_error_replies"]);
+  seen.apply_errors = info.number("unexpected_error_replies");
   seen.is_replica = info["role"] != "master";
   if (seen.is_replica) {
     seen.source = sanitized(info["master_host"]) + ':' + sanitized(info["master_port"]);
@@ -102,9 +89,8 @@ void take_info(failover::ServerState& seen, Fields info) {
   seen.acks = acked_offsets(info);
   seen.replid = id_in(info["master_replid"]);
   seen.former_replid = id_in(info["master_replid2"]);
-  seen.offset =
-      number_or_zero<uint64_t>(info[seen.is_replica ? "slave_repl_offset" : "master_repl_offset"]);
-  seen.former_end = std::max<uint64_t>(number_or_zero<uint64_t>(info["second_repl_offset"]), 1) - 1;
+  seen.offset = info.number(seen.is_replica ? "slave_repl_offset" : "master_repl_offset");
+  seen.former_end = std::max<uint64_t>(info.number("second_repl_offset"), 1) - 1;
 }
 
 /// `classes` is like "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60".
@@ -235,15 +221,15 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   }
   if (poll.publishes) reader.next_accepted();
 
-  Fields info;
+  Info info;
   for (size_t section = 0; section < kSections.size(); ++section) {
     const wire::RespTree reply = reader.next();
     if (reply.kind == ReplyKind::kError) return base::Failure{describe_error("INFO", reply.text)};
-    add_fields(info, server_state.software, reply.text);
+    info.add(reply.text);
   }
   // A server whose list of databases is missing must not be taken for an empty one.
-  const bool is_complete = info.contains("role") && info.contains("# Keyspace");
-  take_info(server_state, std::move(info));
+  const bool is_complete = info.fields().contains("role") && info.fields().contains("# Keyspace");
+  take_info(server_state, info);
   if (!is_complete || server_state.run_id.empty()) {
     return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
   }

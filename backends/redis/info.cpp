@@ -1,0 +1,48 @@
+#include "backends/redis/info.h"
+
+#include <algorithm>
+
+#include "consensus/base/text.h"
+
+namespace quorate::redis {
+
+void Info::add(std::string_view text) {
+  while (!text.empty()) {
+    std::string_view line = base::cut_at(text, '\n');
+    if (line.ends_with('\r')) line.remove_suffix(1);
+    std::string_view name = base::cut_at(line, ':');
+    if (name == "txt") name = base::cut_at(line, ':');  // the format of a verbatim string
+    fields_.try_emplace(name, line);
+    if (name == "module") modules_.push_back(line);
+  }
+}
+
+std::string_view Info::operator[](std::string_view name) const {
+  const auto found = fields_.find(name);
+  return found == fields_.end() ? std::string_view() : found->second;
+}
+
+uint64_t Info::number(std::string_view name) const { return info_number((*this)[name]); }
+
+uint64_t Info::keys() const {
+  uint64_t sum = 0;
+  for (const auto& [name, value] : fields_) {
+    if (!name.starts_with("db")) continue;
+    sum = std::min(sum + info_number(info_attribute(value, "keys")), kMaxInfoNumber);
+  }
+  return sum;
+}
+
+std::string_view info_attribute(std::string_view value, std::string_view name) {
+  while (!value.empty()) {
+    std::string_view attribute = base::cut_at(value, ',');
+    if (base::cut_at(attribute, '=') == name) return attribute;
+  }
+  return {};
+}
+
+uint64_t info_number(std::string_view text) {
+  return std::min(base::parse_integer<uint64_t>(text).value_or(0), kMaxInfoNumber);
+}
+
+}  // namespace quorate::redis
