@@ -9,7 +9,6 @@
 #include <algorithm>
 #include <cstdlib>
 #include <cstring>
-#include <ctime>
 #include <utility>
 
 #include "backends/tls/ciphers.h"
@@ -17,6 +16,7 @@
 #include "backends/tls/owned.h"
 #include "backends/tls/self_test.h"
 #include "backends/tls/tickets.h"
+#include "consensus/base/format.h"
 
 namespace quorate::tls {
 
@@ -92,20 +92,13 @@ std::string sha256_text(const std::string& bytes) {
   return text;
 }
 
-std::string date_text(std::chrono::sys_seconds time) {
-  const std::time_t seconds = time.time_since_epoch().count();
-  std::tm parts{};
-  char text[40] = {};
-  std::strftime(text, sizeof text, "%Y-%m-%d %H:%M:%S UTC", ::gmtime_r(&seconds, &parts));
-  return text;
-}
-
 /// Returns an empty string for a certificate that is valid at `now`.
 std::string why_out_of_date(const Certificate& certificate, std::chrono::sys_seconds now) {
   const std::string named = "the certificate \"" + certificate.subject + '"';
-  if (now > certificate.not_after) return named + " expired on " + date_text(certificate.not_after);
+  if (now > certificate.not_after)
+    return named + " expired on " + base::format_date(certificate.not_after);
   if (now >= certificate.not_before) return {};
-  return named + " is not valid before " + date_text(certificate.not_before);
+  return named + " is not valid before " + base::format_date(certificate.not_before);
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "backends/tls/profile.h"
+#include "consensus/base/format.h"
 #include "proxy/config/expiry.h"
 #include "proxy/config/text_of.h"
 
@@ -70,7 +71,7 @@ bool is_unchanged(const T& before, const T& after) {
 std::string validity(const TlsSettings& settings) {
   const auto& profile = settings.loaded.profile;
   if (profile == nullptr || profile->chain().empty()) return {};
-  return ", valid until " + date_text(profile->chain().front().not_after);
+  return ", valid until " + base::format_date(profile->chain().front().not_after);
 }
 
 class Comparison {

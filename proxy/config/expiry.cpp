@@ -1,23 +1,22 @@
 #include "proxy/config/expiry.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ctime>
 #include <utility>
 
 #include "backends/tls/profile.h"
+#include "consensus/base/format.h"
 
 namespace quorate::config {
 
 std::string Expiry::text(std::chrono::sys_seconds now) const {
   const std::string name = subject.empty() ? "the certificate" : subject;
-  if (not_after < now) return fmt::format("{} expired on {}", name, date_text(not_after));
+  if (not_after < now) return fmt::format("{} expired on {}", name, base::format_date(not_after));
   const auto days = std::chrono::floor<std::chrono::days>(not_after - now).count();
   const std::string left =
-      days == 0 ? "less than a day" : fmt::format("{} day{}", days, days == 1 ? "" : "s");
-  return fmt::format("{} expires in {}, on {}", name, left, date_text(not_after));
+      days == 0 ? "less than a day" : base::counted(static_cast<uint64_t>(days), "day");
+  return fmt::format("{} expires in {}, on {}", name, left, base::format_date(not_after));
 }
 
 std::string Expiry::line(std::chrono::sys_seconds now) const {
@@ -38,11 +37,6 @@ std::vector<Expiry> expiries_of(const TlsSettings& settings, std::chrono::sys_se
     return std::pair(one.not_after < now, std::chrono::abs(one.not_after - now));
   });
   return expiries;
-}
-
-std::string date_text(std::chrono::sys_seconds time) {
-  return fmt::format("{:%Y-%m-%d %H:%M} UTC",
-                     fmt::gmtime(std::time_t{time.time_since_epoch().count()}));
 }
 
 }  // namespace quorate::config

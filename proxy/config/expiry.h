@@ -30,7 +30,4 @@ struct Expiry {
 /// an expired CA counts only if all have expired.
 std::vector<Expiry> expiries_of(const TlsSettings& settings, std::chrono::sys_seconds now);
 
-/// Returns "2030-01-04 12:00 UTC".
-std::string date_text(std::chrono::sys_seconds time);
-
 }  // namespace quorate::config

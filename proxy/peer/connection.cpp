@@ -5,6 +5,7 @@
 
 #include "consensus/base/assert.h"
 #include "consensus/base/bytes.h"
+#include "consensus/base/format.h"
 #include "proxy/peer/member_name.h"
 #include "proxy/peer/silence.h"
 
@@ -17,14 +18,6 @@ constexpr size_t kLongestRefusal = 512;
 constexpr std::string_view kStartOfTls = "\x16\x03";
 /// Bytes of forwards that enter the send queue at once. Other frames wait behind at most this much.
 constexpr size_t kTurnBytes = 4 * kPieceBytes;
-
-/// Returns a peer's text, shortened and made safe for the log.
-std::string printable(std::string_view text) {
-  std::string out(text.substr(0, kLongestRefusal));
-  std::ranges::replace_if(
-      out, [](char c) { return c < ' ' || c > '~'; }, '?');
-  return out;
-}
 
 bool known(const ClusterId& id) { return id != ClusterId{}; }
 
@@ -67,7 +60,7 @@ void Connection::on_bytes(std::string_view bytes, base::Instant now) {
     const auto frame = decoder_.next();
     if (!frame) break;
     if (frame->kind == FrameKind::kRefusal) {
-      return end(std::string(kRefusedByPeer) + printable(frame->payload));
+      return end(std::string(kRefusedByPeer) + base::printable(frame->payload, kLongestRefusal));
     }
     if (state_ == State::kHello && frame->kind == FrameKind::kHello) {
       on_hello(frame->payload, now);
@@ -94,7 +87,7 @@ std::optional<Frame> Connection::next_frame() {
     }
     if (frame->kind == FrameKind::kPing) continue;
     if (frame->kind == FrameKind::kRefusal) {
-      end("closed by the peer: " + printable(frame->payload));
+      end("closed by the peer: " + base::printable(frame->payload, kLongestRefusal));
       return std::nullopt;
     }
     if (frame->kind == FrameKind::kPiece) {
@@ -216,8 +209,9 @@ void Connection::establish() {
 std::string Connection::problem_with_name() const {
   if (!certified_) return {};
   const auto& [certificate, wanted] = *certified_;
-  const std::string lacks =
-      "the certificate \"" + printable(certificate.subject) + "\" does not name ";
+  const std::string lacks = "the certificate \"" +
+                            base::printable(certificate.subject, kLongestRefusal) +
+                            "\" does not name ";
   if (!names_member(certificate, remote_.name)) return lacks + "member " + remote_.name;
   if (raft::number(wanted) != 0 && remote_.member != wanted) {
     return "member " + remote_.name + " has answered at the address of another member";

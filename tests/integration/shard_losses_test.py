@@ -210,7 +210,7 @@ class ReadBack(LossesTest):
         self.fail_over(self.primary.freeze)
         self.primary.thaw()
         loss = self.failover(self.members[0], "counted", "estimated")
-        self.assertRegex(loss["lost"], r"^50 writes \(\d+ bytes\); the file cannot be written: ")
+        self.assertRegex(loss["lost"], r"^50 writes \([\d,]+ bytes\); the file cannot be written: ")
 
 
 class Estimates(LossesTest):
@@ -221,7 +221,7 @@ class Estimates(LossesTest):
         self.assertLess(self.wait_for_lag(size)["lag_bytes"], size * 1.1)
         self.assertGreaterEqual(self.members[1].proxy.metric("quorate_replica_lag_bytes"), size)
         loss = self.fail_over(self.primary.kill)
-        self.assertRegex(loss["lost"], r"^about \d+ writes \(\d+ bytes\)")
+        self.assertRegex(loss["lost"], r"^about [\d,]+ writes \([\d,]+ bytes\)")
         self.assertAlmostEqual(loss["writes"], 1000, delta=100)
         self.assertAlmostEqual(loss["bytes"], size, delta=size / 10)
         self.primary.start()

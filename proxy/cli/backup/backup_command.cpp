@@ -13,6 +13,7 @@
 
 #include "backends/memcached/own_requests.h"
 #include "backends/wire/resp_write.h"
+#include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -91,7 +92,7 @@ class Backup {
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
         "{}\n",
         keys_text(saved_), pool_.name, options_.file, static_cast<double>(bytes) / (1 << 20),
-        utc_text(began_ms_), utc_text(ended_ms + 999));
+        base::format_date_ms(began_ms_), base::format_date_ms(ended_ms + 999));
     for (const auto& [why, count] : left_out_) {
       report += fmt::format("left out: {} {}\n", keys_text(count), why);
     }

@@ -11,6 +11,7 @@
 #include <random>
 #include <string>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/topology.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -187,7 +188,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     if (!options.is_once) follow_until_the_end(mirror, progress, signals);
     mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",
-                       utc_text(mirror.current_as_of_ms())));
+                       base::format_date_ms(mirror.current_as_of_ms())));
 
     aftermath = "the copy is not confirmed; import again with --replace";
     const Comparison comparison = mirror.compare(!options.skips_comparison);

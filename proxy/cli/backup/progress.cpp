@@ -1,12 +1,11 @@
 #include "proxy/cli/backup/progress.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstddef>
-#include <ctime>
 #include <ostream>
 
+#include "consensus/base/format.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::backup {
@@ -50,22 +49,10 @@ double Progress::seconds() const {
   return std::chrono::duration<double>(common::monotonic_now() - began_).count();
 }
 
-std::string keys_text(uint64_t count) {
-  std::string digits = std::to_string(count);
-  for (size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
-  return digits + (count == 1 ? " key" : " keys");
-}
+std::string keys_text(uint64_t count) { return base::counted(count, "key"); }
 
 int64_t unix_ms() {
   return std::chrono::system_clock::now().time_since_epoch() / std::chrono::milliseconds(1);
-}
-
-std::string utc_text(int64_t unix_time_ms) {
-  const std::time_t time = unix_time_ms / 1000;
-  std::tm parts{};
-  ::gmtime_r(&time, &parts);
-  std::array<char, 40> text{};
-  return {text.data(), std::strftime(text.data(), text.size(), "%F %T UTC", &parts)};
 }
 
 }  // namespace quorate::backup

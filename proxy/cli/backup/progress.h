@@ -42,7 +42,5 @@ class Progress {
 std::string keys_text(uint64_t count);
 /// Returns the wall clock in milliseconds since 1970.
 int64_t unix_ms();
-/// Returns "2026-01-31 08:49:28 UTC".
-std::string utc_text(int64_t unix_time_ms);
 
 }  // namespace quorate::backup

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -50,7 +51,7 @@ class Restore {
       examine_records(input);
     }
     return fmt::format("{} is intact: {} of pool {}, saved {}\n", options_.file, keys_text(total_),
-                       printable(label.pool), utc_text(label.began_ms));
+                       printable(label.pool), base::format_date_ms(label.began_ms));
   }
 
   /// Returns the report.

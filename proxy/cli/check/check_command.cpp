@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/load.h"
 #include "proxy/config/login.h"
@@ -27,10 +28,6 @@ using control::RedisRole;
 
 constexpr size_t kMaxThreads = 16;
 
-std::string counted(size_t count, std::string_view noun) {
-  return std::to_string(count) + " " + std::string(noun) + (count == 1 ? "" : "s");
-}
-
 void report(const std::vector<config::Diagnostic>& diagnostics, const CheckOptions& options,
             std::ostream& err) {
   if (diagnostics.empty()) return;
@@ -40,15 +37,16 @@ void report(const std::vector<config::Diagnostic>& diagnostics, const CheckOptio
       [](const config::Diagnostic& one) { return one.severity == config::Severity::kError; }));
   const size_t warnings = diagnostics.size() - errors;
   std::string counts;
-  if (errors > 0) counts = counted(errors, "error");
-  if (warnings > 0) counts += (counts.empty() ? "" : ", ") + counted(warnings, "warning");
+  if (errors > 0) counts = base::counted(errors, "error");
+  if (warnings > 0) counts += (counts.empty() ? "" : ", ") + base::counted(warnings, "warning");
   err << options.file << ": " << counts << "\n";
 }
 
 std::string verdict(const config::Settings& settings) {
   size_t backends = 0;
   for (const config::PoolSettings& pool : settings.pools) backends += pool.backends.size();
-  return "valid, " + counted(settings.pools.size(), "pool") + ", " + counted(backends, "backend");
+  return "valid, " + base::counted(settings.pools.size(), "pool") + ", " +
+         base::counted(backends, "backend");
 }
 
 /// Writes a note for each pool whose servers cannot notice that a script uses another server's key.

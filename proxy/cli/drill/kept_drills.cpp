@@ -1,15 +1,14 @@
 #include "proxy/cli/drill/kept_drills.h"
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cstdlib>
-#include <ctime>
 #include <ostream>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/cli/drill/drill_command.h"
 #include "proxy/cli/drill/operator_name.h"
 #include "proxy/cli/drill/scenario_file.h"
@@ -21,12 +20,6 @@
 namespace quorate::cli {
 
 namespace {
-
-std::string drill_date(int64_t ms) {
-  constexpr int64_t kYear9999 = 253'370'764'800;
-  return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}",
-                     fmt::gmtime(std::time_t{std::clamp<int64_t>(ms / 1000, 0, kYear9999)}));
-}
 
 DrillResult<std::string> kept_report(AdminPorts& ports, uint64_t number) {
   const auto answer = ports.get_with_client_data(fmt::format("/api/v1/drills/{}", number));
@@ -71,8 +64,8 @@ int run_drill_list(const DrillOptions& options, std::ostream& out, std::ostream&
   Table table({"DRILL", "VERDICT", "BEGAN", "BY", "TITLE"});
   for (const AdminPorts::Json& row : part(answer.value(), "drills")) {
     const auto text = [&row](const char* key) { return config::printable(at(row, key)); };
-    table.add({text("number"), text("verdict"), drill_date(field<int64_t>(row, "began_ms")),
-               text("by"), text("title")});
+    table.add({text("number"), text("verdict"),
+               base::format_date_ms(field<int64_t>(row, "began_ms")), text("by"), text("title")});
   }
   const OutputForm form = options.output == "json"       ? OutputForm::kJson
                           : ::isatty(STDOUT_FILENO) != 0 ? OutputForm::kTable

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "consensus/base/format.h"
+
 namespace quorate::cli::playground {
 
 namespace {
@@ -60,8 +62,7 @@ bool EventFormatter::is_news(const std::string& subject, const std::string& stat
 std::string EventFormatter::after(int64_t time_ms) const {
   const int64_t passed = time_ms - key_ms_;
   if (passed < 0 || passed > kLongestEffectMs) return {};
-  return passed < 1000 ? fmt::format(" after {} ms", passed)
-                       : fmt::format(" after {:.1f} s", static_cast<double>(passed) / 1000);
+  return " after " + base::format_duration_ms(passed);
 }
 
 }  // namespace quorate::cli::playground

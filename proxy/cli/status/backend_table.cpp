@@ -13,8 +13,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/format.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/status/incident_text.h"
+#include "proxy/config/utf8.h"
 #include "proxy/control/incidents/phrases.h"
 
 namespace quorate::cli {
@@ -55,7 +57,7 @@ std::string slots_cell(const BackendRow& row) {
 
 std::string since_cell(const BackendRow& row) {
   if (!row.backend.contains("since_ms")) return "-";
-  return control::length_text(control::elapsed_ms(row.backend.at("since_ms"), row.now_ms));
+  return base::format_duration_ms(control::elapsed_ms(row.backend.at("since_ms"), row.now_ms));
 }
 
 const nlohmann::ordered_json* stat_of(const BackendRow& row, const char* key) {
@@ -80,7 +82,7 @@ struct Column {
   std::string (*cell)(const BackendRow&) = nullptr;
 
   std::string of(const BackendRow& row) const {
-    return harmless(cell != nullptr ? cell(row) : at(row.backend, key));
+    return config::printable(cell != nullptr ? cell(row) : at(row.backend, key));
   }
 };
 
@@ -202,8 +204,9 @@ void write_backend_table(const nlohmann::ordered_json& status, std::ostream& out
     for (size_t i = 0; i < columns.size(); ++i) {
       line += fmt::format("{:{}}", columns[i][number], widths[i]);
     }
-    const std::string reason = number == 0 ? std::string(kReasonHeading)
-                                           : harmless(at(rows[number - 1].backend, "reason"));
+    const std::string reason = number == 0
+                                   ? std::string(kReasonHeading)
+                                   : config::printable(at(rows[number - 1].backend, "reason"));
     if (line.size() + reason.size() <= kColumns || reason.size() <= kReasonHeading.size()) {
       out << line << reason << "\n";
       continue;

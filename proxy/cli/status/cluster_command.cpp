@@ -6,6 +6,7 @@
 #include <ostream>
 #include <sstream>
 
+#include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/status/backend_table.h"
@@ -131,8 +132,8 @@ int exit_code_of(const Json& status, bool is_strict, std::ostream& err) {
 
 std::string member_state(const Json& row) {
   if (!row.contains("down_seconds")) return at(row, "state");
-  return "down " +
-         control::length_text(static_cast<uint64_t>(row.at("down_seconds").get<double>() * 1000));
+  return "down " + base::format_duration_ms(
+                       static_cast<uint64_t>(row.at("down_seconds").get<double>() * 1000));
 }
 
 }  // namespace

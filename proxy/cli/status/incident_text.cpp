@@ -8,6 +8,8 @@
 
 #include <nlohmann/json.hpp>
 
+#include "consensus/base/format.h"
+#include "proxy/config/utf8.h"
 #include "proxy/control/incidents/phrases.h"
 
 namespace quorate::cli {
@@ -24,7 +26,7 @@ std::string painted(const std::string& text, const char* colour, bool has_colour
 }
 
 std::string text_at(const nlohmann::ordered_json& incident, const char* key) {
-  return harmless(incident.value(key, ""));
+  return config::printable(incident.value(key, ""));
 }
 
 void write_incident(const nlohmann::ordered_json& incident, uint64_t now_ms, size_t indent,
@@ -33,14 +35,14 @@ void write_incident(const nlohmann::ordered_json& incident, uint64_t now_ms, siz
   const std::string head = fmt::format("{:{}}{:10}", text_at(incident, "subject") + "  ", indent,
                                        is_down ? "DOWN" : "DEGRADED");
   const std::string length =
-      control::length_text(control::elapsed_ms(incident.value("since_ms", now_ms), now_ms));
+      base::format_duration_ms(control::elapsed_ms(incident.value("since_ms", now_ms), now_ms));
   // The first line stays whole, for `grep` and `head`.
   out << painted(head, is_down ? kRed : kYellow, has_colour) << text_at(incident, "what")
       << " (for " << length << "): " << text_at(incident, "why") << "\n";
   const std::string margin(indent, ' ');
   for (const auto& detail : incident.value("details", std::vector<std::string>())) {
     std::string lead = margin;
-    for (const std::string& line : wrapped(harmless(detail), kColumns - indent - 2)) {
+    for (const std::string& line : wrapped(config::printable(detail), kColumns - indent - 2)) {
       out << lead << line << "\n";
       lead = margin + "  ";
     }
@@ -82,7 +84,7 @@ void write_running_drill(const nlohmann::ordered_json& drill, bool has_colour, s
       << "); `quorate drill stop` ends it\n";
   for (const auto& fault : drill.at("faults")) {
     out << "  injected now: " << text_at(fault, "text") << ", "
-        << control::length_text(fault.value("left_ms", uint64_t{0})) << " left\n";
+        << base::format_duration_ms(fault.value("left_ms", uint64_t{0})) << " left\n";
   }
 }
 
@@ -91,19 +93,6 @@ bool is_failure(const nlohmann::ordered_json& incidents, bool is_strict) {
   return std::any_of(active.begin(), active.end(), [is_strict](const auto& incident) {
     return is_strict || incident.value("severity", "") == "down";
   });
-}
-
-std::string harmless(std::string_view text) {
-  std::string shown(text);
-  for (size_t i = 0; i < shown.size(); ++i) {
-    const auto byte = static_cast<uint8_t>(shown[i]);
-    if (byte < ' ' || byte == 0x7f) shown[i] = '?';
-    // U+0080 to U+009F are control characters, too.
-    if (byte == 0xc2 && i + 1 < shown.size() && static_cast<uint8_t>(shown[i + 1]) < 0xa0) {
-      shown.replace(i, 2, "??");
-    }
-  }
-  return shown;
 }
 
 std::vector<std::string> wrapped(std::string_view text, size_t width) {

@@ -23,8 +23,6 @@ void write_running_drill(const nlohmann::ordered_json& drill, bool has_colour, s
 /// Returns true if a pool refuses commands; with `is_strict`, if anything is wrong.
 bool is_failure(const nlohmann::ordered_json& incidents, bool is_strict);
 
-/// Returns `text` without control characters, which a terminal would obey.
-std::string harmless(std::string_view text);
 /// Returns `text` in lines of at most `width` bytes, broken at blanks. A longer word stays whole.
 std::vector<std::string> wrapped(std::string_view text, size_t width);
 

@@ -3,11 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
-#include <ctime>
 #include <ostream>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/table.h"
@@ -33,13 +34,9 @@ std::string shard_note(const admin::ShardReply& shard) {
   return shard.fencing ? "fences proxies with an old map" : "-";
 }
 
-std::string utc_text(std::optional<uint64_t> unix_seconds) {
-  if (!unix_seconds) return "-";
-  const auto time = static_cast<std::time_t>(*unix_seconds);
-  std::tm parts{};
-  char text[64];
-  if (::gmtime_r(&time, &parts) == nullptr) return "-";
-  return {text, std::strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts)};
+std::string failover_date(const admin::FailoverReply& failover) {
+  if (!failover.time) return "-";
+  return base::format_date(std::chrono::sys_seconds(std::chrono::seconds(*failover.time)));
 }
 
 }  // namespace
@@ -80,7 +77,7 @@ void write_shards(const admin::StatusReply& status, OutputForm form, std::ostrea
     if (!pool.failovers) continue;
     for (const admin::FailoverReply& one : pool.failovers->newest) {
       has_failovers = true;
-      failovers.add({pool.name, std::to_string(one.number), utc_text(one.time), one.shard,
+      failovers.add({pool.name, std::to_string(one.number), failover_date(one), one.shard,
                      one.cause, shown(one.from), shown(one.to), shown(one.lost)});
     }
   }

@@ -6,13 +6,13 @@
 #include <set>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/incidents/situation.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
@@ -38,7 +38,7 @@ void assess_prefixes(const Situation& situation, const relay::PoolPlan& pool,
     if (rule.pool.empty()) continue;
     const Finding* holder = rule.refuser ? nullptr : refusal_of(findings, rule.pool);
     if (holder == nullptr && !rule.refuser) continue;
-    prefixes.push_back("'" + quorum::printable(rule.prefix, kPrefixBytes) + "'");
+    prefixes.push_back("'" + base::printable(rule.prefix, kPrefixBytes) + "'");
     if (prefixes.size() > 1) continue;
     Incident& incident = finding.incident;
     if (holder != nullptr) {
@@ -94,7 +94,7 @@ void assess_scripts(const Situation& situation, const relay::PoolPlan& pool,
     }
   }
   if (names.empty()) return;
-  incident.what = "refuses " + counted(names.size(), "script");
+  incident.what = "refuses " + base::counted(names.size(), "script");
   incident.advice = "correct the script; then, or if it may run that long";
   findings.push_back({std::move(incident), Certainty::kAgreed});
 }
@@ -177,7 +177,7 @@ Finding lost_quorum(const Situation& situation) {
   if (condition.leader_seen_ms != 0) {
     incident.details.push_back(
         "what this proxy knows about roles, ejections and other proxies is " +
-        length_text(elapsed_ms(condition.leader_seen_ms, situation.now_ms)) + " old");
+        base::format_duration_ms(elapsed_ms(condition.leader_seen_ms, situation.now_ms)) + " old");
   }
   incident.advice = "start the voters again, or repair the network";
   const auto is_about_certificate = [](const std::string& detail) {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/incidents/phrases.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
@@ -137,7 +137,7 @@ std::string failure_text(std::string_view failure) {
   const bool is_login = is_said("WRONGPASS") || is_said("NOAUTH") || is_said("ERR AUTH") ||
                         is_said("invalid password") || is_said("authenticat") ||
                         is_said("Auth failure");
-  return std::string(is_login ? kLoginRefused : "") + quorum::printable(failure, kFailureBytes);
+  return std::string(is_login ? kLoginRefused : "") + base::printable(failure, kFailureBytes);
 }
 
 bool is_about_login(std::string_view failure) { return failure.starts_with(kLoginRefused); }
@@ -328,7 +328,8 @@ void BackendTracker::settle(Entry& entry, uint64_t now_ms, EventBatch& batch) {
   if (!condition.is_in_outage || !(condition.in_use || is_back)) return;
   if (condition.in_use) {
     add_event(batch, condition, EventKind::kInUse, now_ms,
-              "is in use again, after " + length_text(elapsed_ms(condition.since_ms, now_ms)));
+              "is in use again, after " +
+                  base::format_duration_ms(elapsed_ms(condition.since_ms, now_ms)));
     add_line(batch, condition, "backend in use", condition.since_ms, now_ms);
   }
   condition.is_in_outage = false;

@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/incidents/phrases.h"
@@ -28,7 +29,8 @@ std::string state_text(const BackendCondition& backend, uint64_t now_ms) {
   const char* word = backend.reach == Reachability::kFails    ? "down"
                      : backend.reach == Reachability::kSilent ? "silent"
                                                               : "not in use";
-  return fmt::format("{} {}", word, length_text(elapsed_ms(backend.problem_since_ms(), now_ms)));
+  return fmt::format("{} {}", word,
+                     base::format_duration_ms(elapsed_ms(backend.problem_since_ms(), now_ms)));
 }
 
 std::string drill_note(const BackendCondition& backend) {
@@ -62,7 +64,7 @@ std::vector<std::string> grouped_details(const Causes& causes) {
     lines.push_back(fmt::format("{}  {}", listed(addresses), reason));
     left -= addresses.size();
   }
-  if (left != 0) lines.push_back(counted(left, "more backend") + " with other reasons");
+  if (left != 0) lines.push_back(base::counted(left, "more backend") + " with other reasons");
   return lines;
 }
 

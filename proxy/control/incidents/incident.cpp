@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "consensus/base/format.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/metrics/metrics_page.h"
 
@@ -46,7 +47,7 @@ constexpr uint64_t kDayMs = 86'400'000;
 
 std::string since_text(uint64_t since_ms, uint64_t now_ms) {
   const uint64_t length = elapsed_ms(since_ms, now_ms);
-  if (length >= kDayMs) return "for " + length_text(length);
+  if (length >= kDayMs) return "for " + base::format_duration_ms(length);
   const uint64_t second = since_ms % kDayMs / 1000;
   return fmt::format("since {:02}:{:02}:{:02} UTC", second / 3600, second / 60 % 60, second % 60);
 }
@@ -86,7 +87,7 @@ std::string IncidentList::headline(uint64_t now_ms) const {
   const size_t others = active.size() - 1;
   return fmt::format("{} {} {}: {}{}", worst.subject(), worst.what,
                      since_text(worst.since_ms, now_ms), worst.why,
-                     others == 0 ? "" : " (and " + counted(others, "more incident") + ")");
+                     others == 0 ? "" : " (and " + base::counted(others, "more incident") + ")");
 }
 
 const Incident* IncidentList::worst_of(std::string_view pool) const {

@@ -7,6 +7,7 @@
 #include <tuple>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/control/incidents/phrases.h"
 
 namespace quorate::control {
@@ -47,7 +48,7 @@ void tell_end(const Incident& incident, uint64_t ended_ms, EventBatch& batch) {
   TimelineEvent event = event_about(
       incident, is_of_member ? EventKind::kMemberUp : EventKind::kIncidentEnded, ended_ms);
   event.text = fmt::format("{}: {}, after {}", incident.subject(), names_of(incident.kind).ended,
-                           length_text(length));
+                           base::format_duration_ms(length));
   batch.lines.push_back({EventLevel::kInfo,
                          names_of(incident.kind).ended,
                          {{"pool", incident.pool},

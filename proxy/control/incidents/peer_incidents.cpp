@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/peer/silence.h"
@@ -27,12 +28,7 @@ std::string for_peer(std::string_view text) {
   return std::string(text.substr(0, group::kMaxSummaryTextBytes));
 }
 
-std::string from_peer(std::string_view text) {
-  std::string shown(text);
-  std::ranges::replace_if(
-      shown, [](unsigned char byte) { return byte < ' ' || byte >= 0x7f; }, '?');
-  return shown;
-}
+std::string from_peer(std::string_view text) { return base::printable(text, text.size()); }
 
 bool is_explained(const group::IncidentSummary& theirs, const std::vector<Finding>& findings) {
   return std::ranges::any_of(findings, [&](const Finding& one) {

@@ -5,23 +5,13 @@
 #include <algorithm>
 #include <cmath>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/cluster_map.h"
 
 namespace quorate::control {
 
-std::string length_text(uint64_t length_ms) {
-  const uint64_t seconds = length_ms / 1000;
-  if (seconds == 0) return fmt::format("{} ms", length_ms);
-  if (seconds < 10) return fmt::format("{}.{} s", seconds, length_ms % 1000 / 100);
-  if (seconds < 120) return fmt::format("{} s", seconds);
-  const uint64_t minutes = seconds / 60;
-  if (minutes < 120) return fmt::format("{} min", minutes);
-  const uint64_t hours = minutes / 60;
-  return hours < 48 ? fmt::format("{} h", hours) : fmt::format("{} d", hours / 24);
-}
-
 std::string length_word(uint64_t length_ms) {
-  std::string text = length_text(length_ms);
+  std::string text = base::format_duration_ms(length_ms);
   std::erase(text, ' ');
   return text;
 }
@@ -34,10 +24,6 @@ std::string rate_text(double per_second) {
 std::string latency_text(double microseconds) {
   const double ms = microseconds / 1000;
   return fmt::format("{:.{}f}ms", ms, ms < 1 ? 2 : ms < 10 ? 1 : 0);
-}
-
-std::string counted(size_t count, std::string_view thing) {
-  return fmt::format("{} {}{}", count, thing, count == 1 ? "" : "s");
 }
 
 std::string listed(const std::vector<std::string>& names) {

@@ -14,16 +14,12 @@ constexpr uint64_t elapsed_ms(uint64_t then_ms, uint64_t now_ms) {
   return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-/// Returns "310 ms", "2.9 s", "38 s", "4 min", "3 h" or "2 d".
-std::string length_text(uint64_t length_ms);
-/// Returns length_text() without its blank, for a field of the log.
+/// Returns base::format_duration_ms() without its blank, for a field of the log.
 std::string length_word(uint64_t length_ms);
 /// Returns "0", "0.05", "3.2" or "1388".
 std::string rate_text(double per_second);
-/// Returns "0.21ms", "7.7ms" or "62ms".
+/// Returns "0.21ms", "7.7ms" or "62ms": a column of latencies has one unit.
 std::string latency_text(double microseconds);
-/// Returns "1 shard" or "2 shards".
-std::string counted(size_t count, std::string_view thing);
 /// Returns "a, b and c", or "a, b, c and 5 more".
 std::string listed(const std::vector<std::string>& names);
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/control/incidents/phrases.h"
 
@@ -348,7 +349,7 @@ void PoolAssessment::assess_other_backends() {
   }
   if (!silent.empty()) {
     add(IncidentKind::kSilent, Severity::kDegraded,
-        "waits for " + counted(silent.size(), "silent server"), silent);
+        "waits for " + base::counted(silent.size(), "silent server"), silent);
   }
   if (!has_any) return;
   const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
@@ -409,7 +410,7 @@ Causes PoolAssessment::causes_of(const Ids& ids) const {
     const uint64_t age_ms = elapsed_ms(backend->checked_ms, situation_.now_ms);
     if (backend->in_use && !causes.back().reason.empty() && age_ms > kOldCheckMs) {
       causes.back().reason = "the connections for commands fail; the last health check was " +
-                             length_text(age_ms) + " ago";
+                             base::format_duration_ms(age_ms) + " ago";
     }
     if (causes.back().reason.empty()) causes.back().reason = backend->refusal;
   }

@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/quorum/repair/copy_problems.h"
 
@@ -99,7 +100,7 @@ void WorkerSymptoms::compare(Backend& backend, Counts counts, bool is_in_use, bo
   } else if (before.is_down && now.failures > before.failures) {
     backend.connection_problem =
         "passes its health checks, but the connections for commands fail" +
-        (now.refusal.empty() ? "" : ": " + quorum::printable(now.refusal, kRefusalBytes));
+        (now.refusal.empty() ? "" : ": " + base::printable(now.refusal, kRefusalBytes));
     backend.connection_problem_ms = now_ms;
   } else if (elapsed_ms(backend.connection_problem_ms, now_ms) > kKeptMs) {
     backend.connection_problem.clear();

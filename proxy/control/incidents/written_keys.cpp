@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "backends/wire/key_walk.h"
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/canary_keys.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
@@ -45,7 +45,7 @@ std::vector<std::string> written_keys(std::string_view commands) {
     if (command.error != wire::CommandError::kNone) continue;
     for (const wire::KeyPosition key : wire::KeyWalk(*command.spec, words)) {
       if (cluster::is_canary_key(words[key.index])) continue;
-      std::string name = quorum::printable(words[key.index], kWrittenKeyBytes);
+      std::string name = base::printable(words[key.index], kWrittenKeyBytes);
       if (std::ranges::find(keys, name) == keys.end()) keys.push_back(std::move(name));
       if (keys.size() == kMaxWrittenKeys) return keys;
     }

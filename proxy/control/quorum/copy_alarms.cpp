@@ -4,8 +4,8 @@
 #include <chrono>
 #include <set>
 
+#include "consensus/base/format.h"
 #include "consensus/base/little_endian.h"
-#include "proxy/quorum/repair/copy_problems.h"
 #include "proxy/relay/shared/forward.h"
 
 namespace quorate::control {
@@ -85,7 +85,7 @@ void CopyAlarms::read_versions(const relay::WorkerReport& report, const relay::S
     if (backend.counters.connected == 0 || backend.server_version.empty()) continue;
     if (backend.id >= plan.backends.size() || plan.backends[backend.id] == nullptr) continue;
     servers_[plan.backends[backend.id]->serial].version =
-        quorum::printable(backend.server_version, kVersionBytes);
+        base::printable(backend.server_version, kVersionBytes);
   }
 }
 
@@ -105,7 +105,7 @@ bool CopyAlarms::take_note(std::string_view bytes, const cluster::ClusterMap& ma
   if (bytes.size() < kNoteTextOffset) return false;
   if (bytes.find_first_not_of('\0') < relay::kForwardHeaderBytes) return false;
   const uint32_t subject = base::load_u32(bytes.data() + relay::kForwardHeaderBytes);
-  std::string text = quorum::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
+  std::string text = base::printable(bytes.substr(kNoteTextOffset), kNoteTextBytes);
   if ((subject & kNoteOfPool) != 0) {
     const cluster::PoolSerial pool{subject & ~kNoteOfPool};
     if (map.pools.contains(pool)) locked_keys_[pool] = {std::move(text), kFailureReports};

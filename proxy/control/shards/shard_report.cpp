@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "consensus/base/format.h"
 #include "consensus/cluster/shard_name.h"
 #include "proxy/control/incidents/phrases.h"
 
@@ -55,7 +56,7 @@ std::string join_refusal_text(const cluster::JoinRefusal& join_refusal, uint64_t
           ? fmt::format(", next attempt in {} s", join_refusal.next_attempt - unix_seconds)
           : "";
   return fmt::format("{} ({}{})", join_refusal.text,
-                     counted(join_refusal.failed_joins, "failed join"), next);
+                     base::counted(join_refusal.failed_joins, "failed join"), next);
 }
 
 std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Failing& failing,
@@ -116,12 +117,13 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
   }
   std::string text = "an unknown amount";
   if (found.has_size || found.writes != 0) {
-    text = fmt::format("{}{} ({})",
-                       found.stage == cluster::LossStage::kCounted ? ""
-                       : found.has_size                            ? "about "
-                                        : "an unknown amount, at least about ",
-                       found.keys > 0 ? counted(found.keys, "key") : counted(found.writes, "write"),
-                       counted(found.bytes, "byte"));
+    text = fmt::format(
+        "{}{} ({})",
+        found.stage == cluster::LossStage::kCounted ? ""
+        : found.has_size                            ? "about "
+                                                    : "an unknown amount, at least about ",
+        found.keys > 0 ? base::counted(found.keys, "key") : base::counted(found.writes, "write"),
+        base::counted(found.bytes, "byte"));
   }
   if (found.stage == cluster::LossStage::kUnread) {
     text += "; counted if the former primary answers again without a restart";

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/control/faults/active_faults.h"
 #include "proxy/drill/report/wording.h"
 
@@ -176,7 +177,7 @@ std::string hypothesis_line(const Hypothesis& limits) {
   if (limits.lost_writes) {
     parts.push_back(*limits.lost_writes == 0
                         ? "no write lost"
-                        : "at most " + wording::counted(*limits.lost_writes, "write") + " lost");
+                        : "at most " + base::counted(*limits.lost_writes, "write") + " lost");
   }
   if (limits.longest_pause) parts.push_back("no pause over " + time(*limits.longest_pause));
   if (limits.errors) parts.push_back("at most " + wording::percent(*limits.errors) + " errors");

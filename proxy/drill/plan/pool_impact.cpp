@@ -8,6 +8,8 @@
 #include <optional>
 #include <string_view>
 
+#include "consensus/base/format.h"
+
 namespace quorate::drill {
 
 namespace {
@@ -18,11 +20,6 @@ constexpr int kDelaysInAPause = 6;
 std::string share_of_keys(double share) {
   if (share > 0.9999) return "all keys";
   return fmt::format("{:.{}f} % of the keys", share * 100, share < 0.01 ? 2 : share < 0.1 ? 1 : 0);
-}
-
-std::string rough_time(base::Duration time) {
-  const double seconds = std::chrono::duration<double>(time).count();
-  return seconds < 10 ? fmt::format("{:.2g} s", seconds) : fmt::format("{:.0f} s", seconds);
 }
 
 /// Returns " of 5% of the clients", or an empty string for a fault that hits all clients.
@@ -232,7 +229,7 @@ class ServerHit {
     const bool keeps_writes = pool_.consistency == "all";
     impact_.expected =
         fmt::format("{} wait about {} until a replica is promoted; {}", share_of_keys(share),
-                    rough_time(time_to_eject()),
+                    base::format_duration(time_to_eject()),
                     keeps_writes      ? "no acknowledged write is lost"
                     : pool_.memcached ? "items that it lacks are misses"
                                       : "the primary's last writes may really be lost");
@@ -317,7 +314,7 @@ class ServerHit {
       return expect_outage();
     }
     impact_.expected = fmt::format("{} get errors for up to {}, and are then misses at {}", keys,
-                                   rough_time(time_to_eject()),
+                                   base::format_duration(time_to_eject()),
                                    pool_.on_eject == "spare" ? "a spare" : "other backends");
     expect_gap(impact_.keys_hit, true);
   }

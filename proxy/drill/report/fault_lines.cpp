@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/drill/report/report_lines.h"
 #include "proxy/drill/report/wording.h"
 
@@ -48,7 +49,7 @@ class FaultLines {
       lines.push_back({label, rows[i]});
     }
     if (rows.size() <= kMaxRowsOfALabel) return;
-    lines.push_back({label, "and " + wording::number(rows.size() - kMaxRowsOfALabel) + " more"});
+    lines.push_back({label, "and " + base::format_count(rows.size() - kMaxRowsOfALabel) + " more"});
   }
 
   /// Returns true if the fault may have caused the event. An operator's command names no targets.
@@ -85,7 +86,7 @@ class FaultLines {
   }
 
   std::string after_begin(int64_t time_ms) const {
-    return wording::time_ms(time_ms - window_.began_ms);
+    return base::format_duration_ms(time_ms - window_.began_ms);
   }
 
   /// Returns "after 48 ms by b, 52 ms by a and c".
@@ -104,7 +105,7 @@ class FaultLines {
     }
     if (event.proxies > event.seen.size()) {
       parts.push_back(fmt::format("{} by the last of {} proxies", after_begin(event.last_ms),
-                                  wording::number(event.proxies)));
+                                  base::format_count(event.proxies)));
     }
     return fmt::format("after {}", fmt::join(parts, ", "));
   }
@@ -147,8 +148,8 @@ class FaultLines {
   static std::string spread(const ObservedEvent& event) {
     if (event.proxies < 2) return "";
     return fmt::format("; {} proxies had it within {} by their own clocks",
-                       wording::number(event.proxies),
-                       wording::time_ms(event.last_ms - event.first_ms() + 1));
+                       base::format_count(event.proxies),
+                       base::format_duration_ms(event.last_ms - event.first_ms() + 1));
   }
 
   Rows rings() const {
@@ -203,15 +204,15 @@ class FaultLines {
     collect("filling", &Return::filling);
     collect("in_use", &Return::in_use);
     const auto after_end = [&](const ObservedEvent* event) {
-      return wording::time_ms(event->first_ms() - window_.ended_ms);
+      return base::format_duration_ms(event->first_ms() - window_.ended_ms);
     };
     Rows rows;
     for (const auto& [name, back] : backends) {
       Rows parts;
       if (back.connected != nullptr) parts.push_back("answered after " + after_end(back.connected));
       if (back.filling != nullptr && back.in_use != nullptr) {
-        parts.push_back("was resynced in " +
-                        wording::time_ms(back.in_use->first_ms() - back.filling->first_ms()));
+        parts.push_back("was resynced in " + base::format_duration_ms(back.in_use->first_ms() -
+                                                                      back.filling->first_ms()));
       } else if (back.filling != nullptr) {
         parts.emplace_back("was still resyncing");
       }
@@ -239,19 +240,21 @@ std::vector<ReportLine> describe_faults(const DrillRecord& record,
   std::vector<ReportLine> lines;
   for (size_t i = 0; i < record.windows.size() && i < kMaxFaultsTold; ++i) {
     const FaultWindow& window = record.windows[i];
-    lines.push_back({"fault", fmt::format("{}: began after {}, lasted {}", window.what,
-                                          wording::time_ms(window.began_ms - record.began_ms),
-                                          wording::time_ms(window.ended_ms - window.began_ms))});
+    lines.push_back(
+        {"fault", fmt::format("{}: began after {}, lasted {}", window.what,
+                              base::format_duration_ms(window.began_ms - record.began_ms),
+                              base::format_duration_ms(window.ended_ms - window.began_ms))});
     if (!observations.reporters.empty()) FaultLines(record, window, observations).tell(lines);
   }
   if (record.windows.size() > kMaxFaultsTold) {
     lines.push_back(
-        {"fault", "and " + wording::number(record.windows.size() - kMaxFaultsTold) + " more"});
+        {"fault", "and " + base::format_count(record.windows.size() - kMaxFaultsTold) + " more"});
   }
   if (record.windows.empty()) return lines;
   const auto after_ms = healthy_after_ms(record);
-  lines.push_back({"healthy", after_ms ? wording::time_ms(*after_ms) + " after the last fault ended"
-                                       : "not yet when the drill ended"});
+  lines.push_back(
+      {"healthy", after_ms ? base::format_duration_ms(*after_ms) + " after the last fault ended"
+                           : "not yet when the drill ended"});
   return lines;
 }
 
@@ -265,8 +268,8 @@ ReportLine describe_reporters(const DrillRecord& record, const Observations& obs
   for (const auto& [name, since_ms] : observations.reporters) {
     names.push_back(name == "-" ? "the one proxy" : name);
     if (since_ms - record.began_ms <= kLateMs) continue;
-    late.push_back(
-        fmt::format("{} missed the first {}", name, wording::time_ms(since_ms - record.began_ms)));
+    late.push_back(fmt::format("{} missed the first {}", name,
+                               base::format_duration_ms(since_ms - record.began_ms)));
   }
   std::string text = wording::listed(names, 8);
   if (!late.empty()) text += "; " + wording::listed(late);

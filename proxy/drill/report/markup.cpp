@@ -1,11 +1,9 @@
 #include "proxy/drill/report/markup.h"
 
-#include <fmt/chrono.h>
-#include <fmt/format.h>
-
 #include <algorithm>
-#include <ctime>
+#include <cmath>
 
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 
 namespace quorate::drill::html {
@@ -45,20 +43,15 @@ std::string with_units_kept(std::string markup) {
 }
 
 std::string count_text(double count) {
-  std::string digits = fmt::format("{:.0f}", std::max(count, 0.0));
-  for (size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
-  return digits;
+  return base::format_count(static_cast<uint64_t>(std::clamp(std::round(count), 0.0, 1e18)));
 }
 
 std::string latency_text(double microseconds) {
-  if (microseconds < 999'500) return fmt::format("{:.3g} ms", microseconds / 1e3);
-  return fmt::format("{:.{}f} s", microseconds / 1e6, microseconds < 1e7 ? 1 : 0);
+  return base::format_duration(std::chrono::duration<double, std::micro>(microseconds));
 }
 
 std::string date_text(double unix_ms) {
-  constexpr double kYear9999 = 253'370'764'800;
-  const auto seconds = static_cast<std::time_t>(std::clamp(unix_ms / 1000, 0.0, kYear9999));
-  return fmt::format("{:%d %b %Y %H:%M:%S} UTC", fmt::gmtime(seconds));
+  return base::format_date_ms(static_cast<int64_t>(std::clamp(unix_ms, 0.0, 1e18)));
 }
 
 }  // namespace quorate::drill::html

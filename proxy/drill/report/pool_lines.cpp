@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/drill/report/report_lines.h"
 #include "proxy/drill/report/wording.h"
 
@@ -21,15 +22,15 @@ std::string errors_text(uint64_t errors, const std::map<std::string, uint64_t>& 
   std::ranges::stable_sort(kinds, [](const auto& a, const auto& b) { return a.second > b.second; });
   std::vector<std::string> parts;
   parts.reserve(kinds.size());
-  for (const auto& [kind, count] : kinds) parts.push_back(kind + " " + wording::number(count));
-  const std::string text = wording::counted(errors, "error");
+  for (const auto& [kind, count] : kinds) parts.push_back(kind + " " + base::format_count(count));
+  const std::string text = base::counted(errors, "error");
   return errors == 0 || parts.empty() ? text : text + " (" + wording::listed(parts) + ")";
 }
 
 std::string traffic_text(uint64_t commands, const std::string& errors, uint64_t unknown,
                          uint64_t longest_us) {
-  return fmt::format("{}; {}; {} unknown; longest pause {}", wording::counted(commands, "command"),
-                     errors, wording::number(unknown), wording::time_us(longest_us));
+  return fmt::format("{}; {}; {} unknown; longest pause {}", base::counted(commands, "command"),
+                     errors, base::format_count(unknown), wording::time_us(longest_us));
 }
 
 std::string latency_text(const PoolMeasurements& measured) {
@@ -48,12 +49,12 @@ std::string client_text(const AffectedClient& client) {
   std::string text =
       client.name.empty() ? client.address : fmt::format("{} ({})", client.name, client.address);
   if (client.proxy != "-") text += " at proxy " + client.proxy;
-  text += fmt::format(": {}, {} unknown", wording::counted(client.errors, "error"),
-                      wording::number(client.unknown));
+  text += fmt::format(": {}, {} unknown", base::counted(client.errors, "error"),
+                      base::format_count(client.unknown));
   if (client.waited > 0) {
     text +=
         fmt::format(", longest pause {}; {} took over 50 ms", wording::time_us(client.longest_us),
-                    wording::counted(client.waited, "command"));
+                    base::counted(client.waited, "command"));
   }
   return text;
 }
@@ -84,7 +85,7 @@ void describe_clients(const PoolMeasurements& measured, std::vector<ReportLine>&
   }
   if (const uint64_t early = measured.before.errors + measured.before.unknown; early > 0) {
     lines.push_back(
-        {"clients", wording::counted(early, "command") + " had failed before the first fault"});
+        {"clients", base::counted(early, "command") + " had failed before the first fault"});
   }
   if (std::string text = latency_text(measured); !text.empty()) {
     lines.push_back({"latency", std::move(text)});
@@ -96,13 +97,14 @@ void describe_clients(const PoolMeasurements& measured, std::vector<ReportLine>&
 
 void describe_canaries(const DrillRecord& record, const CanaryResults& found,
                        std::vector<ReportLine>& lines) {
-  std::string writes = fmt::format("{} acknowledged, {} found, {} lost",
-                                   wording::counted(found.acknowledged, "write"),
-                                   wording::number(found.verified()), wording::number(found.lost));
-  if (found.missed > 0) writes += ", " + wording::number(found.missed) + " forgotten by the cache";
-  if (found.unchecked > 0) writes += ", " + wording::number(found.unchecked) + " not checked";
-  if (found.stale_reads > 0) writes += "; " + wording::counted(found.stale_reads, "stale read");
-  if (found.unexpected > 0) writes += "; " + wording::counted(found.unexpected, "unexpected write");
+  std::string writes =
+      fmt::format("{} acknowledged, {} found, {} lost", base::counted(found.acknowledged, "write"),
+                  base::format_count(found.verified()), base::format_count(found.lost));
+  if (found.missed > 0)
+    writes += ", " + base::format_count(found.missed) + " forgotten by the cache";
+  if (found.unchecked > 0) writes += ", " + base::format_count(found.unchecked) + " not checked";
+  if (found.stale_reads > 0) writes += "; " + base::counted(found.stale_reads, "stale read");
+  if (found.unexpected > 0) writes += "; " + base::counted(found.unexpected, "unexpected write");
   lines.push_back({"canaries", std::move(writes)});
   const auto pause_us = static_cast<uint64_t>(found.longest_pause / std::chrono::microseconds(1));
   lines.push_back(
@@ -114,11 +116,11 @@ void describe_canaries(const DrillRecord& record, const CanaryResults& found,
     lines.push_back(
         {"lost",
          fmt::format("{}, acknowledged {} into the drill", wording::harmless(write.command, 200),
-                     wording::time_ms(write.acknowledged_ms - record.began_ms))});
+                     base::format_duration_ms(write.acknowledged_ms - record.began_ms))});
   }
   if (told > 0 && found.lost > told) {
     lines.push_back(
-        {"lost", "and " + wording::number(found.lost - told) + " more of the canaries"});
+        {"lost", "and " + base::format_count(found.lost - told) + " more of the canaries"});
   }
 }
 
@@ -134,8 +136,7 @@ void describe_losses(const PoolMeasurements& measured, std::vector<ReportLine>& 
     lines.push_back({"lost", std::move(text)});
   }
   if (losses > kMaxLossesTold) {
-    lines.push_back(
-        {"lost", "and in " + wording::counted(losses - kMaxLossesTold, "more failover")});
+    lines.push_back({"lost", "and in " + base::counted(losses - kMaxLossesTold, "more failover")});
   } else if (losses == 0 && !measured.losses.empty() && !measured.lacks_events) {
     lines.push_back({"failover", "the new primary had every write of the old one"});
   }
@@ -167,7 +168,7 @@ std::string cost_text(const PoolMeasurements& measured) {
     return text + ". No command failed, and the longest pause was " + wording::time_us(*pause_us) +
            ".";
   }
-  text += fmt::format(", and {} of {} failed.", wording::counted(failed, "command"), whose);
+  text += fmt::format(", and {} of {} failed.", base::counted(failed, "command"), whose);
   // Neither setting exists for the servers of Sentinel or of a Redis Cluster.
   if (pool.is_discovered) return text;
   if (pool.on_eject != "keep") {
@@ -199,7 +200,7 @@ std::vector<ReportLine> describe_other_pools(const DrillRecord& record,
     }
     lines.push_back({"unplanned",
                      fmt::format("pool {} was hit too, which does not change the verdict: {}", name,
-                                 traffic_text(all.commands, wording::counted(all.errors, "error"),
+                                 traffic_text(all.commands, base::counted(all.errors, "error"),
                                               all.unknown, all.longest_us))});
   }
   return lines;

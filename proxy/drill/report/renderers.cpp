@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/common/loose_json.h"
 #include "proxy/config/utf8.h"
@@ -71,11 +72,11 @@ Section pool_section(const common::loose::Json& pool) {
 std::vector<Section> sections_of(const common::loose::Json& json) {
   if (common::loose::text(json, "verdict").empty()) return {};
   const uint64_t number = common::loose::count(json, "number");
-  Section drill{
-      fmt::format("Drill{}: {}", number == 0 ? "" : fmt::format(" {}", number),
-                  words_of(json, "title")),
-      words_of(json, "verdict"),
-      {{"by", words_of(json, "by") + ", " + wording::date(common::loose::time(json, "began_ms"))}}};
+  Section drill{fmt::format("Drill{}: {}", number == 0 ? "" : fmt::format(" {}", number),
+                            words_of(json, "title")),
+                words_of(json, "verdict"),
+                {{"by", words_of(json, "by") + ", " +
+                            base::format_date_ms(common::loose::time(json, "began_ms"))}}};
   for (const std::string& reason : common::loose::texts(json, "reasons")) {
     drill.lines.push_back({"reason", wording::harmless(reason)});
   }

@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 #include "proxy/drill/report/report_lines.h"
 #include "proxy/drill/report/report_stats.h"
@@ -47,9 +48,9 @@ std::string comparison(const common::loose::Json& then, const common::loose::Jso
   compare("longest pause", common::loose::field(then, "longest_pause_us"),
           common::loose::field(now, "longest_pause_us"), wording::time_us);
   compare("lost writes", common::loose::field(then, "lost_writes"),
-          common::loose::field(now, "lost_writes"), wording::number);
+          common::loose::field(now, "lost_writes"), base::format_count);
   compare("errors of real clients", common::loose::field(clients(then), "errors"),
-          common::loose::field(clients(now), "errors"), wording::number);
+          common::loose::field(clients(now), "errors"), base::format_count);
   compare("their p99",
           common::loose::field(common::loose::field(clients(then), "during"), "p99_us"),
           common::loose::field(common::loose::field(clients(now), "during"), "p99_us"),
@@ -80,7 +81,7 @@ class ReportMaker {
                       wording::harmless("the drill ended early: " + record_.aborted));
     }
     if (reasons_.size() > kMaxReasons) {
-      reasons_[kMaxReasons] = "and " + wording::number(reasons_.size() - kMaxReasons) + " more";
+      reasons_[kMaxReasons] = "and " + base::format_count(reasons_.size() - kMaxReasons) + " more";
       reasons_.resize(kMaxReasons + 1);
     }
     Observations shown{.events = observations_.events};
@@ -188,11 +189,11 @@ class ReportMaker {
     if (!has_earlier()) return told;
     std::string text = fmt::format(
         "drill {} of {} ({}): {}", common::loose::count(earlier_, "number"),
-        wording::date(common::loose::time(earlier_, "began_ms")),
+        base::format_date_ms(common::loose::time(earlier_, "began_ms")),
         common::loose::text(earlier_, "title"), common::loose::text(earlier_, "verdict"));
     if (common::loose::field(earlier_, "healthy_after_ms").is_number()) {
-      text +=
-          ", healthy after " + wording::time_ms(common::loose::time(earlier_, "healthy_after_ms"));
+      text += ", healthy after " +
+              base::format_duration_ms(common::loose::time(earlier_, "healthy_after_ms"));
     }
     told.push_back({"previous", std::move(text)});
     return told;

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "consensus/base/format.h"
 #include "proxy/drill/report/wording.h"
 
 namespace quorate::drill {
@@ -29,20 +30,21 @@ Found evaluate_losses(const PoolMeasurements& measured, uint64_t limit) {
   const CanaryResults none;
   const CanaryResults& canaries = measured.pool.canaries ? *measured.pool.canaries : none;
   const uint64_t lost = measured.lost_writes();
-  std::string text = fmt::format("{} of {} lost", wording::number(canaries.lost),
-                                 wording::counted(canaries.acknowledged, "acknowledged write"));
+  std::string text = fmt::format("{} of {} lost", base::format_count(canaries.lost),
+                                 base::counted(canaries.acknowledged, "acknowledged write"));
   if (lost > canaries.lost) {
-    text = wording::counted(lost, "write") + " lost, as the proxies have counted";
+    text = base::counted(lost, "write") + " lost, as the proxies have counted";
   }
   if (lost > limit) return {CheckOutcome::kFailed, text};
   if (canaries.acknowledged == 0) {
     return {CheckOutcome::kUnproven, "no checked write was acknowledged"};
   }
   if (canaries.missed > 0) {
-    text += fmt::format(", and the cache forgot the keys of {}", wording::number(canaries.missed));
+    text +=
+        fmt::format(", and the cache forgot the keys of {}", base::format_count(canaries.missed));
   }
   if (canaries.unchecked > 0) {
-    text += fmt::format(", and {} could not be checked", wording::number(canaries.unchecked));
+    text += fmt::format(", and {} could not be checked", base::format_count(canaries.unchecked));
   }
   // The async keys of an `all` pool may lose writes. The canaries' keys are not among them.
   const bool is_allowed = measured.pool.consistency == "all" && measured.pool.has_async_keys;
@@ -93,7 +95,7 @@ Found evaluate_errors(const DrillRecord& record, const PoolMeasurements& measure
     const double share = static_cast<double>(failed) / static_cast<double>(commands);
     worst = std::max(worst, share);
     parts.push_back(fmt::format("{} {} ({} of {})", whose, wording::percent(share),
-                                wording::number(failed), wording::number(commands)));
+                                base::format_count(failed), base::format_count(commands)));
   };
   add("real clients", measured.clients.errors + measured.clients.unknown,
       measured.clients.commands);
@@ -112,17 +114,18 @@ Found evaluate_errors(const DrillRecord& record, const PoolMeasurements& measure
 Found evaluate_recovery(const DrillRecord& record, base::Duration limit) {
   const int64_t limit_ms = limit / std::chrono::milliseconds(1);
   if (const auto after_ms = healthy_after_ms(record)) {
-    return within_limit(*after_ms <= limit_ms, "healthy after " + wording::time_ms(*after_ms));
+    return within_limit(*after_ms <= limit_ms,
+                        "healthy after " + base::format_duration_ms(*after_ms));
   }
   const int64_t waited_ms = record.watched_until_ms - faults_ended_ms(record);
   return {waited_ms >= limit_ms ? CheckOutcome::kFailed : CheckOutcome::kUnproven,
-          "not yet healthy " + wording::time_ms(waited_ms) + " after the fault"};
+          "not yet healthy " + base::format_duration_ms(waited_ms) + " after the fault"};
 }
 
 Found evaluate_history(const CanaryResults& canaries) {
   if (!canaries.linearizable) return {CheckOutcome::kUnproven, "the check came to no result"};
   if (*canaries.linearizable) {
-    return {CheckOutcome::kPassed, wording::counted(canaries.commands, "command") + " checked"};
+    return {CheckOutcome::kPassed, base::counted(canaries.commands, "command") + " checked"};
   }
   return {CheckOutcome::kFailed, "not linearizable: " + wording::harmless(canaries.violation, 512)};
 }
@@ -146,7 +149,7 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
   }
   if (const auto& max = limits.lost_writes) {
     add("lost_writes",
-        *max == 0 ? "no write lost" : "at most " + wording::counted(*max, "write") + " lost",
+        *max == 0 ? "no write lost" : "at most " + base::counted(*max, "write") + " lost",
         evaluate_losses(measured, *max));
   }
   if (const auto& max = limits.longest_pause) {
@@ -171,7 +174,7 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
   }
   if (keeps_all && canaries.unexpected > 0) {
     add("unexpected", "no unexpected write",
-        {CheckOutcome::kFailed, wording::counted(canaries.unexpected, "write") +
+        {CheckOutcome::kFailed, base::counted(canaries.unexpected, "write") +
                                     " took effect twice, or in spite of an error"});
   }
   return all;
@@ -180,7 +183,7 @@ std::vector<Expectation> evaluate(const DrillRecord& record, const PoolMeasureme
 std::string harm_to_writes(const PoolMeasurements& measured) {
   std::vector<std::string> parts;
   const auto add = [&](uint64_t count, const char* noun, const char* fate) {
-    if (count > 0) parts.push_back(wording::counted(count, noun) + fate);
+    if (count > 0) parts.push_back(base::counted(count, noun) + fate);
   };
   add(measured.lost_writes(), "write", " lost");
   if (measured.has_uncounted_loss()) parts.emplace_back("a failover may have lost writes");

@@ -1,21 +1,8 @@
 #include "proxy/quorum/repair/copy_problems.h"
 
-namespace quorate::quorum {
+#include "consensus/base/format.h"
 
-std::string printable(std::string_view text, size_t limit) {
-  constexpr std::string_view kHexDigits = "0123456789abcdef";
-  std::string shown;
-  for (const char letter : text.substr(0, limit)) {
-    const auto byte = static_cast<uint8_t>(letter);
-    if (byte >= ' ' && byte <= '~') {
-      shown += letter;
-    } else {
-      shown += {'\\', 'x', kHexDigits[byte >> 4], kHexDigits[byte & 15]};
-    }
-  }
-  if (text.size() > limit) shown += "...";
-  return shown;
-}
+namespace quorate::quorum {
 
 void CopyProblems::note_failure(cluster::BackendSerial backend, uint16_t slot, uint32_t pass,
                                 std::string_view key, std::string_view why) {
@@ -25,8 +12,9 @@ void CopyProblems::note_failure(cluster::BackendSerial backend, uint16_t slot, u
   if (why.empty()) why = "the copy did not arrive; the server's own log may say why";
   failure.pass = pass;
   failure.text.clear();
-  if (!key.empty()) failure.text.append("key '").append(printable(key, kTextBytes)).append("': ");
-  failure.text += printable(why, kTextBytes);
+  if (!key.empty())
+    failure.text.append("key '").append(base::printable(key, kTextBytes)).append("': ");
+  failure.text += base::printable(why, kTextBytes);
 }
 
 void CopyProblems::forget_slot(uint16_t slot) {
@@ -36,7 +24,7 @@ void CopyProblems::forget_slot(uint16_t slot) {
 
 void CopyProblems::note_loss(std::string_view key) {
   if (lost_keys_.size() == kLostKeys) lost_keys_.erase(lost_keys_.begin());
-  lost_keys_.push_back(printable(key, kTextBytes));
+  lost_keys_.push_back(base::printable(key, kTextBytes));
 }
 
 CopyReport CopyProblems::report() const {

@@ -17,9 +17,6 @@
 
 namespace quorate::quorum {
 
-/// Returns the first `limit` bytes of `text` as printable ASCII: other bytes become \xNN.
-std::string printable(std::string_view text, size_t limit);
-
 struct CopyReport {
   /// One key and the reason, as a printable sentence, for each backend where copies fail.
   std::map<cluster::BackendSerial, std::string> failures;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/wire/resp_cursor.h"
+#include "consensus/base/format.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/repair/copy_problems.h"
 #include "proxy/quorum/transactions/commit_record.h"
@@ -115,8 +116,8 @@ void Committer::on_confirm(uint64_t number, uint32_t item, const StepResult& res
     const std::string_view why = result.reply.substr(0, result.reply.find('\r'));
     open.failing_since = std::min(open.failing_since, context_.now());
     open.failure =
-        "key '" + printable(open.confirms[item].key(), CopyProblems::kTextBytes) +
-        "': " + printable(why.substr(why.starts_with('-') ? 1 : 0), CopyProblems::kTextBytes);
+        "key '" + base::printable(open.confirms[item].key(), CopyProblems::kTextBytes) +
+        "': " + base::printable(why.substr(why.starts_with('-') ? 1 : 0), CopyProblems::kTextBytes);
   } else if (item < open.results.size()) {
     open.prepared.replies.add(result.reply.size());
     if (!open.prepared.replies.is_too_large()) open.results[item] = result.reply;

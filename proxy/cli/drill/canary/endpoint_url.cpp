@@ -1,7 +1,6 @@
 #include "proxy/cli/drill/canary/endpoint_url.h"
 
-#include <charconv>
-
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/config/address.h"
 
@@ -15,19 +14,6 @@ std::string_view take_until(std::string_view& rest, char separator) {
   const std::string_view taken = rest.substr(0, end);
   rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
   return taken;
-}
-
-std::string percent_decoded(std::string_view text) {
-  std::string plain;
-  for (size_t i = 0; i < text.size(); ++i) {
-    uint8_t byte = 0;
-    const char* digits = text.data() + i + 1;
-    const bool is_escape = text[i] == '%' && i + 2 < text.size() &&
-                           std::from_chars(digits, digits + 2, byte, 16).ptr == digits + 2;
-    plain += is_escape ? static_cast<char>(byte) : text[i];
-    if (is_escape) i += 2;
-  }
-  return plain;
 }
 
 std::string_view plain_scheme(std::string_view scheme) {
@@ -56,9 +42,9 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
     std::string_view login = rest.substr(0, at);
     // As for redis-cli, a single word is the password.
     if (login.find(':') != std::string_view::npos) {
-      endpoint.user = percent_decoded(take_until(login, ':'));
+      endpoint.user = base::percent_decoded(take_until(login, ':'));
     }
-    endpoint.password = percent_decoded(login);
+    endpoint.password = base::percent_decoded(login);
     rest.remove_prefix(at + 1);
   }
   const char* port = is_sentinel ? ":26379" : scheme == "redis" ? ":6379" : ":11211";
@@ -71,7 +57,7 @@ base::Result<EndpointUrl, std::string> parse_endpoint_url(std::string_view url) 
   }
   if (endpoint.addresses.empty()) return refuse("the endpoint has no host");
   if (is_sentinel) {
-    endpoint.sentinel_name = percent_decoded(take_until(rest, '/'));
+    endpoint.sentinel_name = base::percent_decoded(take_until(rest, '/'));
     if (endpoint.sentinel_name.empty()) {
       return refuse("the endpoint needs the primary's name: redis+sentinel://host:port/NAME");
     }

@@ -6,10 +6,10 @@
 #include <chrono>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "consensus/base/text.h"
 #include "proxy/control/shards/io/lost_file.h"
 #include "proxy/control/shards/shard_report.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
@@ -31,7 +31,7 @@ std::string lost_file_name(const cluster::Pool& pool, const cluster::Loss& loss)
 
 cluster::LossFindings estimate_stands(cluster::LossFindings findings, std::string_view why) {
   findings.stage = LossStage::kEstimated;
-  findings.remark = quorum::printable(why, why.size()).substr(0, cluster::kMaxNameBytes);
+  findings.remark = base::printable(why, why.size()).substr(0, cluster::kMaxNameBytes);
   return findings;
 }
 

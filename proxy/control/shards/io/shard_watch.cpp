@@ -5,9 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/format.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/shards/shard_report.h"
-#include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
 
@@ -76,9 +76,9 @@ void ShardWatch::note_join_refusals(member::Membership& membership, base::Instan
     // A new leader has not looked at the servers yet, and would take the refusals out of the map.
     const bool pauses = next_notes_.contains(serial) || now - not_leading_at_ < kJoinRefusalPause;
     if (pauses && !is_urgent) continue;
-    cluster::JoinRefusal join_refusal{quorum::printable(report.join_refusal, kJoinRefusalBytes),
+    cluster::JoinRefusal join_refusal{base::printable(report.join_refusal, kJoinRefusalBytes),
                                       report.failed_joins, 0, report.foreign,
-                                      quorum::printable(report.warning, kJoinRefusalBytes)};
+                                      base::printable(report.warning, kJoinRefusalBytes)};
     // The numbers in a live shard's mark keep changing, and an adoption does not need them.
     if (join_refusal.foreign.view != 0)
       join_refusal.foreign = {.view = 1, .origin = report.foreign.origin};

@@ -68,9 +68,10 @@ TEST_CASE("an expiry is near from 14 days before, and is told in whole days") {
   const Expiry expiry{"site", "ca", "CN=a", end};
   CHECK(!expiry.is_near(end - kExpiryNotice));
   CHECK(expiry.is_near(end - kExpiryNotice + 1s));
-  CHECK(expiry.line(end - 49h) == "tls.site.ca: CN=a expires in 2 days, on 2030-01-15 00:00 UTC");
-  CHECK(expiry.text(end - 1h) == "CN=a expires in less than a day, on 2030-01-15 00:00 UTC");
-  CHECK(expiry.text(end + 1s) == "CN=a expired on 2030-01-15 00:00 UTC");
+  CHECK(expiry.line(end - 49h) ==
+        "tls.site.ca: CN=a expires in 2 days, on 2030-01-15 00:00:00 UTC");
+  CHECK(expiry.text(end - 1h) == "CN=a expires in less than a day, on 2030-01-15 00:00:00 UTC");
+  CHECK(expiry.text(end + 1s) == "CN=a expired on 2030-01-15 00:00:00 UTC");
 }
 
 }  // namespace quorate::config::testing

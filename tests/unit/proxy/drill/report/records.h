@@ -10,7 +10,7 @@
 
 namespace quorate::drill::records {
 
-inline constexpr int64_t kBegan = 1'798'120'803'000;  // 24 Dec 2026 14:00:03 UTC
+inline constexpr int64_t kBegan = 1'798'120'803'000;  // 2026-12-24 14:00:03 UTC
 inline constexpr int64_t kFaultBegan = kBegan + 5000;
 inline constexpr int64_t kFaultEnded = kFaultBegan + 60'000;
 inline constexpr const char* kBackend = "10.0.1.1:6379";

@@ -62,7 +62,7 @@ void add_loss(DrillRecord& record, uint64_t count, bool is_exact) {
 TEST_CASE("the report of a good drill reads like this") {
   CHECK(render_text(make_report(records::record()), false) ==
         R"(Drill 14: backend 10.0.1.1:6379 dead for 60s   PASSED
-  by         ops@host, 24 Dec 2026 14:00:03 UTC
+  by         ops@host, 2026-12-24 14:00:03 UTC
   fault      backend 10.0.1.1:6379 dead: began after 5 s, lasted 60 s
   detected   10.0.1.1:6379: after 48 ms by b, 52 ms by a and c
   ejected    sessions: 10.0.1.1:6379 was ejected after 61 ms
@@ -201,10 +201,9 @@ TEST_CASE("a pass says first what was lost or not checked, and what has no limit
   canaries(record).linearizable = false;
   canaries(record).unchecked = 3;
   const std::string text = flat_text(record);
-  CHECK(
-      has(text,
-          "PASSED by ops@host, 24 Dec 2026 14:00:03 UTC warning sessions: 2 writes lost; 3 writes "
-          "not checked. The hypothesis allows that"));
+  CHECK(has(text,
+            "PASSED by ops@host, 2026-12-24 14:00:03 UTC warning sessions: 2 writes lost; 3 writes "
+            "not checked. The hypothesis allows that"));
   CHECK(has(text, "skipped the hypothesis sets no limit for lost writes, pauses and errors"));
 }
 
@@ -315,7 +314,7 @@ TEST_CASE("a drill is compared with the last one of its kind") {
   earlier.number = 9;
   canaries(earlier).longest_pause = 90ms;
   const std::string text = flat_text(records::record(), make_report(earlier));
-  CHECK(has(text, "previous drill 9 of 24 Dec 2026 14:00:03 UTC"));
+  CHECK(has(text, "previous drill 9 of 2026-12-24 14:00:03 UTC"));
   CHECK(has(text, "previous drill 9: longest pause 90 ms → 75 ms; lost writes 0 → 0"));
   CHECK_FALSE(has(flat_text(records::record(), "{damaged"), "previous"));
 }
@@ -395,8 +394,6 @@ TEST_CASE("numbers are rounded, but never to nothing or to all") {
   CHECK(wording::percent(1) == "100 %");
   CHECK(wording::time_us(310) == "0.31 ms");
   CHECK(wording::time_us(100'000) == "100 ms");
-  CHECK(wording::time_ms(-3) == "0 ms");
-  CHECK(wording::time_ms(86'400'000) == "1440 min");
 }
 
 std::string numbered_report(uint64_t number, size_t padding = 0) {
