@@ -84,6 +84,8 @@ struct ReplyWriter {
   void optional(const char* key, T& value) {
     if constexpr (IsOptional<T>) {
       if (value) required(key, *value);
+    } else if constexpr (IsList<T>) {
+      if (!value.empty()) required(key, value);
     } else if (value != T{}) {
       required(key, value);
     }
@@ -107,12 +109,15 @@ ReplyJson json_of(Reply reply) {
 }
 
 template base::Result<StatusReply, std::string> read_reply(const ReplyJson&);
+template base::Result<RingsReply, std::string> read_reply(const ReplyJson&);
 template base::Result<MembersReply, std::string> read_reply(const ReplyJson&);
 template base::Result<ChangeReply, std::string> read_reply(const ReplyJson&);
 template base::Result<SweepReply, std::string> read_reply(const ReplyJson&);
 template base::Result<ReloadReply, std::string> read_reply(const ReplyJson&);
 template base::Result<UpgradeReply, std::string> read_reply(const ReplyJson&);
 template base::Result<DrillsReply, std::string> read_reply(const ReplyJson&);
+template ReplyJson json_of(PrefixReply);
+template ReplyJson json_of(RingsReply);
 template ReplyJson json_of(ShardReply);
 template ReplyJson json_of(FailoversReply);
 template ReplyJson json_of(SlotCountsReply);

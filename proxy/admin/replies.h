@@ -52,13 +52,16 @@ struct BackendReply {
   std::string zone{};
   bool spare = false;
   bool drained = false;
-  bool in_use = false;
+  bool in_use = true;
   std::string reason{};
   uint64_t since_ms = 0;
   std::string shard{};
   std::string role{};
   std::optional<SlotsReply> slots{};
   std::optional<StatsReply> stats{};
+  std::string run_id{};
+  std::string version{};
+  std::optional<std::string> stands_in_for{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -75,6 +78,9 @@ struct BackendReply {
     io.optional("role", role);
     io.optional("slots", slots);
     io.added("stats", stats);
+    io.optional("run_id", run_id);
+    io.optional("version", version);
+    io.optional("stands_in_for", stands_in_for);
   }
 };
 
@@ -198,6 +204,56 @@ struct ReplicationReply {
   }
 };
 
+struct PrefixReply {
+  std::string prefix{};
+  std::string pool{};
+  std::string consistency{};
+
+  void fields(auto& io) {
+    io.required("prefix", prefix);
+    io.optional("pool", pool);
+    io.optional("consistency", consistency);
+  }
+};
+
+struct PoolSettingsReply {
+  std::string consistency = "none";
+  uint64_t replicas = 1;
+  std::string on_eject = "keep";
+  uint64_t min_up = 1;
+  std::optional<uint64_t> probe_interval_ms{};
+
+  void fields(auto& io) {
+    io.added("consistency", consistency);
+    io.added("replicas", replicas);
+    io.added("on_eject", on_eject);
+    io.added("min_up", min_up);
+    io.added("probe_interval_ms", probe_interval_ms);
+  }
+};
+
+struct TimeoutsReply {
+  std::optional<uint64_t> busy_ms{};
+  std::optional<uint64_t> request_ms{};
+  std::optional<uint64_t> eject_ms{};
+
+  void fields(auto& io) {
+    io.added("busy_ms", busy_ms);
+    io.added("request_ms", request_ms);
+    io.added("eject_ms", eject_ms);
+  }
+};
+
+struct DiscoveryReply {
+  std::string kind{};
+  std::vector<std::string> primaries{};
+
+  void fields(auto& io) {
+    io.required("kind", kind);
+    io.required("primaries", primaries);
+  }
+};
+
 struct PoolReply {
   std::string name{};
   std::string protocol{};
@@ -208,6 +264,13 @@ struct PoolReply {
   std::optional<FailoversReply> failovers{};
   std::optional<ReplicationReply> replication{};
   std::vector<std::string> warnings{};
+  bool healthy = true;
+  std::vector<std::string> listen_tls{};
+  std::vector<PrefixReply> prefixes{};
+  PoolSettingsReply settings{};
+  TimeoutsReply timeouts{};
+  std::string reads{};
+  std::optional<DiscoveryReply> discovery{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -219,6 +282,13 @@ struct PoolReply {
     io.optional("failovers", failovers);
     io.optional("replication", replication);
     io.optional("warnings", warnings);
+    io.added("healthy", healthy);
+    io.optional("listen_tls", listen_tls);
+    io.optional("prefixes", prefixes);
+    io.added("settings", settings);
+    io.added("timeouts", timeouts);
+    io.optional("reads", reads);
+    io.optional("discovery", discovery);
   }
 };
 
@@ -278,11 +348,47 @@ struct IncidentsReply {
   std::string headline{};
   uint64_t now_ms = 0;
   std::vector<IncidentReply> active{};
+  std::string state{};
 
   void fields(auto& io) {
     io.required("headline", headline);
     io.required("now_ms", now_ms);
     io.required("active", active);
+    io.added("state", state);
+  }
+};
+
+struct CertificateReply {
+  double seconds_left = 0;
+  std::string warning{};
+
+  void fields(auto& io) {
+    io.required("seconds_left", seconds_left);
+    io.optional("warning", warning);
+  }
+};
+
+struct FaultReply {
+  std::string text{};
+  uint64_t left_ms = 0;
+
+  void fields(auto& io) {
+    io.required("text", text);
+    io.required("left_ms", left_ms);
+  }
+};
+
+struct RunningDrillReply {
+  uint64_t number = 0;
+  std::string title{};
+  std::string by{};
+  std::vector<FaultReply> faults{};
+
+  void fields(auto& io) {
+    io.required("number", number);
+    io.required("title", title);
+    io.required("by", by);
+    io.required("faults", faults);
   }
 };
 
@@ -291,12 +397,94 @@ struct StatusReply {
   ClusterReply cluster{};
   std::vector<PoolReply> pools{};
   std::optional<IncidentsReply> incidents{};
+  uint64_t pid = 0;
+  std::vector<CertificateReply> certificates{};
+  std::optional<RunningDrillReply> drill{};
 
   void fields(auto& io) {
     io.required("version", version);
     io.required("cluster", cluster);
     io.required("pools", pools);
     io.added("incidents", incidents);
+    io.added("pid", pid);
+    io.optional("certificates", certificates);
+    io.added("drill", drill);
+  }
+};
+
+struct RingNodeReply {
+  std::string name{};
+  uint64_t weight = 0;
+  std::string zone{};
+  bool on_ring = false;
+  std::string state{};
+  bool refuses = false;
+  std::string server{};
+  std::string address{};
+  std::optional<std::string> shard{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("weight", weight);
+    io.required("zone", zone);
+    io.required("on_ring", on_ring);
+    io.required("state", state);
+    io.added("refuses", refuses);
+    io.required("server", server);
+    io.required("address", address);
+    io.optional("shard", shard);
+  }
+};
+
+struct SlotRunReply {
+  uint64_t first = 0;
+  uint64_t count = 0;
+  std::string owner{};
+  std::vector<std::string> backends{};
+  std::optional<std::vector<std::string>> moves_to{};
+
+  void fields(auto& io) {
+    io.required("first", first);
+    io.required("count", count);
+    io.required("owner", owner);
+    io.required("backends", backends);
+    io.optional("moves_to", moves_to);
+  }
+};
+
+struct RingReply {
+  std::string name{};
+  uint64_t epoch = 0;
+  std::string hash{};
+  std::string distribution{};
+  std::string hash_tag{};
+  uint64_t points = 0;
+  std::vector<PrefixReply> prefixes{};
+  std::vector<RingNodeReply> members{};
+  std::optional<uint64_t> replicas{};
+  std::optional<std::vector<SlotRunReply>> slots{};
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("epoch", epoch);
+    io.required("hash", hash);
+    io.required("distribution", distribution);
+    io.required("hash_tag", hash_tag);
+    io.required("points", points);
+    io.optional("prefixes", prefixes);
+    io.required("members", members);
+    io.optional("replicas", replicas);
+    io.optional("slots", slots);
+  }
+};
+
+struct RingsReply {
+  uint64_t index = 0;
+  std::vector<RingReply> pools{};
+
+  void fields(auto& io) {
+    io.added("index", index);
+    io.required("pools", pools);
   }
 };
 

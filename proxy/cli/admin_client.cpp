@@ -71,6 +71,7 @@ std::string problem_as(const AdminAnswer& answer) {
 /// Returns why `answer` is not the reply to a request that has succeeded, or an empty string.
 std::string problem_with_reply(std::string_view request, const AdminAnswer& answer) {
   if (request == "GET /api/v1/status") return problem_as<admin::StatusReply>(answer);
+  if (request == "GET /api/v1/ring") return problem_as<admin::RingsReply>(answer);
   if (request == "GET /api/v1/members") return problem_as<admin::MembersReply>(answer);
   if (request == "GET /api/v1/drills") return problem_as<admin::DrillsReply>(answer);
   if (request == "POST /api/v1/change") return problem_as<admin::ChangeReply>(answer);

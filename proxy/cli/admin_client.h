@@ -44,7 +44,8 @@ AdminAnswer admin_get_with_token(const std::string& admin, const std::string& pa
 AdminAnswer admin_post(const std::string& admin, const std::string& path, const std::string& body,
                        std::ostream& err, base::Duration timeout = kAnswerTimeout);
 
-/// Returns kExitOk for a usable reply. Otherwise prints the problem and returns its exit code.
+/// Returns kExitOk for a usable reply: admin::read_reply() then succeeds for the type of the page.
+/// Otherwise prints the problem and returns its exit code.
 int problem_with(const AdminAnswer& answer, const std::string& admin, std::ostream& err);
 
 /// Returns a value of a reply as text for a person, or "-" if the value is empty or missing.

@@ -4,28 +4,17 @@
 
 #include <algorithm>
 
-#include <nlohmann/json.hpp>
-
 #include "proxy/cli/admin_access.h"
 #include "proxy/config/address.h"
 
 namespace quorate::cli {
 
-std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool is_here) {
-  const auto texts_of = [&pool](const char* key) {
-    std::vector<std::string> texts;
-    if (!pool.contains(key)) return texts;
-    for (const auto& one : pool.at(key)) {
-      if (one.is_string()) texts.push_back(one.get<std::string>());
-    }
-    return texts;
-  };
-  const std::vector<std::string> secured = texts_of("listen_tls");
+std::vector<PoolListener> listeners_of(const admin::PoolReply& pool, bool is_here) {
   std::vector<PoolListener> listeners;
-  for (const std::string& address : texts_of("listen")) {
-    listeners.push_back({address, std::ranges::count(secured, address) != 0});
+  for (const std::string& address : pool.listen) {
+    listeners.push_back({address, std::ranges::count(pool.listen_tls, address) != 0});
   }
-  if (secured.empty()) return listeners;
+  if (pool.listen_tls.empty()) return listeners;
   std::ranges::stable_sort(listeners, {}, [is_here](const PoolListener& one) {
     if (one.has_tls) return 1;
     const auto address = config::parse_address(one.address);

@@ -4,9 +4,8 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
 #include "consensus/base/result.h"
+#include "proxy/admin/replies.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::cli {
@@ -19,7 +18,7 @@ struct PoolListener {
 /// Returns the listeners of a pool in a proxy's status, the best first. If the pool has TLS, a
 /// plain listener goes first only if its bytes stay on this machine. `is_here`: the proxy runs
 /// here.
-std::vector<PoolListener> listeners_of(const nlohmann::ordered_json& pool, bool is_here);
+std::vector<PoolListener> listeners_of(const admin::PoolReply& pool, bool is_here);
 
 /// Returns `address` with the TLS of the command's options, if `has_tls`. That fact comes from the
 /// admin port, whose answer may be forged. So with options for TLS, a plain address outside this

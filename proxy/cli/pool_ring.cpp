@@ -5,6 +5,7 @@
 
 #include "consensus/cluster/shard_name.h"
 #include "consensus/cluster/slot_members.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/config/choices.h"
 #include "proxy/config/load.h"
@@ -52,42 +53,38 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
   return rings;
 }
 
-PoolRing ring_of(const nlohmann::ordered_json& pool) {
+PoolRing ring_of(const admin::RingReply& pool) {
   PoolRing ring;
-  ring.name = pool.at("name");
-  ring.epoch = pool.at("epoch").get<uint64_t>();
-  ring.rules.hash_tag = pool.at("hash_tag");
-  ring.rules.points = pool.at("points");
+  ring.name = pool.name;
+  ring.epoch = pool.epoch;
+  ring.rules.hash_tag = pool.hash_tag;
+  ring.rules.points = static_cast<uint32_t>(pool.points);
   for (const auto& choice : config::choices<ring::HashKind>()) {
-    if (choice.text == pool.at("hash").get<std::string>()) ring.rules.hash = choice.value;
+    if (choice.text == pool.hash) ring.rules.hash = choice.value;
   }
-  const auto distribution = ring::distribution_named(pool.at("distribution").get<std::string>());
+  const auto distribution = ring::distribution_named(pool.distribution);
   if (distribution) ring.rules.distribution = *distribution;
-  for (const auto& member : pool.at("members")) {
-    ring.members.push_back({.name = member.at("name"),
-                            .weight = member.at("weight"),
-                            .on_ring = member.at("on_ring"),
-                            .zone = member.at("zone")});
-    ring.servers.push_back({member.at("server"), member.at("address"), member.at("state"),
-                            member.value("shard", ring.members.back().name)});
+  for (const admin::RingNodeReply& node : pool.members) {
+    ring.members.push_back({.name = node.name,
+                            .weight = static_cast<uint32_t>(node.weight),
+                            .on_ring = node.on_ring,
+                            .zone = node.zone});
+    ring.servers.push_back({node.server, node.address, node.state, node.shard.value_or(node.name)});
   }
-  for (const auto& rule : pool.value("prefixes", nlohmann::ordered_json::array())) {
-    ring.prefixes.push_back({.prefix = rule.at("prefix"), .pool = rule.value("pool", "")});
+  for (const admin::PrefixReply& rule : pool.prefixes) {
+    ring.prefixes.push_back({.prefix = rule.prefix, .pool = rule.pool});
   }
-  if (!pool.contains("slots")) return ring;
-  ring.replicas = pool.at("replicas");
+  if (!pool.slots) return ring;
+  ring.replicas = static_cast<uint32_t>(pool.replicas.value_or(1));
   ring.slots.resize(cluster::kSlots);
-  for (const auto& run : pool.at("slots")) {
-    SlotHolders holders{.members = {}, .owner = run.at("owner")};
-    for (const auto& name : run.at("backends")) {
-      const auto member =
-          std::ranges::find(ring.servers, name.get<std::string>(), &RingServer::name);
+  for (const admin::SlotRunReply& run : *pool.slots) {
+    SlotHolders holders{.members = {}, .owner = run.owner};
+    for (const std::string& name : run.backends) {
+      const auto member = std::ranges::find(ring.servers, name, &RingServer::name);
       if (member == ring.servers.end()) continue;
       holders.members.push_back(static_cast<uint32_t>(member - ring.servers.begin()));
     }
-    const size_t first = run.at("first");
-    const size_t count = run.at("count");
-    for (size_t slot = first; slot < cluster::kSlots && slot - first < count; ++slot)
+    for (size_t slot = run.first; slot < cluster::kSlots && slot - run.first < run.count; ++slot)
       ring.slots[slot] = holders;
   }
   return ring;
@@ -105,16 +102,12 @@ std::vector<SlotHolders> slots_of(const PoolRing& ring) {
 
 std::vector<PoolRing> rings_of_proxy(const std::string& admin, int& exit_code, std::ostream& err) {
   const AdminAnswer answer = admin_get(admin, "/api/v1/ring", err);
-  exit_code = answer.exit_code;
+  exit_code = problem_with(answer, admin, err);
   if (exit_code != kExitOk) return {};
+  const auto reply = admin::read_reply<admin::RingsReply>(answer.body).value();
   std::vector<PoolRing> rings;
-  try {
-    for (const auto& pool : answer.body.at("pools")) rings.push_back(ring_of(pool));
-  } catch (const nlohmann::json::exception&) {
-    err << "quorate: " << admin << " answered " << answer.status << " with an unexpected body\n";
-    exit_code = kExitFailed;
-    return {};
-  }
+  rings.reserve(reply.pools.size());
+  for (const admin::RingReply& pool : reply.pools) rings.push_back(ring_of(pool));
   return rings;
 }
 

@@ -7,9 +7,8 @@
 #include <sstream>
 #include <vector>
 
-#include <nlohmann/json.hpp>
-
 #include "backends/memcached/own_requests.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/key_types.h"
@@ -24,38 +23,36 @@ namespace quorate::backup {
 
 namespace {
 
-using Json = nlohmann::ordered_json;
-
-Json status_at(const std::string& admin) {
+admin::StatusReply status_at(const std::string& admin) {
   std::ostringstream problem;
   const cli::AdminAnswer answer = cli::admin_get(admin, "/api/v1/status", problem);
   const int code = cli::problem_with(answer, admin, problem);
-  if (code == kExitOk) return answer.body;
+  if (code == kExitOk) return admin::read_reply<admin::StatusReply>(answer.body).value();
   std::string sentence = problem.str();
   sentence.pop_back();                                         // the line end
   throw Error(sentence.substr(sentence.find(' ') + 1), code);  // without "quorate: "
 }
 
-const Json& pool_named(const Json& pools, const std::string& name) {
+const admin::PoolReply& pool_named(const std::vector<admin::PoolReply>& pools,
+                                   const std::string& name) {
   std::string names;
-  for (const Json& pool : pools) {
-    if (pool.at("name") == name || (name.empty() && pools.size() == 1)) return pool;
-    names += (names.empty() ? "" : ", ") + cli::at(pool, "name");
+  for (const admin::PoolReply& pool : pools) {
+    if (pool.name == name || (name.empty() && pools.size() == 1)) return pool;
+    names += (names.empty() ? "" : ", ") + pool.name;
   }
   throw Error((name.empty() ? "name a pool with --pool" : "there is no pool " + name) +
                   "; the proxy has: " + names,
               kExitUsage);
 }
 
-bool has_listener(const Json& pool) { return !pool.value("listen", Json::array()).empty(); }
-
-const Json& entrance_of(const Json& pools, const Json& pool) {
-  if (has_listener(pool)) return pool;
-  const std::string name = pool.at("name");
-  const Json* found = nullptr;
-  for (const Json& other : pools) {
-    for (const Json& rule : other.value("prefixes", Json::array())) {
-      if (rule.value("pool", "") != name || !has_listener(other)) continue;
+const admin::PoolReply& entrance_of(const std::vector<admin::PoolReply>& pools,
+                                    const admin::PoolReply& pool) {
+  if (!pool.listen.empty()) return pool;
+  const std::string& name = pool.name;
+  const admin::PoolReply* found = nullptr;
+  for (const admin::PoolReply& other : pools) {
+    for (const admin::PrefixReply& rule : other.prefixes) {
+      if (rule.pool != name || other.listen.empty()) continue;
       if (found != nullptr && found != &other) {
         throw Error("several pools lead to pool " + name + "; give it a `listen` address");
       }
@@ -66,7 +63,7 @@ const Json& entrance_of(const Json& pools, const Json& pool) {
   return *found;
 }
 
-config::Address listener_of(const Json& pool, const std::string& admin) {
+config::Address listener_of(const admin::PoolReply& pool, const std::string& admin) {
   const config::Address proxy = cli::parse_admin(admin).value();
   const bool is_remote = !config::is_loopback(proxy);
   const std::vector<cli::PoolListener> listeners = cli::listeners_of(pool, !is_remote);
@@ -81,10 +78,10 @@ config::Address listener_of(const Json& pool, const std::string& admin) {
   return endpoint.value();
 }
 
-PoolAccess access_by(const Json& status, const Options& options) {
-  const Json& pool = pool_named(status.at("pools"), options.pool);
-  const Json& entrance = entrance_of(status.at("pools"), pool);
-  PoolAccess access{.name = pool.at("name"), .protocol = pool.at("protocol")};
+PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
+  const admin::PoolReply& pool = pool_named(status.pools, options.pool);
+  const admin::PoolReply& entrance = entrance_of(status.pools, pool);
+  PoolAccess access{.name = pool.name, .protocol = pool.protocol};
   access.endpoint = {
       .name = "pool " + access.name,
       .address = listener_of(entrance, options.admin),
@@ -94,32 +91,30 @@ PoolAccess access_by(const Json& status, const Options& options) {
       .with_tls_advice = [](const std::string& why) { return cli::with_tls_advice(why); },
       .max_value_bytes = max_value_bytes(),
       .is_memcached = access.protocol == "memcached",
-      .is_quorum = pool.contains("replication")};
-  access.entrance = entrance.at("name");
-  for (const Json& rule : entrance.value("prefixes", Json::array())) {
-    access.rules[rule.at("prefix")] = rule.value("pool", access.entrance);
+      .is_quorum = pool.replication.has_value()};
+  access.entrance = entrance.name;
+  for (const admin::PrefixReply& rule : entrance.prefixes) {
+    access.rules[rule.prefix] = rule.pool.empty() ? access.entrance : rule.pool;
   }
-  access.has_single_copies =
-      !pool.contains("discovery") &&
-      pool.value("settings", Json::object()).value("consistency", "none") == "none";
+  access.has_single_copies = !pool.discovery && pool.settings.consistency == "none";
   // A proxy without a cluster does not tell its interval.
   const auto usual_ms =
       static_cast<uint32_t>(config::PoolSettings{}.probe_interval / std::chrono::milliseconds(1));
   access.probe_interval_ms =
-      pool.value("settings", Json::object()).value("probe_interval_ms", usual_ms);
-  access.process_id = status.at("pid");
-  access.epoch = pool.at("epoch");
+      static_cast<uint32_t>(pool.settings.probe_interval_ms.value_or(usual_ms));
+  access.process_id = static_cast<int64_t>(status.pid);
+  access.epoch = pool.epoch;
   std::set<std::string> versions;
-  for (const Json& backend : pool.at("backends")) {
-    const std::string address = backend.at("address");
-    const std::string version = cli::at(backend, "version");
-    if (access.endpoint.is_memcached && version != "-" &&
+  for (const admin::BackendReply& backend : pool.backends) {
+    const std::string& address = backend.address;
+    const std::string& version = backend.version;
+    if (access.endpoint.is_memcached && !version.empty() &&
         memcached::command_set_of(version) != memcached::CommandSet::kMeta) {
       throw Error("backend " + address + " is older than memcached 1.6.10");
     }
     versions.insert(version);
-    if (backend.at("state") == "ejected") access.absent_backend = address;
-    if (const std::string id = cli::at(backend, "run_id"); id != "-") access.run_ids[address] = id;
+    if (backend.state == "ejected") access.absent_backend = address;
+    if (!backend.run_id.empty()) access.run_ids[address] = backend.run_id;
   }
   access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;
   return access;
@@ -136,11 +131,7 @@ const std::string& PoolAccess::holder_of(std::string_view key) const {
 }
 
 PoolAccess find_pool(const Options& options) {
-  try {
-    return access_by(status_at(options.admin), options);
-  } catch (const Json::exception& error) {
-    throw Error(options.admin + " has an unknown form of status: " + error.what());
-  }
+  return access_by(status_at(options.admin), options);
 }
 
 bool is_wildcard(const config::Address& address) {

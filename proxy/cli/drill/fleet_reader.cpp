@@ -4,11 +4,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <optional>
 #include <sstream>
 #include <thread>
 #include <utility>
 
 #include "consensus/cluster/cluster_change.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/admin_access.h"
 #include "proxy/client/blocking_socket.h"
 #include "proxy/common/clock.h"
@@ -18,78 +20,73 @@ namespace quorate::cli {
 
 namespace {
 
-using Reply = nlohmann::ordered_json;
-
 /// A member that the leader has not heard for so many seconds is taken as unreachable.
 constexpr double kUnreachableSeconds = 2;
 constexpr size_t kSampledKeys = 50'000;
 
-base::Duration time_at(const Reply& object, const char* key, base::Duration otherwise) {
-  const auto millis = field<int64_t>(object, key);
-  return millis > 0 ? std::chrono::milliseconds(millis) : otherwise;
+template <class Reply>
+DrillResult<Reply> reply_at(const std::string& admin, const char* path, base::Duration timeout) {
+  const auto answer = AdminPorts({admin}).get(path, timeout);
+  if (!answer.ok()) return base::Failure{answer.error()};
+  return admin::read_reply<Reply>(answer.value()).value();
 }
 
-drill::FleetBackend backend_of(const Reply& json) {
-  drill::FleetBackend backend{
-      .address = field<std::string>(json, "address"),
-      .name = field<std::string>(json, "name"),
-      .zone = field<std::string>(json, "zone"),
-      .shard = field<std::string>(json, "shard"),
-      .spare = field<bool>(json, "spare") && !json.contains("stands_in_for")};
-  const bool is_up = field<std::string>(json, "state") == "up";
-  backend.in_use = is_up && (backend.spare || field<bool>(json, "in_use", true));
+base::Duration time_or(std::optional<uint64_t> ms, base::Duration otherwise) {
+  return ms.value_or(0) > 0 ? base::Duration(std::chrono::milliseconds(*ms)) : otherwise;
+}
+
+drill::FleetBackend backend_of(const admin::BackendReply& reply) {
+  drill::FleetBackend backend{.address = reply.address,
+                              .name = reply.name,
+                              .zone = reply.zone,
+                              .shard = reply.shard,
+                              .spare = reply.spare && !reply.stands_in_for};
+  backend.in_use = reply.state == "up" && (backend.spare || reply.in_use);
   return backend;
 }
 
-drill::FleetPool pool_of(const Reply& json) {
-  const Reply& settings = part(json, "settings");
-  const Reply& timeouts = part(json, "timeouts");
-  drill::FleetPool pool{.name = field<std::string>(json, "name"),
-                        .memcached = field<std::string>(json, "protocol") == "memcached",
-                        .consistency = field<std::string>(settings, "consistency", "none"),
-                        .on_eject = field<std::string>(settings, "on_eject", "keep"),
-                        .discovery = field<std::string>(part(json, "discovery"), "kind"),
-                        .replicas = field<uint32_t>(settings, "replicas", 1),
-                        .min_up = field<uint32_t>(settings, "min_up", 1),
-                        .ejects = !part(timeouts, "eject_ms").is_null(),
-                        .healthy = field<bool>(json, "healthy", true)};
+drill::FleetPool pool_of(const admin::PoolReply& reply) {
+  drill::FleetPool pool{.name = reply.name,
+                        .memcached = reply.protocol == "memcached",
+                        .consistency = reply.settings.consistency,
+                        .on_eject = reply.settings.on_eject,
+                        .discovery = reply.discovery ? reply.discovery->kind : "",
+                        .replicas = static_cast<uint32_t>(reply.settings.replicas),
+                        .min_up = static_cast<uint32_t>(reply.settings.min_up),
+                        .ejects = reply.timeouts.eject_ms.has_value(),
+                        .healthy = reply.healthy};
   pool.linearizable =
-      (pool.consistency == "quorum" || pool.consistency == "all") && !json.contains("reads");
-  pool.busy_timeout = time_at(timeouts, "busy_ms", pool.busy_timeout);
-  pool.command_timeout = time_at(timeouts, "request_ms", pool.busy_timeout);
-  pool.detection = time_at(timeouts, "eject_ms", pool.detection);
-  for (const Reply& backend : part(json, "backends")) pool.backends.push_back(backend_of(backend));
-  for (const Reply& rule : part(json, "prefixes")) {
-    pool.prefixes.push_back({field<std::string>(rule, "prefix"), field<std::string>(rule, "pool"),
-                             field<std::string>(rule, "consistency")});
+      (pool.consistency == "quorum" || pool.consistency == "all") && reply.reads.empty();
+  pool.busy_timeout = time_or(reply.timeouts.busy_ms, pool.busy_timeout);
+  pool.command_timeout = time_or(reply.timeouts.request_ms, pool.busy_timeout);
+  pool.detection = time_or(reply.timeouts.eject_ms, pool.detection);
+  for (const auto& backend : reply.backends) pool.backends.push_back(backend_of(backend));
+  for (const auto& rule : reply.prefixes) {
+    pool.prefixes.push_back({rule.prefix, rule.pool, rule.consistency});
   }
   return pool;
 }
 
-DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, Reply& status,
+DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, admin::StatusReply& status,
                                            base::Duration timeout) {
-  AdminPorts port({admin});
-  auto answer = port.get("/api/v1/status", timeout);
+  auto answer = reply_at<admin::StatusReply>(admin, "/api/v1/status", timeout);
   if (!answer.ok()) return base::Failure{answer.error()};
   status = std::move(answer).value();
   drill::FleetSnapshot fleet;
-  for (const Reply& pool : part(status, "pools")) fleet.pools.push_back(pool_of(pool));
-  const Reply& cluster = part(status, "cluster");
-  if (field<std::string>(cluster, "role") == "alone") return fleet;
+  for (const admin::PoolReply& pool : status.pools) fleet.pools.push_back(pool_of(pool));
+  if (status.cluster.role == "alone") return fleet;
   const DrillProblem no_leader{kExitNoLeader, admin + " does not hear a leader of its cluster"};
-  if (!field<bool>(cluster, "has_leader")) return base::Failure{no_leader};
-  const auto members = port.get("/api/v1/members", timeout);
+  if (!status.cluster.has_leader) return base::Failure{no_leader};
+  const auto members = reply_at<admin::MembersReply>(admin, "/api/v1/members", timeout);
   if (!members.ok()) return base::Failure{members.error()};
-  for (const Reply& row : part(members.value(), "members")) {
-    const auto state = field<std::string>(row, "state");
-    const bool is_leader = state == "leader";
-    const auto silence = field<double>(row, "last_contact", kUnreachableSeconds);
-    fleet.proxies.push_back({.name = field<std::string>(row, "name"),
-                             .zone = field<std::string>(row, "zone"),
-                             .votes = is_leader || state == "voter",
+  for (const admin::MemberReply& row : members.value().members) {
+    const bool is_leader = row.state == "leader";
+    const bool is_heard = row.last_contact.value_or(kUnreachableSeconds) < kUnreachableSeconds;
+    fleet.proxies.push_back({.name = row.name,
+                             .zone = row.zone,
+                             .votes = is_leader || row.state == "voter",
                              .is_leader = is_leader,
-                             .is_reachable = is_leader || (silence < kUnreachableSeconds &&
-                                                           !row.contains("down_seconds"))});
+                             .is_reachable = is_leader || (is_heard && !row.down_seconds)});
   }
   if (fleet.proxies.empty()) return base::Failure{no_leader};
   return fleet;
@@ -98,7 +95,7 @@ DrillResult<drill::FleetSnapshot> fleet_at(const std::string& admin, Reply& stat
 /// Returns the fleet from the first proxy that can tell it. Sets `admin` and `status` to that
 /// one's.
 DrillResult<drill::FleetSnapshot> first_fleet(const AdminPorts& ports, base::Duration timeout,
-                                              std::string& admin, Reply& status) {
+                                              std::string& admin, admin::StatusReply& status) {
   DrillProblem problem;
   for (const std::string& address : ports.addresses()) {
     admin = address;
@@ -123,19 +120,18 @@ std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
   return shares;
 }
 
-void add_groups(drill::FleetPool& pool, const Reply& json, const std::vector<PoolRing>& rings) {
-  const auto primaries = field<std::vector<std::string>>(part(json, "discovery"), "primaries");
+void add_groups(drill::FleetPool& pool, const admin::PoolReply& reply,
+                const std::vector<PoolRing>& rings) {
+  const auto primaries = reply.discovery.value_or(admin::DiscoveryReply{}).primaries;
   for (const std::string& primary : primaries) {
     pool.groups.push_back({1.0 / static_cast<double>(primaries.size()), {primary}});
   }
   const auto ring = std::ranges::find(rings, pool.name, &PoolRing::name);
   if (!pool.discovery.empty() || ring == rings.end()) return;
   std::map<std::string, std::vector<std::string>> replicas;
-  for (const Reply& shard : part(json, "shards")) {
-    for (const Reply& replica : part(shard, "replicas")) {
-      if (field<std::string>(replica, "stage") != "in-sync") continue;
-      replicas[field<std::string>(shard, "primary")].push_back(
-          field<std::string>(replica, "address"));
+  for (const admin::ShardReply& shard : reply.shards) {
+    for (const admin::ReplicaReply& replica : shard.replicas) {
+      if (replica.stage == "in-sync") replicas[shard.primary].push_back(replica.address);
     }
   }
   for (const auto& [members, share] : shares_of(*ring)) {
@@ -156,30 +152,30 @@ bool is_on_this_host(const std::string& admin) {
   return socket.ok() && socket.value().ends_on_this_host();
 }
 
-void add_listeners(FleetInfo& fleet_info, const std::string& admin, const Reply& status) {
+void add_listeners(FleetInfo& fleet_info, const std::string& admin,
+                   const admin::StatusReply& status) {
   const bool is_here = is_on_this_host(admin);
   bool is_reached = false;
-  for (const Reply& pool : part(status, "pools")) {
+  for (const admin::PoolReply& pool : status.pools) {
     for (const auto& [listen, has_tls] : listeners_of(pool, is_here)) {
       std::string address = reachable_address(listen, admin, is_here);
       if (address.empty()) continue;
-      fleet_info.listeners[field<std::string>(pool, "name")].push_back(
-          {std::move(address), has_tls});
+      fleet_info.listeners[pool.name].push_back({std::move(address), has_tls});
       is_reached = true;
       break;
     }
   }
   if (is_reached) {
-    fleet_info.fleet.reached.push_back(field<std::string>(part(status, "cluster"), "member"));
+    fleet_info.fleet.reached.push_back(status.cluster.member);
   } else {
     fleet_info.warnings.push_back(admin + ": this machine reaches none of its listeners");
   }
 }
 
 /// Returns why the cluster version is too old for drills, or an empty string.
-std::string lack_of_version(const Reply& status) {
+std::string lack_of_version(const admin::StatusReply& status) {
   const uint64_t needed = cluster::version_needed_by(cluster::BeginDrill{});
-  const auto used = field<uint64_t>(part(status, "cluster"), "cluster_version", needed);
+  const auto used = status.cluster.cluster_version.value_or(needed);
   if (used >= needed) return {};
   return fmt::format(
       "drills need cluster version {}, and the cluster uses version {}; it rises 10 s after "
@@ -187,16 +183,16 @@ std::string lack_of_version(const Reply& status) {
       needed, used);
 }
 
-bool is_same_cluster(const Reply& one, const Reply& other) {
-  const auto name = field<std::string>(part(one, "cluster"), "name");
-  return !name.empty() && name == field<std::string>(part(other, "cluster"), "name");
+bool is_same_cluster(const admin::StatusReply& one, const admin::StatusReply& other) {
+  const std::string& name = one.cluster.name;
+  return !name.empty() && name == other.cluster.name;
 }
 
 }  // namespace
 
 DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
   std::string source;
-  Reply status;
+  admin::StatusReply status;
   auto fleet = first_fleet(ports, kLongTimeout, source, status);
   const base::Instant deadline = common::monotonic_now() + kElectionTimeout;
   // A new cluster raises its version a moment after its first election.
@@ -211,9 +207,9 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
     return base::Failure{DrillProblem{.text = std::move(lack)}};
   }
   FleetInfo fleet_info{.fleet = std::move(fleet).value()};
-  if (const Reply& running = part(status, "drill"); running.is_object()) {
-    fleet_info.running = fmt::format("drill {} ({}, by {})", at(running, "number"),
-                                     at(running, "title"), at(running, "by"));
+  if (const auto& running = status.drill) {
+    fleet_info.running =
+        fmt::format("drill {} ({}, by {})", running->number, running->title, running->by);
   }
   if (std::ranges::any_of(fleet_info.fleet.pools,
                           [](auto& pool) { return pool.discovery.empty(); })) {
@@ -225,7 +221,7 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
     }
   }
   size_t index = 0;
-  for (const Reply& pool : part(status, "pools")) {
+  for (const admin::PoolReply& pool : status.pools) {
     add_groups(fleet_info.fleet.pools[index++], pool, fleet_info.rings);
   }
   for (const std::string& admin : ports.addresses()) {
@@ -233,7 +229,7 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
       add_listeners(fleet_info, admin, status);
       continue;
     }
-    const auto other = AdminPorts({admin}).get("/api/v1/status", kShortTimeout);
+    const auto other = reply_at<admin::StatusReply>(admin, "/api/v1/status", kShortTimeout);
     if (!other.ok()) {
       fleet_info.warnings.push_back(other.error().text);
     } else if (is_same_cluster(status, other.value())) {
@@ -248,7 +244,7 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
 
 DrillResult<drill::FleetSnapshot> read_fleet_health(const AdminPorts& ports) {
   std::string source;
-  Reply status;
+  admin::StatusReply status;
   return first_fleet(ports, kShortTimeout, source, status);
 }
 

@@ -8,8 +8,7 @@
 #include <string>
 #include <vector>
 
-#include <nlohmann/json_fwd.hpp>
-
+#include "proxy/admin/replies.h"
 #include "proxy/cli/playground/event_formatter.h"
 #include "proxy/cli/playground/local_cluster.h"
 #include "proxy/cli/playground/scene.h"
@@ -33,7 +32,7 @@ class StatusPoller {
   std::string admin() const { return loopback(local_cluster_.proxies()[source_].admin); }
 
  private:
-  void read_sessions(const nlohmann::ordered_json& status, Scene& scene);
+  void read_sessions(const admin::StatusReply& status, Scene& scene);
 
   LocalCluster& local_cluster_;
   size_t source_ = 0;

@@ -123,11 +123,11 @@ int check_leader(const Json& status, std::ostream& err) {
   return kExitNoLeader;
 }
 
-int exit_code_of(const Json& status, bool is_strict, std::ostream& err) {
+int exit_code_of(const Json& status, const admin::StatusReply& reply, bool is_strict,
+                 std::ostream& err) {
   if (const int quorum = check_leader(status, err); quorum != kExitOk) return quorum;
   // A proxy of an older release has no incident list.
-  return status.contains("incidents") && is_failure(status.at("incidents"), is_strict) ? kExitFailed
-                                                                                       : kExitOk;
+  return reply.incidents && is_failure(*reply.incidents, is_strict) ? kExitFailed : kExitOk;
 }
 
 std::string member_state(const Json& row) {
@@ -149,16 +149,16 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     return problem;
   }
   const Json& status = answer.body;
+  const admin::StatusReply reply = admin::read_reply<admin::StatusReply>(status).value();
   const Json& cluster = status.at("cluster");
   if (options.form == OutputForm::kJson) {
     out << status.dump(2) << "\n";
-    return exit_code_of(status, options.is_strict, err);
+    return exit_code_of(status, reply, options.is_strict, err);
   }
-  if (status.contains("incidents")) {
-    write_incidents(status.at("incidents"), options.has_colour, out);
-    write_expiring(status, options.has_colour, out);
-    const Json drill = status.value("drill", Json());
-    if (drill.is_object()) write_running_drill(drill, options.has_colour, out);
+  if (reply.incidents) {
+    write_incidents(*reply.incidents, options.has_colour, out);
+    write_expiring(reply, options.has_colour, out);
+    if (reply.drill) write_running_drill(*reply.drill, options.has_colour, out);
     out << "\n";
   }
   // The status is for people, also in a pipe.
@@ -172,14 +172,13 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   table.write(kForm, out);
   out << "\n";
   write_backend_table(status, out);
-  const admin::StatusReply reply = admin::read_reply<admin::StatusReply>(status).value();
   write_shards(reply, kForm, out);
   write_replication(reply, kForm, out);
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_version_note(cluster, err);
   write_differences(status, err);
-  return exit_code_of(status, options.is_strict, err);
+  return exit_code_of(status, reply, options.is_strict, err);
 }
 
 int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostream& err) {

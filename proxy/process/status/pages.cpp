@@ -188,9 +188,9 @@ Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster
   return json;
 }
 
-Json prefix_json(const cluster::PrefixRule& rule) {
-  if (!rule.pool.empty()) return {{"prefix", rule.prefix}, {"pool", rule.pool}};
-  return {{"prefix", rule.prefix}, {"consistency", to_string(rule.consistency)}};
+admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
+  if (!rule.pool.empty()) return {.prefix = rule.prefix, .pool = rule.pool};
+  return {.prefix = rule.prefix, .consistency = std::string(to_string(rule.consistency))};
 }
 
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
@@ -240,7 +240,9 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["clients"] = clients;
   describe_timeouts(page, pool, json);
   json["stats"] = control::json_of(page.recent.of_pool(pool.name));
-  for (const relay::PrefixPlan& rule : pool.prefixes) json["prefixes"].push_back(prefix_json(rule));
+  for (const relay::PrefixPlan& rule : pool.prefixes) {
+    json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
+  }
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     json["settings"] = settings_json(agreed->rules, page.settings);
     if (page.motions.contains(agreed->serial)) {
@@ -306,67 +308,63 @@ std::string StatusPage::json() const {
 namespace {
 
 /// Returns the backends and the owning proxy of each run of slots in a quorum pool.
-Json slots_json(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+std::vector<admin::SlotRunReply> slot_runs(const cluster::ClusterMap& map,
+                                           const cluster::Pool& pool) {
   const auto names_of = [&](const cluster::SlotMembers& members) {
-    Json names = Json::array();
+    std::vector<std::string> names;
     for (const auto& place : members.all()) {
       if (place.backend == cluster::BackendSerial{}) continue;
       names.push_back(map.backends.at(place.backend).rules.name);
     }
     return names;
   };
-  Json slots = Json::array();
+  std::vector<admin::SlotRunReply> runs;
   for (const cluster::SlotRun& run : pool.slots) {
     const auto owner = map.sessions.find(run.owner);
-    Json json = {{"first", run.first},
-                 {"count", run.count},
-                 {"owner", owner != map.sessions.end() ? owner->second.name : ""},
-                 {"backends", names_of(pool.member_sets[run.members])}};
+    runs.push_back({.first = run.first,
+                    .count = run.count,
+                    .owner = owner != map.sessions.end() ? owner->second.name : "",
+                    .backends = names_of(pool.member_sets[run.members])});
     if (run.phase == cluster::SlotPhase::kJoint) {
-      json["moves_to"] = names_of(pool.member_sets[run.next]);
+      runs.back().moves_to = names_of(pool.member_sets[run.next]);
     }
-    slots.push_back(std::move(json));
   }
-  return slots;
+  return runs;
 }
 
 }  // namespace
 
 std::string ring_json(const cluster::ClusterMap& map) {
-  Json body;
-  body["index"] = map.index;
-  body["pools"] = Json::array();
+  admin::RingsReply reply{.index = map.index};
   for (const auto& [serial, pool] : map.pools) {
     const cluster::PoolView view = cluster::view_of(map, pool);
-    Json json;
-    json["name"] = view.name;
-    json["epoch"] = view.epoch;
-    json["hash"] = ring::name_of(view.rules.hash);
-    json["distribution"] = ring::name_of(view.rules.distribution);
-    json["hash_tag"] = view.rules.hash_tag;
-    json["points"] = view.rules.points;
-    for (const auto& rule : pool.rules.prefixes) json["prefixes"].push_back(prefix_json(rule));
-    json["members"] = Json::array();
+    admin::RingReply ring{.name = view.name,
+                          .epoch = view.epoch,
+                          .hash = std::string(ring::name_of(view.rules.hash)),
+                          .distribution = std::string(ring::name_of(view.rules.distribution)),
+                          .hash_tag = view.rules.hash_tag,
+                          .points = view.rules.points};
+    for (const auto& rule : pool.rules.prefixes) ring.prefixes.push_back(prefix_reply(rule));
     for (const cluster::BackendView& one : view.members) {
       const cluster::Backend& server = map.backends.at(one.server);
-      json["members"].push_back({{"name", one.member.name},
-                                 {"weight", one.member.weight},
-                                 {"zone", one.member.zone},
-                                 {"on_ring", one.member.on_ring},
-                                 {"state", to_string(one.state)},
-                                 {"refuses", one.refuses},
-                                 {"server", server.rules.name},
-                                 {"address", server.rules.address}});
+      ring.members.push_back({.name = one.member.name,
+                              .weight = one.member.weight,
+                              .zone = one.member.zone,
+                              .on_ring = one.member.on_ring,
+                              .state = std::string(to_string(one.state)),
+                              .refuses = one.refuses,
+                              .server = server.rules.name,
+                              .address = server.rules.address});
       if (!pool.shards.empty())
-        json["members"].back()["shard"] = cluster::shown_shard_name(one.member.name);
+        ring.members.back().shard = cluster::shown_shard_name(one.member.name);
     }
     if (pool.rules.is_quorum()) {
-      json["replicas"] = pool.rules.replicas;
-      json["slots"] = slots_json(map, pool);
+      ring.replicas = pool.rules.replicas;
+      ring.slots = slot_runs(map, pool);
     }
-    body["pools"].push_back(std::move(json));
+    reply.pools.push_back(std::move(ring));
   }
-  return text_of(body);
+  return text_of(admin::json_of(std::move(reply)));
 }
 
 std::string cluster_line(const member::MemberStatus& member_status, bool known) {
