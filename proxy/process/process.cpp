@@ -25,7 +25,7 @@ namespace quorate::process {
 
 namespace {
 
-constexpr uint64_t kTickMs = 100;
+constexpr std::chrono::milliseconds kTick{100};
 
 std::string os_name() {
   utsname name{};
@@ -121,8 +121,6 @@ Process::Process(RunOptions options)
            .renew_ready_file = [this] { renew_ready_file(); }}),
       signals_([this](int number) { on_signal(number); }) {
   mailbox_.open(&loop_);
-  uv_timer_init(&loop_, &tick_timer_);
-  tick_timer_.data = &components_;
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
     if (phase_ == control::Phase::kServing) incident_tracker_.on_reports(reports);
   });
@@ -403,10 +401,7 @@ void Process::start_workers() {
   // The first plan may not have come from a map, and its listeners are bound only now.
   pages_.on_plan();
   health_checker_.on_plan();
-  uv_timer_start(
-      &tick_timer_,
-      [](uv_timer_t* timer) { static_cast<control::Components*>(timer->data)->on_tick(); }, kTickMs,
-      kTickMs);
+  tick_timer_.repeat(kTick, kTick, [this] { components_.on_tick(); });
 }
 
 std::string Process::write_addresses() const {
@@ -527,7 +522,7 @@ void Process::stop(std::string_view why) {
     common::log_info("stopping", {{"why", why}, {"clients_cut_off", worker_driver_.clients()}});
   }
   components_.close();
-  uv_close(reinterpret_cast<uv_handle_t*>(&tick_timer_), nullptr);
+  tick_timer_.close();
   mailbox_.close();
 }
 

@@ -22,6 +22,7 @@
 #include <string_view>
 
 #include "proxy/common/log.h"
+#include "proxy/common/timer.h"
 #include "proxy/control/changes/io/change_api.h"
 #include "proxy/control/discovery/io/discoverer.h"
 #include "proxy/control/discovery/io/resolver.h"
@@ -107,7 +108,7 @@ class Process {
   control::Phase phase_ = control::Phase::kServing;
   int exit_code_ = 0;
   Loop loop_;
-  uv_timer_t tick_timer_{};
+  common::Timer tick_timer_{&loop_};
   common::Mailbox mailbox_;
   io::ReadBuffer buffer_;
   control::Topology topology_;

@@ -16,10 +16,8 @@ WorkerDriver::WorkerDriver(uv_loop_t* loop, control::Workers& workers, relay::Pr
       facts_(facts),
       topology_(topology),
       listeners_(listeners),
-      stop_(std::move(stop)) {
-  uv_timer_init(loop, &drain_timer_);
-  drain_timer_.data = this;
-}
+      stop_(std::move(stop)),
+      drain_timer_(loop) {}
 
 void WorkerDriver::start(const worker::Worker::Upcalls& upcalls) {
   // A worker may post to any other, so all exist before the first one runs.
@@ -54,10 +52,7 @@ void WorkerDriver::drain(base::Duration timeout) {
   if (std::exchange(is_draining_, true)) return;
   listeners_.close_all();
   for (auto& worker : workers_) worker->drain();
-  uv_timer_start(
-      &drain_timer_,
-      [](uv_timer_t* timer) { static_cast<WorkerDriver*>(timer->data)->stop_("drain_timeout"); },
-      static_cast<uint64_t>(timeout / std::chrono::milliseconds(1)), 0);
+  drain_timer_.start(timeout, [this] { stop_("drain_timeout"); });
 }
 
 void WorkerDriver::on_worker_drained() {
@@ -67,7 +62,7 @@ void WorkerDriver::on_worker_drained() {
 void WorkerDriver::close() {
   for (auto& worker : workers_) worker->stop();
   for (auto& worker : workers_) worker->join();
-  uv_close(reinterpret_cast<uv_handle_t*>(&drain_timer_), nullptr);
+  drain_timer_.close();
 }
 
 uint64_t WorkerDriver::clients() const {

@@ -8,6 +8,7 @@
 #include <functional>
 #include <string_view>
 
+#include "proxy/common/timer.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/worker_queries.h"
 #include "proxy/control/plan/io/topology.h"
@@ -42,7 +43,7 @@ class WorkerDriver final : public control::Component {
   const control::Topology& topology_;
   Listeners& listeners_;
   const std::function<void(std::string_view)> stop_;
-  uv_timer_t drain_timer_{};
+  common::Timer drain_timer_;
   uint32_t drained_workers_ = 0;
   bool is_draining_ = false;
 };

@@ -4,6 +4,7 @@
 #include <array>
 #include <chrono>
 
+#include "backends/redis/info.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/exit_code.h"
 
@@ -163,11 +164,7 @@ Reply Server::exchange(std::string_view command) {
 }
 
 std::string info_field(std::string_view info, std::string_view name) {
-  const std::string start = "\n" + std::string(name) + ":";
-  const size_t found = info.find(start);
-  if (found == std::string_view::npos) return {};
-  info.remove_prefix(found + start.size());
-  return std::string(info.substr(0, info.find('\r')));
+  return std::string(redis::Info(info)[name]);
 }
 
 }  // namespace quorate::keys

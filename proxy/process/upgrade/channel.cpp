@@ -19,7 +19,7 @@ namespace {
 constexpr size_t kFrameHeadBytes = sizeof(uint32_t) + sizeof(uint8_t);
 /// The loop's other work gets its turn after this many reads.
 constexpr int kReadsInOneTurn = 64;
-constexpr uint64_t kPauseAfterErrorMs = 10;
+constexpr std::chrono::milliseconds kPauseAfterError{10};
 
 /// The arguments of sendmsg() and recvmsg(), with room for one descriptor.
 struct Parcel {
@@ -55,7 +55,7 @@ void Channel::close() {
   if (!is_open()) return;
   uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(poll_, nullptr)),
            [](uv_handle_t* handle) { delete reinterpret_cast<uv_poll_t*>(handle); });
-  end_pause();
+  pause_.reset();
   logged_error_ = 0;
   watched_ = 0;
   socket_ = {};
@@ -70,7 +70,7 @@ void Channel::end(const std::string& problem) {
 }
 
 void Channel::watch() {
-  const int wanted = UV_READABLE | (outgoing_.empty() || pause_ != nullptr ? 0 : UV_WRITABLE);
+  const int wanted = UV_READABLE | (outgoing_.empty() || pause_ ? 0 : UV_WRITABLE);
   if (std::exchange(watched_, wanted) == wanted) return;
   uv_poll_start(poll_, wanted, [](uv_poll_t* handle, int status, int /*events*/) {
     auto& channel = *static_cast<Channel*>(handle->data);
@@ -91,7 +91,7 @@ void Channel::send(const Message& message, common::Descriptor descriptor) {
 }
 
 void Channel::write() {
-  while (!outgoing_.empty() && pause_ == nullptr) {
+  while (!outgoing_.empty() && !pause_) {
     Outgoing& next = outgoing_.front();
     Parcel parcel(next.bytes.data() + next.sent, next.bytes.size() - next.sent);
     if (next.descriptor.is_open()) {
@@ -122,21 +122,10 @@ void Channel::pause(int error) {
     common::log_warn("cannot send to the other process; trying again",
                      {{"why", std::strerror(error)}});
   }
-  pause_ = new uv_timer_t;
-  uv_timer_init(loop_, pause_);
-  pause_->data = this;
-  const auto resume = [](uv_timer_t* timer) {
-    auto& channel = *static_cast<Channel*>(timer->data);
-    channel.end_pause();
-    channel.write();
-  };
-  uv_timer_start(pause_, resume, kPauseAfterErrorMs, 0);
-}
-
-void Channel::end_pause() {
-  if (pause_ == nullptr) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(pause_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
+  pause_.emplace(loop_).start(kPauseAfterError, [this] {
+    pause_.reset();
+    write();
+  });
 }
 
 void Channel::read() {

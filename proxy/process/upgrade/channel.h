@@ -12,9 +12,11 @@
 
 #include <cstddef>
 #include <deque>
+#include <optional>
 #include <string>
 
 #include "proxy/common/descriptor.h"
+#include "proxy/common/timer.h"
 #include "proxy/process/upgrade/protocol.h"
 
 namespace quorate::process::upgrade {
@@ -55,7 +57,6 @@ class Channel {
   void write();
   /// Stops write() for a while. The socket stays writable after errors such as ETOOMANYREFS.
   void pause(int error);
-  void end_pause();
   void read();
   void deliver();
   void end(const std::string& problem);
@@ -63,7 +64,7 @@ class Channel {
   uv_loop_t* loop_;
   Listener* listener_ = nullptr;
   uv_poll_t* poll_ = nullptr;
-  uv_timer_t* pause_ = nullptr;  // set during a pause
+  std::optional<common::Timer> pause_;  // set during a pause
   int logged_error_ = 0;
   int watched_ = 0;
   common::Descriptor socket_;

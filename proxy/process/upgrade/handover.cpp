@@ -12,9 +12,9 @@ namespace quorate::process {
 
 namespace {
 
-constexpr uint64_t kHandoverStepMs = 1;
+constexpr std::chrono::milliseconds kHandoverStep{1};
 /// The step while this process only waits to try its log again, which may take days.
-constexpr uint64_t kWaitingStepMs = 100;
+constexpr std::chrono::milliseconds kWaitingStep{100};
 /// A forward may wait for a lock or for a slow server. No command waits for this time.
 constexpr base::Duration kLastForwardsTime = std::chrono::seconds(10);
 constexpr base::Duration kLogRetry = std::chrono::seconds(1);
@@ -31,9 +31,7 @@ Handover::Member::Member(member::LocalMember& local_member, const control::Topol
 Handover::Handover(uv_loop_t* loop, member::Membership& membership,
                    const control::Topology& topology, const control::Workers& workers,
                    base::Duration election_timeout, std::function<void()> publish_plan)
-    : membership_(membership), timer_(new uv_timer_t) {
-  uv_timer_init(loop, timer_);
-  timer_->data = this;
+    : membership_(membership), timer_(loop) {
   auto* local_member = dynamic_cast<member::LocalMember*>(&membership);
   if (local_member == nullptr) return;
   // A step may need a whole election, which takes up to two timeouts.
@@ -44,13 +42,9 @@ Handover::Handover(uv_loop_t* loop, member::Membership& membership,
   wake();
 }
 
-Handover::~Handover() { ASSERT(timer_ == nullptr); }
+Handover::~Handover() { ASSERT(timer_.is_closed()); }
 
-void Handover::close() {
-  if (timer_ == nullptr) return;
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(timer_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
-}
+void Handover::close() { timer_.close(); }
 
 // ---- Events and orders.
 
@@ -59,7 +53,7 @@ cluster::SessionId Handover::session() const {
 }
 
 void Handover::on_map() {
-  if (member_ == nullptr || timer_ == nullptr) return;
+  if (member_ == nullptr || timer_.is_closed()) return;
   member_->graceful_start.on_map(common::monotonic_now());
   if (is_busy()) wake();
 }
@@ -128,15 +122,7 @@ void Handover::take_back() {
 // ---- Steps.
 
 void Handover::wake() {
-  if (timer_ == nullptr) return;
-  const bool is_active = uv_is_active(reinterpret_cast<uv_handle_t*>(timer_)) != 0;
-  if (!is_active || uv_timer_get_repeat(timer_) == 0) start_timer(0, kHandoverStepMs);
-}
-
-void Handover::start_timer(uint64_t delay_ms, uint64_t repeat_ms) {
-  uv_timer_start(
-      timer_, [](uv_timer_t* timer) { static_cast<Handover*>(timer->data)->step(); }, delay_ms,
-      repeat_ms);
+  if (!std::exchange(is_stepping_, true)) timer_.repeat({}, kHandoverStep, [this] { step(); });
 }
 
 bool Handover::is_busy() const {
@@ -155,19 +141,22 @@ void Handover::step() {
   if (on_subscribed_ && (has_log() || membership_.member_status().has_leader)) {
     std::exchange(on_subscribed_, nullptr)();
   }
-  if (member_ != nullptr && timer_ != nullptr) {
+  if (member_ != nullptr && !timer_.is_closed()) {
     member_->graceful_start.step(now);
     member_->graceful_stop.step(now);
     member_->calls.step(now);
     step_log(now);
   }
   const bool is_voting = stage_ == Stage::kVoting || stage_ == Stage::kLastForwards;
-  if (timer_ != nullptr && on_voting_ && !on_subscribed_ && is_voting) end_log_takeover({});
-  if (timer_ != nullptr && on_left_) step_leaving(now);
-  if (timer_ == nullptr) return;
+  if (!timer_.is_closed() && on_voting_ && !on_subscribed_ && is_voting) end_log_takeover({});
+  if (!timer_.is_closed() && on_left_) step_leaving(now);
+  if (timer_.is_closed()) return;
   if (is_busy()) return wake();
-  uv_timer_stop(timer_);
-  if (stage_ == Stage::kSubscribed && wants_log_ && retry_at_) start_timer(kWaitingStepMs, 0);
+  timer_.stop();
+  is_stepping_ = false;
+  if (stage_ == Stage::kSubscribed && wants_log_ && retry_at_) {
+    timer_.start(kWaitingStep, [this] { step(); });
+  }
 }
 
 void Handover::step_log(base::Instant now) {
@@ -243,7 +232,7 @@ void Handover::open_log(base::Instant now) {
   // The new process of an upgrade has no clients yet, so it may wait for the disk.
   const auto opened = on_voting_ ? local_member.open_log() : local_member.reopen_log(now);
   if (has_stopped && opened && !opened.value()) {
-    retry_at_ = now + std::chrono::milliseconds(kWaitingStepMs);
+    retry_at_ = now + kWaitingStep;
     return;
   }
   if (!opened && on_voting_) return end_log_takeover(opened.error());

@@ -21,6 +21,7 @@
 #include <string>
 
 #include "consensus/base/time.h"
+#include "proxy/common/timer.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/member/local_member.h"
@@ -96,7 +97,6 @@ class Handover {
 
   void wake();
   void step();
-  void start_timer(uint64_t delay_ms, uint64_t repeat_ms);
   bool is_busy() const;
   bool is_giving_up() const {
     return stage_ >= Stage::kFindingVoter && stage_ <= Stage::kLastReplies;
@@ -121,7 +121,8 @@ class Handover {
   std::function<void()> on_left_;
   std::function<void()> on_subscribed_;
   std::function<void(std::string)> on_voting_;
-  uv_timer_t* timer_;
+  common::Timer timer_;
+  bool is_stepping_ = false;  ///< the timer repeats
 };
 
 }  // namespace quorate::process

@@ -7,6 +7,7 @@
 
 #include "backends/wire/resp_write.h"
 #include "proxy/common/clock.h"
+#include "proxy/common/timer.h"
 #include "proxy/control/plan/server_plan.h"
 
 namespace quorate::control {
@@ -53,22 +54,18 @@ struct Discoverer::Pool {
     bool owes_answer = false;
   };
 
-  Discoverer* owner;
   config::PoolSettings settings;
   Discovery discovery;
   std::optional<FoundServers> found_before;  // serves until the new seeds or login answer
   std::map<ServerAddress, Node> nodes;
-  uv_timer_t* timer = new uv_timer_t{};  // freed by the close callback
+  common::Timer timer;
 
   Pool(Discoverer& discoverer, const config::PoolSettings& from)
-      : owner(&discoverer),
-        settings(from),
+      : settings(from),
         discovery({.seeds = seeds_of(from),
                    .asks_found = from.discovery == config::Discovery::kCluster,
-                   .interval = from.discovery_interval}) {
-    uv_timer_init(owner->loop_, timer);
-    timer->data = this;
-  }
+                   .interval = from.discovery_interval}),
+        timer(discoverer.loop_) {}
   const std::optional<FoundServers>& found() const {
     return discovery.found() ? discovery.found() : found_before;
   }
@@ -132,16 +129,7 @@ std::map<std::string, FoundServers> Discoverer::all_found() const {
 void Discoverer::schedule(Pool& pool) {
   const base::Instant due = pool.discovery.next_round();
   if (due == base::kNever) return;
-  const auto wait =
-      std::chrono::ceil<std::chrono::milliseconds>(due - common::monotonic_now()).count();
-  uv_update_time(loop_);
-  uv_timer_start(
-      pool.timer,
-      [](uv_timer_t* timer) {
-        auto& one = *static_cast<Pool*>(timer->data);
-        one.owner->begin_round(one);
-      },
-      static_cast<uint64_t>(std::max<int64_t>(wait, 0)), 0);
+  pool.timer.start_at(due, [this, &pool] { begin_round(pool); });
 }
 
 void Discoverer::begin_round(Pool& pool) {
@@ -209,8 +197,7 @@ void Discoverer::close() {
 
 void Discoverer::close(Pool& pool) {
   forget_unasked(pool, {});
-  uv_close(reinterpret_cast<uv_handle_t*>(pool.timer),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_timer_t*>(handle); });
+  pool.timer.close();
 }
 
 }  // namespace quorate::control
