@@ -1,18 +1,25 @@
 #include "proxy/cli/playground/playground_command.h"
 
+#include <fmt/format.h>
+
 #include <chrono>
 #include <csignal>
+#include <cstddef>
 #include <cstdlib>
 #include <deque>
 #include <ostream>
 #include <sstream>
+#include <string>
 #include <thread>
 #include <utility>
 #include <vector>
 
+#include <nlohmann/json.hpp>
+
 #include "proxy/cli/admin_client.h"
-#include "proxy/cli/playground/addresses.h"
 #include "proxy/cli/playground/controller.h"
+#include "proxy/cli/playground/local_cluster.h"
+#include "proxy/cli/playground/screen.h"
 #include "proxy/cli/playground/terminal.h"
 #include "proxy/cli/playground/tour.h"
 #include "proxy/common/clock.h"
@@ -26,6 +33,53 @@ namespace playground {
 namespace {
 
 using namespace std::chrono_literals;
+
+// The addresses of the playground: as commands for a person, and as JSON for a script.
+
+/// Returns commands that use the proxy of `zone`. `program` is the name of this program.
+std::vector<Hint> hints_for(const LocalCluster& local_cluster, size_t zone,
+                            const std::string& program) {
+  const LocalCluster::Proxy& proxy = local_cluster.proxies()[zone];
+  const std::string admin =
+      proxy.admin == LocalCluster::kDefaultAdminPort ? "" : " --admin " + loopback(proxy.admin);
+  return {
+      {fmt::format("redis-cli -p {} INCR visits", proxy.sessions), "3 copies on servers 1 to 5"},
+      {fmt::format("redis-cli -p {} MSET a 1 b 2 c 3", proxy.cache), "sharded, no copies"},
+      {fmt::format("memcstat --servers={}", loopback(proxy.pages)), "memcached, sharded"},
+      {fmt::format("{} status{}", program, admin), ""},
+      {fmt::format("{} drill backend {} --dead --for 5s{}", program,
+                   loopback(local_cluster.processes().front().port), admin),
+       ""}};
+}
+
+/// REQUIRES: the local cluster has started.
+std::string addresses_json(const LocalCluster& local_cluster) {
+  const auto endpoints = [](const LocalCluster::Proxy& proxy) {
+    return nlohmann::ordered_json{{"sessions", loopback(proxy.sessions)},
+                                  {"redis", loopback(proxy.cache)},
+                                  {"memcached", loopback(proxy.pages)},
+                                  {"admin", "http://" + loopback(proxy.admin)},
+                                  {"config", proxy.config_file}};
+  };
+  nlohmann::ordered_json json = endpoints(local_cluster.proxies().front());
+  for (const LocalCluster::Process& process : local_cluster.processes()) {
+    const bool is_proxy = process.role == LocalCluster::Role::kProxy;
+    nlohmann::ordered_json one = {{"name", process.name}, {"pid", process.child->pid()}};
+    if (is_proxy || process.role == LocalCluster::Role::kSessions)
+      one["zone"] = zone_name(process.zone);
+    if (is_proxy) {
+      one.update(endpoints(local_cluster.proxies()[process.zone]));
+    } else {
+      one["address"] = loopback(process.port);
+    }
+    json[is_proxy                                        ? "proxies"
+         : process.role == LocalCluster::Role::kSessions ? "sessions_servers"
+         : process.role == LocalCluster::Role::kCache    ? "redis_servers"
+                                                         : "memcached_servers"]
+        .push_back(std::move(one));
+  }
+  return json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) + "\n";
+}
 
 constexpr base::Duration kStartTimeout = 120s;
 constexpr base::Duration kLookInterval = 200ms;

@@ -3,15 +3,18 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iosfwd>
 #include <ostream>
 #include <sstream>
+
+#include <nlohmann/json.hpp>
 
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/output_form.h"
 #include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/status/incident_text.h"
-#include "proxy/cli/status/prefix_table.h"
 #include "proxy/cli/status/shard_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/control/incidents/phrases.h"
@@ -22,6 +25,21 @@ namespace quorate::cli {
 namespace {
 
 using Json = nlohmann::ordered_json;
+
+/// Prints a table of the "prefixes" of `pools`, if there are any. JSON output has them already.
+void write_prefixes(const nlohmann::ordered_json& pools, OutputForm form, std::ostream& out) {
+  Table table({"POOL", "PREFIX", "CONSISTENCY", "TO-POOL"});
+  bool has_any = false;
+  for (const auto& pool : pools) {
+    for (const auto& rule : pool.value("prefixes", nlohmann::ordered_json::array())) {
+      table.add({at(pool, "name"), at(rule, "prefix"), at(rule, "consistency"), at(rule, "pool")});
+      has_any = true;
+    }
+  }
+  if (!has_any || form == OutputForm::kJson) return;
+  out << "\n";
+  table.write(form, out);
+}
 
 void write_warnings(const Json& owner, std::ostream& err) {
   for (const Json& line : owner.value("warnings", Json::array())) {

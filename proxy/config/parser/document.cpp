@@ -1,11 +1,15 @@
 #include "proxy/config/parser/document.h"
 
 #include <algorithm>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <tuple>
 #include <utility>
 
-#include "proxy/config/parser/unparsable.h"
+#include "consensus/base/assert.h"
+#include "consensus/base/text.h"
+#include "proxy/config/parser/syntax.h"
 #include "proxy/config/utf8.h"
 
 // toml++ 3.3 has assertions that a bad file can trigger ("[.x]" is enough). Under NDEBUG they
@@ -22,6 +26,69 @@
 
 namespace quorate::config {
 namespace {
+
+// Keeps three kinds of input away from toml++ 3.3:
+// - A key with thousands of dots becomes as many nested tables, and overflows the stack.
+// - A non-ASCII character reaches __builtin_unreachable() in the parser's test for whitespace.
+//   The test runs outside strings, and after a backslash that ends a line.
+// - Broken UTF-8 is rejected, but reported up to 32 bytes away from its location.
+//
+// Only the parser knows where strings end. So the parser first gets an ASCII image of the text, and
+// gets the real text only if the image is valid.
+
+constexpr size_t kMaxDots = 100;
+
+bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; }
+
+/// Returns true if `c` can appear between two dots of a key.
+bool in_key(char c) {
+  return base::is_name_character(c) || c == '"' || c == '\'' || c == ' ' || c == '\t';
+}
+
+/// Returns the first broken UTF-8, key with too many dots, or non-ASCII line continuation.
+std::optional<SyntaxError> find_unparsable(std::string_view text) {
+  uint32_t line = 1;
+  uint32_t column = 1;
+  size_t dots = 0;
+  bool escaping = false;  // after an unescaped backslash and optional whitespace
+  bool folding = false;   // like `escaping`, and the whitespace included a line break
+  for (size_t at = 0; at < text.size();) {
+    const Location here{line, column, line, column + 1};
+    const size_t length = code_point_length(text.substr(at));
+    const char c = text[at];
+    if (length == 0) return SyntaxError{here, "syntax: this is not UTF-8"};
+    if (length > 1 && folding) {
+      return SyntaxError{here, "syntax: only ASCII can follow a backslash at the end of a line"};
+    }
+    if (c == '.' && ++dots > kMaxDots) {
+      return SyntaxError{here, "syntax: a key with too many dots"};
+    }
+    if (c != '.' && !in_key(c)) dots = 0;
+    folding = is_blank(c) && (folding || (escaping && c == '\n'));
+    escaping = c == '\\' ? !escaping : escaping && is_blank(c);
+    ++column;
+    if (c == '\n') {
+      ++line;
+      column = 1;
+    }
+    at += length;
+  }
+  return std::nullopt;
+}
+
+/// Returns the text with "?" for every non-ASCII code point. A "?" is also valid only in strings
+/// and comments, and all locations stay the same. REQUIRES: valid UTF-8.
+std::string ascii_image(std::string_view text) {
+  std::string image;
+  image.reserve(text.size());
+  while (!text.empty()) {
+    const size_t length = code_point_length(text);
+    ASSERT(length > 0);
+    image += length == 1 ? text[0] : '?';
+    text.remove_prefix(length);
+  }
+  return image;
+}
 
 Location location_of(const toml::source_region& region) {
   return {region.begin.line, region.begin.column, region.end.line, region.end.column};
