@@ -64,14 +64,14 @@ Keys make_keys() {
 }
 
 std::vector<ring::RingNode> make_members(size_t count) {
-  std::vector<ring::RingNode> members;
+  std::vector<ring::RingNode> nodes;
   for (size_t i = 0; i < count; ++i) {
-    members.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
-                       .weight = 1,
-                       .on_ring = true,
-                       .zone = ""});
+    nodes.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
+                     .weight = 1,
+                     .on_ring = true,
+                     .zone = ""});
   }
-  return members;
+  return nodes;
 }
 
 void print_hashes(const Keys& keys) {
@@ -84,11 +84,11 @@ void print_hashes(const Keys& keys) {
   }
 }
 
-void print_ring(size_t members) {
+void print_ring(size_t nodes) {
   base::Random random(2);
   std::vector<ring::RingPoint> points;
-  for (size_t i = 0; i < members * 160; ++i) {
-    points.push_back({random.next(), static_cast<uint32_t>(i % members)});
+  for (size_t i = 0; i < nodes * 160; ++i) {
+    points.push_back({random.next(), static_cast<uint32_t>(i % nodes)});
   }
   std::ranges::sort(points, {}, &ring::RingPoint::token);
   const ring::Ring ring(points);
@@ -112,9 +112,9 @@ void print_owner(const Keys& keys, HashKind hash, Distribution distribution,
                  const std::string& tag) {
   std::printf("  %-20s %-9s %-4s", std::string(ring::name_of(distribution)).c_str(),
               std::string(ring::name_of(hash)).c_str(), tag.c_str());
-  for (const size_t members : {3, 10, 100, 1000}) {
+  for (const size_t nodes : {3, 10, 100, 1000}) {
     const auto placement = ring::Placement::build(
-        {.hash = hash, .distribution = distribution, .hash_tag = tag}, make_members(members));
+        {.hash = hash, .distribution = distribution, .hash_tag = tag}, make_members(nodes));
     base::Random random(3);
     std::printf(" %7.2f", best_nanoseconds(
                               kKeys, [&](size_t k) { return placement.owner(keys[k], random); }));
@@ -130,7 +130,7 @@ int main() {
 
   std::printf("\nfrom a place to its owner, ns; 160 points for each member\n");
   std::printf("  members   points   indexed  each waits  lower_bound\n");
-  for (const size_t members : {3, 10, 100, 1000}) print_ring(members);
+  for (const size_t nodes : {3, 10, 100, 1000}) print_ring(nodes);
 
   std::printf("\nfrom a %zu-byte key to its owner, ns, by members\n", kKeyLength);
   std::printf("  distribution         hash      tag        3      10     100    1000\n");

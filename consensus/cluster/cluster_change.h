@@ -72,8 +72,8 @@ struct EndSession {
 /// Creates or updates a pool. Backends that are not listed are removed, and known backends keep
 /// their state. New backends start as up in a new pool without replicas, and otherwise as joining.
 struct DefinePool {
-  PoolRules rules;
-  std::vector<BackendRules> backends;
+  PoolSpec spec;
+  std::vector<BackendSpec> backends;
   bool only_if_absent = false;
 };
 struct RemovePool {
@@ -81,7 +81,7 @@ struct RemovePool {
 };
 struct AddBackend {
   PoolSerial pool{};
-  BackendRules rules;
+  BackendSpec spec;
 };
 enum class Cause : uint8_t {
   kEvidence,        ///< the health checks of a majority of the voters
@@ -151,18 +151,18 @@ struct RaiseSlotConfiguration {
 /// The maximum number of slots in one BeginMove or EndMove.
 inline constexpr size_t kMaxSlotsInMove = 256;
 
-/// Starts moving slots to new members: raises their configuration and enters kJoint.
+/// Starts moving slots to new replicas: raises their configuration and enters kJoint.
 struct BeginMove {
   struct Slot {
     uint16_t slot = 0;
-    uint32_t configuration = 0;          ///< must equal the slot's current configuration
-    std::vector<BackendSerial> members;  ///< one per replica, ascending
+    uint32_t configuration = 0;              ///< must equal the slot's current configuration
+    std::vector<BackendSerial> replica_set;  ///< one per replica, ascending
   };
   PoolSerial pool{};
   std::vector<Slot> slots;  ///< ascending
 };
-/// Ends a move: raises the configuration and enters kStable with the new members. With `back`, the
-/// slots return to the old members, a majority of which also has every write made during the move.
+/// Ends a move: raises the configuration and enters kStable with the new replicas. With `back`, the
+/// slots return to the old replicas, a majority of which also has every write made during the move.
 struct EndMove {
   struct Slot {
     uint16_t slot = 0;
@@ -173,10 +173,10 @@ struct EndMove {
   bool back = false;
 };
 
-/// Recovers frozen slots, in which a majority of the members has lost its data. The slots get a new
-/// configuration and continue with the data of the remaining and the returned members, or empty if
-/// there are none. Writes that these members lack are lost for good. The change is refused while a
-/// backend that may have more data has neither returned nor been given up.
+/// Recovers frozen slots, in which a majority of the replicas has lost its data. The slots get a
+/// new configuration and continue with the data of the remaining and the returned replicas, or
+/// empty if there are none. Writes that these replicas lack are lost for good. The change is
+/// refused while a backend that may have more data has neither returned nor been given up.
 struct ThawSlots {
   struct Returned {
     BackendSerial backend{};

@@ -45,26 +45,26 @@ struct Format {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
     if (io.version() >= 3) io(m.zone);
   }
-  static void fields(auto& io, Is<ring::PlacementRules> auto& m) {
+  static void fields(auto& io, Is<ring::PlacementSpec> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
   }
-  static void fields(auto& io, Is<DetectionRules> auto& m) {
+  static void fields(auto& io, Is<DetectionSpec> auto& m) {
     io(m.interval_ms, m.deadline_ms, m.count, m.readmit_count, m.backoff_ms, m.backoff_max_ms,
        m.steady_ms);
   }
   static void fields(auto& io, Is<PrefixRule> auto& m) { io(m.prefix, m.consistency, m.pool); }
-  static void fields(auto& io, Is<PoolRules> auto& m) {
+  static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
     if (io.version() >= 3) io(m.bounded_loss, m.prefixes);
   }
   static void fields(auto& io, Is<SlotRun> auto& m) {
-    io(m.first, m.count, m.configuration, m.owner, m.phase, m.members, m.next, m.only_onward);
+    io(m.first, m.count, m.configuration, m.owner, m.phase, m.replica_set, m.next, m.only_onward);
   }
-  static void fields(auto& io, Is<SlotMembers::Place> auto& m) {
+  static void fields(auto& io, Is<SlotReplicas::Place> auto& m) {
     io(m.backend, m.joined, m.former);
   }
-  static void fields(auto& io, Is<SlotMembers> auto& m) {
+  static void fields(auto& io, Is<SlotReplicas> auto& m) {
     io(m.count);
     for (auto& place : m.places) io(place);
   }
@@ -112,16 +112,16 @@ struct Format {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
   }
   static void fields(auto& io, Is<Pool> auto& m) {
-    io(m.serial, m.rules, m.epoch, m.slots, m.member_sets);
+    io(m.serial, m.spec, m.epoch, m.slots, m.replica_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
     if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners);
   }
-  static void fields(auto& io, Is<BackendRules> auto& m) {
+  static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
     if (io.version() >= 3) io(m.shard, m.replicate_from);
   }
   static void fields(auto& io, Is<Backend> auto& m) {
-    io(m.serial, m.pool, m.rules, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
+    io(m.serial, m.pool, m.spec, m.state, m.by_operator, m.run_id, m.incarnation, m.stands_in_for,
        m.flaps);
     if (io.version() >= 3) io(m.join_refusal, m.adopted);
   }
@@ -157,11 +157,9 @@ struct Format {
     if (io.version() >= 3) io(m.zone);
   }
   static void fields(auto& io, Is<EndSession> auto& m) { io(m.session, m.cause); }
-  static void fields(auto& io, Is<DefinePool> auto& m) {
-    io(m.rules, m.backends, m.only_if_absent);
-  }
+  static void fields(auto& io, Is<DefinePool> auto& m) { io(m.spec, m.backends, m.only_if_absent); }
   static void fields(auto& io, Is<RemovePool> auto& m) { io(m.pool); }
-  static void fields(auto& io, Is<AddBackend> auto& m) { io(m.pool, m.rules); }
+  static void fields(auto& io, Is<AddBackend> auto& m) { io(m.pool, m.spec); }
   static void fields(auto& io, Is<EjectBackend> auto& m) {
     io(m.backend, m.cause, m.was_steady, m.agreeing_voters);
   }
@@ -190,7 +188,7 @@ struct Format {
     io(m.generation, m.least_session, m.raise_epochs_by, m.raise_configurations_by);
   }
   static void fields(auto& io, Is<BeginMove::Slot> auto& m) {
-    io(m.slot, m.configuration, m.members);
+    io(m.slot, m.configuration, m.replica_set);
   }
   static void fields(auto& io, Is<BeginMove> auto& m) { io(m.pool, m.slots); }
   static void fields(auto& io, Is<EndMove::Slot> auto& m) { io(m.slot, m.configuration); }

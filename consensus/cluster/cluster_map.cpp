@@ -66,10 +66,10 @@ class Inspection {
     for (const auto& [serial, pool] : map_.pools) {
       require(serial == pool.serial && number(serial) != 0, "a pool under another number");
       require(number(serial) < map_.next_pool, "a pool with a number not given yet");
-      require(names.insert(pool.rules.name).second, "two pools of one name");
+      require(names.insert(pool.spec.name).second, "two pools of one name");
       require(epochs.insert(pool.epoch).second, "two pools with one epoch");
       require(pool.epoch > 0 && pool.epoch <= map_.epoch, "a pool with an epoch not given yet");
-      require(!steps::problem_with(pool.rules), "a pool that could not be defined");
+      require(!steps::problem_with(pool.spec), "a pool that could not be defined");
       require(!steps::placement_problem(map_, pool), "a pool that could not be placed");
       inspect_slots(pool);
       inspect_shards(pool);
@@ -82,16 +82,16 @@ class Inspection {
       require(names.insert(shard.name).second, "two shards of one name");
       require(!steps::problem_with(map_, pool, shard), "a shard that could not be set");
     }
-    const std::vector<BackendRules> backends = steps::rules_of_backends(map_, pool.serial);
-    if (pool.shards.empty() && !steps::needs_shards(pool.rules, backends)) return;
-    require(!steps::shards_problem(pool.rules, backends), "shards that could not be defined");
-    for (const BackendRules& backend : backends) {
+    const std::vector<BackendSpec> backends = steps::specs_of_backends(map_, pool.serial);
+    if (pool.shards.empty() && !steps::needs_shards(pool.spec, backends)) return;
+    require(!steps::shards_problem(pool.spec, backends), "shards that could not be defined");
+    for (const BackendSpec& backend : backends) {
       require(names.contains(shard_name_of(backend)), "a server of a shard that is not there");
     }
   }
 
   void inspect_slots(const Pool& pool) {
-    require(pool.slots.empty() == !pool.rules.is_quorum(), "slots of a pool without replicas");
+    require(pool.slots.empty() == !pool.spec.is_quorum(), "slots of a pool without replicas");
     uint32_t next = 0;
     const SlotRun* before = nullptr;
     for (const SlotRun& run : pool.slots) {
@@ -113,24 +113,24 @@ class Inspection {
     size_t named = 0;
     const auto name = [&](uint16_t set) {
       // Each set must appear once, in the order of first use.
-      require(set <= named && set < pool.member_sets.size(), "members out of order");
+      require(set <= named && set < pool.replica_sets.size(), "members out of order");
       if (set == named) ++named;
     };
     for (const SlotRun& run : pool.slots) {
       require((run.phase == SlotPhase::kJoint) == (run.next != SlotRun::kNowhere),
               "a slot that moves nowhere");
       require(!run.only_onward || run.phase == SlotPhase::kJoint, "a slot that has to move");
-      name(run.members);
+      name(run.replica_set);
       if (run.next != SlotRun::kNowhere) name(run.next);
     }
-    require(named == pool.member_sets.size(), "members of no slot");
-    for (const SlotMembers& members : pool.member_sets) {
+    require(named == pool.replica_sets.size(), "members of no slot");
+    for (const SlotReplicas& replica_set : pool.replica_sets) {
       // The count is the pool's replica count at the time of the slot's last move.
-      require(members.count > 0 && members.count <= kMaxReplicas, "a slot without places");
+      require(replica_set.count > 0 && replica_set.count <= kMaxReplicas, "a slot without places");
       if (problem_) return;  // an invalid count would overrun `places`
-      require(std::ranges::count(pool.member_sets, members) == 1, "the same members twice");
+      require(std::ranges::count(pool.replica_sets, replica_set) == 1, "the same members twice");
       std::set<BackendSerial> serials;
-      for (const SlotMembers::Place& place : members.all()) {
+      for (const SlotReplicas::Place& place : replica_set.all()) {
         if (place.former != BackendSerial{}) {
           require(place.backend == BackendSerial{} && map_.backends.contains(place.former),
                   "a slot with a former member that cannot be one");
@@ -154,7 +154,7 @@ class Inspection {
       require(!backend.by_operator || backend.state == BackendState::kEjected,
               "a backend ejected by hand that is not ejected");
       if (backend.state == BackendState::kRemoved) continue;
-      require(names.insert({backend.pool, backend.rules.name}).second,
+      require(names.insert({backend.pool, backend.spec.name}).second,
               "two backends of one name in a pool");
     }
   }
@@ -163,12 +163,12 @@ class Inspection {
     std::set<BackendSerial> places;
     for (const auto& [serial, backend] : map_.backends) {
       if (backend.stands_in_for == BackendSerial{}) continue;
-      require(backend.rules.spare && backend.state == BackendState::kUp,
+      require(backend.spec.spare && backend.state == BackendState::kUp,
               "a stand-in that cannot be one");
       require(places.insert(backend.stands_in_for).second, "two stand-ins in one place");
       const auto target = map_.backends.find(backend.stands_in_for);
       require(target != map_.backends.end() && target->second.pool == backend.pool &&
-                  target->second.state == BackendState::kEjected && !target->second.rules.spare,
+                  target->second.state == BackendState::kEjected && !target->second.spec.spare,
               "a stand-in for one that needs none");
     }
   }
@@ -198,23 +198,24 @@ class Inspection {
 
 }  // namespace
 
-bool SlotMembers::contains(BackendSerial backend) const {
+bool SlotReplicas::contains(BackendSerial backend) const {
   return std::ranges::find(all(), backend, &Place::backend) != all().end();
 }
 
-bool SlotMembers::has_majority() const {
+bool SlotReplicas::has_majority() const {
   const auto lost = std::ranges::count(all(), BackendSerial{}, &Place::backend);
   return static_cast<size_t>(lost) < (count + 1u) / 2;
 }
 
 bool is_frozen(const Pool& pool, const SlotRun& run) {
-  if (!pool.member_sets[run.members].has_majority()) return true;
-  return run.only_onward && !pool.member_sets[run.next].has_majority();
+  if (!pool.replica_sets[run.replica_set].has_majority()) return true;
+  return run.only_onward && !pool.replica_sets[run.next].has_majority();
 }
 
 bool holds_slots(const Pool& pool, BackendSerial backend) {
-  return std::ranges::any_of(pool.member_sets,
-                             [&](const SlotMembers& members) { return members.contains(backend); });
+  return std::ranges::any_of(pool.replica_sets, [&](const SlotReplicas& replica_set) {
+    return replica_set.contains(backend);
+  });
 }
 
 const Shard* Pool::find_shard(std::string_view name) const {
@@ -224,7 +225,7 @@ const Shard* Pool::find_shard(std::string_view name) const {
 
 const Shard* shard_of(const ClusterMap& map, const Backend& backend) {
   if (backend.state == BackendState::kRemoved) return nullptr;
-  return map.pools.at(backend.pool).find_shard(shard_name_of(backend.rules));
+  return map.pools.at(backend.pool).find_shard(shard_name_of(backend.spec));
 }
 
 bool is_primary(const ClusterMap& map, const Backend& backend) {
@@ -242,7 +243,7 @@ std::vector<const Backend*> servers_of(const ClusterMap& map, const Pool& pool,
   std::vector<const Backend*> servers;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    if (shard_name_of(backend.rules) == shard.name) servers.push_back(&backend);
+    if (shard_name_of(backend.spec) == shard.name) servers.push_back(&backend);
   }
   return servers;
 }
@@ -262,7 +263,7 @@ bool has_failover_target(const ClusterMap& map, const Shard& shard) {
 
 const Pool* ClusterMap::find_pool(std::string_view name) const {
   for (const auto& [serial, pool] : pools) {
-    if (pool.rules.name == name) return &pool;
+    if (pool.spec.name == name) return &pool;
   }
   return nullptr;
 }
@@ -270,7 +271,7 @@ const Pool* ClusterMap::find_pool(std::string_view name) const {
 const Backend* ClusterMap::find_backend(PoolSerial pool, std::string_view name) const {
   for (const auto& [serial, backend] : backends) {
     if (backend.pool != pool || backend.state == BackendState::kRemoved) continue;
-    if (backend.rules.name == name) return &backend;
+    if (backend.spec.name == name) return &backend;
   }
   return nullptr;
 }

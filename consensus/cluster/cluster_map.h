@@ -44,7 +44,7 @@ constexpr uint64_t number(LeaseId id) { return static_cast<uint64_t>(id); }
 /// The number of slots of a quorum pool. A slot is the unit of fencing and ownership.
 inline constexpr uint16_t kSlots = 4096;
 
-/// The maximum size of a slot's member set.
+/// The maximum size of a slot's replica set.
 inline constexpr size_t kMaxReplicas = 7;
 
 // Size limits of the map. A change that would exceed a limit is refused.
@@ -104,7 +104,7 @@ enum class OnEject : uint8_t {
 };
 
 /// The health check rules. They are in the map so that all voters use the same rules.
-struct DetectionRules {
+struct DetectionSpec {
   uint32_t interval_ms = 200;  ///< between two probes of one voter
   uint32_t deadline_ms = 250;  ///< the timeout of one probe
   uint32_t count = 2;          ///< consecutive failures to eject; at least 2, or 0 for never
@@ -114,43 +114,43 @@ struct DetectionRules {
   uint32_t backoff_max_ms = 60'000;  ///< the limit of that doubling
   uint32_t steady_ms = 60'000;       ///< uptime after which earlier ejections are forgotten
 
-  bool operator==(const DetectionRules&) const = default;
+  bool operator==(const DetectionSpec&) const = default;
 };
 
 /// The settings of a pool that all proxies must share.
-struct PoolRules {
+struct PoolSpec {
   std::string name;
   Protocol protocol = Protocol::kRedis;
   Consistency consistency = Consistency::kNone;
   OnEject on_eject = OnEject::kKeep;
   uint32_t replicas = 1;
   uint32_t min_up = 1;
-  ring::PlacementRules placement;
-  DetectionRules detection;
+  ring::PlacementSpec placement;
+  DetectionSpec detection;
   /// With kAsync: a primary refuses writes while the replica that is in sync is silent.
   bool bounded_loss = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
-  bool operator==(const PoolRules&) const = default;
+  bool operator==(const PoolSpec&) const = default;
 };
 
 enum class SlotPhase : uint8_t {
   kStable,
-  kJoint,  ///< the slot is moving, and needs majorities of both the old and the new members
+  kJoint,  ///< the slot is moving, and needs majorities of both the old and the new replicas
 };
 
 /// The backends that store a slot's keys, with one place for each replica.
-struct SlotMembers {
+struct SlotReplicas {
   struct Place {
-    /// 0 if the member has lost its data. The empty place counts for majorities until a move.
+    /// 0 if the replica has lost its data. The empty place counts for majorities until a move.
     BackendSerial backend{};
     /// The slot's configuration when the backend joined. The backend's older data does not count.
     uint32_t joined = 0;
     /// The backend that lost this place and may return with its persisted data (ThawSlots).
     BackendSerial former{};
-    /// The value of `joined` for a former member that has evicted keys. If that member returns, its
-    /// missing keys do not count as deleted.
+    /// The value of `joined` for a former replica that has evicted keys. If that replica returns,
+    /// its missing keys do not count as deleted.
     static constexpr uint32_t kWithGaps = UINT32_MAX;
 
     bool operator==(const Place&) const = default;
@@ -160,9 +160,9 @@ struct SlotMembers {
 
   std::span<const Place> all() const { return {places.data(), count}; }
   bool contains(BackendSerial backend) const;
-  /// Returns true if a majority of the members still have their data, and so have every write.
+  /// Returns true if a majority of the replicas still have their data, and so have every write.
   bool has_majority() const;
-  bool operator==(const SlotMembers&) const = default;
+  bool operator==(const SlotReplicas&) const = default;
 };
 
 /// The slots [first, first + count), which all have the same state.
@@ -174,10 +174,10 @@ struct SlotRun {
   uint32_t configuration = 1;  ///< "cfg": only grows
   SessionId owner{};           ///< 0 if the slots have no owner
   SlotPhase phase = SlotPhase::kStable;
-  uint16_t members = 0;      ///< index into Pool::member_sets; the old set in kJoint
+  uint16_t replica_set = 0;  ///< index into Pool::replica_sets; the old set in kJoint
   uint16_t next = kNowhere;  ///< the new set in kJoint
   /// True if the move cannot be rolled back: after ThawSlots, writes made during the move may exist
-  /// only on the new members.
+  /// only on the new replicas.
   bool only_onward = false;
 
   bool operator==(const SlotRun&) const = default;
@@ -185,13 +185,13 @@ struct SlotRun {
 
 struct Pool {
   PoolSerial serial{};
-  PoolRules rules;
+  PoolSpec spec;
   uint64_t epoch = 0;  ///< identifies the current PoolView; unique across all pools
   /// Ascending runs that cover all slots; neighbours differ. Empty except in a quorum pool.
   std::vector<SlotRun> slots;
-  /// The distinct member sets that the runs refer to, in the order of first use.
-  std::vector<SlotMembers> member_sets;
-  /// The members of the ring, in the order of their creation. Empty if each backend is a member.
+  /// The distinct replica sets that the runs refer to, in the order of first use.
+  std::vector<SlotReplicas> replica_sets;
+  /// The nodes of the ring, in the order of their creation. Empty if each backend is a node.
   /// A pool keeps its shards when it goes back to kNone, so that no view is ever used again.
   std::vector<Shard> shards;
   Losses losses{};
@@ -205,7 +205,7 @@ struct Pool {
 };
 
 /// The settings of a backend.
-struct BackendRules {
+struct BackendSpec {
   std::string name;  ///< unique within the pool; hashed by the ring, unless `shard` is set
   std::string address;
   std::string zone;
@@ -215,17 +215,17 @@ struct BackendRules {
   /// The host:port at which the other servers of the shard reach this one; empty if at `address`.
   std::string replicate_from{};
 
-  bool operator==(const BackendRules&) const = default;
+  bool operator==(const BackendSpec&) const = default;
 };
 
-inline const std::string& shard_name_of(const BackendRules& rules) {
-  return rules.shard.empty() ? rules.name : rules.shard;
+inline const std::string& shard_name_of(const BackendSpec& spec) {
+  return spec.shard.empty() ? spec.name : spec.shard;
 }
 
 struct Backend {
   BackendSerial serial{};
   PoolSerial pool{};
-  BackendRules rules;
+  BackendSpec spec;
   BackendState state = BackendState::kUp;
   bool by_operator = false;       ///< ejected by an operator, so not readmitted automatically
   std::string run_id;             ///< identifies the server process; empty if unknown

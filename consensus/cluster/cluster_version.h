@@ -7,7 +7,7 @@
 //   2       0.2.0     NoteRelease, Member::release, Distribution::kLibmemcachedConsistent,
 //                     forwarded ZRANK and ZREVRANK with WITHSCORE (backends/redis/newer_forms.h)
 //   3       0.3.0     shards: Consistency::kAsync and kAll, SetShard, RemoveShard, Pool::shards,
-//                     BackendRules::shard and replicate_from, PoolRules::bounded_loss and prefixes
+//                     BackendSpec::shard and replicate_from, PoolSpec::bounded_loss and prefixes
 //                     NoteLoss, Pool::losses, NoteJoinRefusal, Backend::join_refusal
 //                     marks in the servers' data (data_mark.h), AdoptServers, Backend::adopted
 //                     drills: BeginDrill, BeginFault, EndDrill, Lease::drill, drill links between

@@ -72,8 +72,8 @@ std::optional<DataMark> parse_mark(std::string_view text) {
 }
 
 Origin origin_of(const ClusterMap& map, const Backend& backend) {
-  return {map.cluster, backend.pool, map.pools.at(backend.pool).rules.name,
-          shard_name_of(backend.rules)};
+  return {map.cluster, backend.pool, map.pools.at(backend.pool).spec.name,
+          shard_name_of(backend.spec)};
 }
 
 std::vector<const Backend*> backends_of(const ClusterMap& map, const Origin& origin) {
@@ -81,7 +81,7 @@ std::vector<const Backend*> backends_of(const ClusterMap& map, const Origin& ori
   if (origin.cluster != map.cluster) return found;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool == origin.serial && backend.state != BackendState::kRemoved &&
-        shard_name_of(backend.rules) == origin.part) {
+        shard_name_of(backend.spec) == origin.part) {
       found.push_back(&backend);
     }
   }
@@ -108,14 +108,14 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
         owner->join_refusal.foreign.origin || owner->state == BackendState::kEjected) {
       continue;
     }
-    return "is the same server as " + map.pools.at(owner->pool).rules.name + '/' +
-           owner->rules.name + ": remove one of the two backends";
+    return "is the same server as " + map.pools.at(owner->pool).spec.name + '/' + owner->spec.name +
+           ": remove one of the two backends";
   }
-  const PoolRules& rules = map.pools.at(backend.pool).rules;
+  const PoolSpec& spec = map.pools.at(backend.pool).spec;
   const std::string whose = "has the data of " + to_string(found, map.cluster);
-  const std::string adopt = "quorate pool adopt -p " + rules.name;
+  const std::string adopt = "quorate pool adopt -p " + spec.name;
   const Shard* shard = shard_of(map, backend);
-  const bool has_begun = rules.protocol == Protocol::kRedis && shard != nullptr &&
+  const bool has_begun = spec.protocol == Protocol::kRedis && shard != nullptr &&
                          shard->is_open() && !shard->is_provisional;
   if (found.cluster != map.cluster) {
     if (has_begun) return whose + ", and its shard serves other data: use another server";
@@ -124,7 +124,7 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
   if (!map.pools.contains(found.serial)) {
     return whose + ", which was removed: " +
            (has_begun ? "use another server" : "keep the data with " + adopt) + "; or " +
-           advice_to_flush(keys, rules.protocol);
+           advice_to_flush(keys, spec.protocol);
   }
   if (is_accounted_for(map, found)) {
     const Shard* owner = map.pools.at(found.serial).find_shard(found.part);
@@ -135,7 +135,7 @@ std::string refusal_of_foreign(const ClusterMap& map, const Backend& backend, co
     return whose +
            (is_lost ? ", which has lost these keys in a restart and has gone on without them"
                     : ", which has other servers now") +
-           ": use another server, or " + advice_to_flush(keys, rules.protocol);
+           ": use another server, or " + advice_to_flush(keys, spec.protocol);
   }
   return whose + ": give each server its own address again" +
          (found.serial == backend.pool ? ", or keep the new addresses with " + adopt : "");

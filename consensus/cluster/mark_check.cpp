@@ -33,14 +33,14 @@ MarkCheck::Verdict MarkCheck::judge(const std::optional<DataMark>& mark,
 }
 
 MarkCheck mark_check_of(const ClusterMap& map, const Backend& backend) {
-  const PoolRules& rules = map.pools.at(backend.pool).rules;
-  const bool is_redis = rules.protocol == Protocol::kRedis;
-  if (rules.is_quorum() || (!is_redis && !has_shard_replicas(rules.consistency))) return {};
+  const PoolSpec& spec = map.pools.at(backend.pool).spec;
+  const bool is_redis = spec.protocol == Protocol::kRedis;
+  if (spec.is_quorum() || (!is_redis && !has_shard_replicas(spec.consistency))) return {};
   MarkCheck check{.own = origin_of(map, backend), .adopted = backend.adopted};
   if (const Shard* shard = shard_of(map, backend)) {
     check.view = shard->view;
     if (shard->is_fencing && shard->primary.backend == backend.serial) check.fence = shard->fence;
-    check.has_copies = has_shard_replicas(rules.consistency) && (shard->is_open() || shard->is_new);
+    check.has_copies = has_shard_replicas(spec.consistency) && (shard->is_open() || shard->is_new);
     check.needs_mark = check.has_copies && is_redis;
     check.is_pending = check.needs_mark && shard->primary == ShardServer{backend.serial};
   }

@@ -11,8 +11,8 @@ namespace quorate::cluster {
 namespace {
 
 const FilePool* in_file_of(const Member& member, const Pool& pool) {
-  const auto found = std::ranges::lower_bound(member.pools, pool.rules.name, {}, &FilePool::name);
-  return found != member.pools.end() && found->name == pool.rules.name ? &*found : nullptr;
+  const auto found = std::ranges::lower_bound(member.pools, pool.spec.name, {}, &FilePool::name);
+  return found != member.pools.end() && found->name == pool.spec.name ? &*found : nullptr;
 }
 
 std::vector<SessionId> possible_owners(const ClusterMap& map, const Pool& pool) {
@@ -44,7 +44,7 @@ std::optional<MemberId> better_leader(const ClusterMap& map, MemberId leader) {
   const auto pools_of = [&map](MemberId member) {
     return std::ranges::count_if(map.pools, [&](const auto& entry) {
       const Pool& pool = entry.second;
-      return (pool.rules.is_quorum() || !pool.shards.empty()) && may_connect(map, member, pool);
+      return (pool.spec.is_quorum() || !pool.shards.empty()) && may_connect(map, member, pool);
     });
   };
   std::optional<MemberId> best;

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "consensus/base/assert.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 
 namespace quorate::cluster {
 namespace {
@@ -19,34 +19,36 @@ bool takes_keys(const Backend& backend) {
          (backend.state == BackendState::kUp || backend.state == BackendState::kJoining);
 }
 
-bool is_majority(size_t count, const SlotMembers& members) { return count > members.count / 2u; }
+bool is_majority(size_t count, const SlotReplicas& replica_set) {
+  return count > replica_set.count / 2u;
+}
 
-/// Returns true if a majority of the members have their data and are available.
-bool is_able(const ClusterMap& map, const SlotMembers& members) {
-  const auto able = std::ranges::count_if(members.all(), [&](const SlotMembers::Place& place) {
+/// Returns true if a majority of the replicas have their data and are available.
+bool is_able(const ClusterMap& map, const SlotReplicas& replica_set) {
+  const auto able = std::ranges::count_if(replica_set.all(), [&](const SlotReplicas::Place& place) {
     if (place.backend == BackendSerial{}) return false;
     const Backend& backend = backend_of(map, place.backend);
     return backend.incarnation && backend.state != BackendState::kEjected &&
            backend.state != BackendState::kRemoved;
   });
-  return is_majority(static_cast<size_t>(able), members);
+  return is_majority(static_cast<size_t>(able), replica_set);
 }
 
 /// Returns false if a backend that the slots move to cannot be filled now. The move would not end.
 bool can_fill(const ClusterMap& map, const Pool& pool, const SlotRun& run,
               const Reconfiguration::Answers& answers) {
   return std::ranges::all_of(
-      pool.member_sets[run.next].all(), [&](const SlotMembers::Place& place) {
+      pool.replica_sets[run.next].all(), [&](const SlotReplicas::Place& place) {
         return place.backend == BackendSerial{} ||
-               pool.member_sets[run.members].contains(place.backend) ||
+               pool.replica_sets[run.replica_set].contains(place.backend) ||
                (takes_keys(backend_of(map, place.backend)) && answers(place.backend));
       });
 }
 
-bool are_the_same(const SlotMembers& members, const std::vector<BackendSerial>& wanted) {
-  if (members.count != wanted.size()) return false;
+bool are_the_same(const SlotReplicas& replica_set, const std::vector<BackendSerial>& wanted) {
+  if (replica_set.count != wanted.size()) return false;
   return std::ranges::all_of(wanted,
-                             [&](BackendSerial serial) { return members.contains(serial); });
+                             [&](BackendSerial serial) { return replica_set.contains(serial); });
 }
 
 }  // namespace
@@ -54,14 +56,14 @@ bool are_the_same(const SlotMembers& members, const std::vector<BackendSerial>& 
 const std::vector<std::vector<BackendSerial>>& Reconfiguration::places_of(const ClusterMap& map,
                                                                           const Pool& pool) {
   std::erase_if(known_, [&](const auto& one) { return !map.pools.contains(one.first); });
-  Ring ring{.rules = pool.rules.placement, .replicas = pool.rules.replicas, .backends = {}};
+  Ring ring{.spec = pool.spec.placement, .replicas = pool.spec.replicas, .backends = {}};
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.rules.spare) continue;
+    if (backend.pool != pool.serial || backend.spec.spare) continue;
     if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
       continue;
     }
     // Include the serial: a backend that is added again under its old name is a different backend.
-    ring.backends.push_back(backend.rules);
+    ring.backends.push_back(backend.spec);
     ring.backends.back().address = std::to_string(number(serial));
   }
   Known& known = known_[pool.serial];
@@ -76,18 +78,18 @@ Reconfiguration::Fate Reconfiguration::fate_of(const ClusterMap& map, const Pool
                                                const SlotRun& run,
                                                const std::vector<BackendSerial>& wanted,
                                                const Answers& answers) {
-  const SlotMembers& members = pool.member_sets[run.members];
+  const SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
   if (is_frozen(pool, run)) return Fate::kFrozen;
   if (run.phase == SlotPhase::kJoint) return Fate::kMoving;
-  if (are_the_same(members, wanted)) {
+  if (are_the_same(replica_set, wanted)) {
     const bool all_admitted = std::ranges::all_of(wanted, [&](BackendSerial one) {
       return static_cast<bool>(backend_of(map, one).incarnation);
     });
     return all_admitted ? Fate::kInPlace : Fate::kHeld;
   }
   const bool can_begin =
-      wanted.size() == pool.rules.replicas && std::ranges::all_of(wanted, [&](BackendSerial one) {
-        return members.contains(one) || (takes_keys(backend_of(map, one)) && answers(one));
+      wanted.size() == pool.spec.replicas && std::ranges::all_of(wanted, [&](BackendSerial one) {
+        return replica_set.contains(one) || (takes_keys(backend_of(map, one)) && answers(one));
       });
   return can_begin ? Fate::kWaiting : Fate::kHeld;
 }
@@ -100,19 +102,19 @@ RebalanceStatus Reconfiguration::rebalance_status_of(const ClusterMap& map, cons
     if (backend.pool == pool.serial) motion.backends[serial];
   }
   for (const SlotRun& run : pool.slots) {
-    const SlotMembers& members = pool.member_sets[run.members];
-    for (const SlotMembers::Place& place : members.all()) {
+    const SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
+    for (const SlotReplicas::Place& place : replica_set.all()) {
       if (place.backend != BackendSerial{}) motion.backends[place.backend].held += run.count;
     }
     if (run.phase == SlotPhase::kJoint) {
-      for (const SlotMembers::Place& place : pool.member_sets[run.next].all()) {
-        if (place.backend == BackendSerial{} || members.contains(place.backend)) continue;
+      for (const SlotReplicas::Place& place : pool.replica_sets[run.next].all()) {
+        if (place.backend == BackendSerial{} || replica_set.contains(place.backend)) continue;
         motion.backends[place.backend].arriving += run.count;
       }
     }
     const bool is_served =
-        run.owner != SessionId{} && is_able(map, members) &&
-        (run.phase == SlotPhase::kStable || is_able(map, pool.member_sets[run.next]));
+        run.owner != SessionId{} && is_able(map, replica_set) &&
+        (run.phase == SlotPhase::kStable || is_able(map, pool.replica_sets[run.next]));
     if (!is_served) motion.unserved += run.count;
     for (uint32_t slot = run.first; slot < uint32_t{run.first} + run.count; ++slot) {
       for (const BackendSerial serial : places[slot]) ++motion.backends[serial].wanted;
@@ -138,10 +140,10 @@ std::vector<Change> Reconfiguration::next(const ClusterMap& map, const Pool& poo
   std::map<SessionId, std::vector<BeginMove::Slot>> waiting_of;
   for (const SlotRun& run : pool.slots) {
     if (run.phase == SlotPhase::kJoint) {
-      // A slot whose old members are unavailable cannot be copied, and must not delay other slots.
-      if (!is_able(map, pool.member_sets[run.members])) continue;
+      // A slot whose old replicas are unavailable cannot be copied, and must not delay other slots.
+      if (!is_able(map, pool.replica_sets[run.replica_set])) continue;
       const bool can_go_on =
-          is_able(map, pool.member_sets[run.next]) && can_fill(map, pool, run, answers);
+          is_able(map, pool.replica_sets[run.next]) && can_fill(map, pool, run, answers);
       if (!can_go_on && run.only_onward) continue;
       moving += run.count;
       moving_of[run.owner] += run.count;
@@ -175,7 +177,7 @@ bool holds_its_slots(const ClusterMap& map, const Backend& backend) {
   if (!rests) return false;  // a move is in progress, and further moves may wait for it
   const auto places = places_of_slots(map, pool);
   return std::ranges::all_of(pool.slots, [&](const SlotRun& run) {
-    if (pool.member_sets[run.members].contains(backend.serial)) return true;
+    if (pool.replica_sets[run.replica_set].contains(backend.serial)) return true;
     return std::ranges::none_of(
         places.begin() + run.first, places.begin() + run.first + run.count,
         [&](const auto& wanted) { return std::ranges::binary_search(wanted, backend.serial); });

@@ -4,7 +4,8 @@
 //
 //   kStable(old) ── BeginMove, proposed here ──► kJoint ── EndMove, from the owner ──► kStable(new)
 //        ▲                                         │
-//        └────── EndMove back, proposed here ──────┘ too few new members are left, or a new member
+//        └────── EndMove back, proposed here ──────┘ too few new replicas are left, or a new
+//        replica
 //                                                    that needs a resync is unreachable
 //
 // Only a slot's owner knows when the keys have been copied, and the owner then requests EndMove
@@ -26,7 +27,7 @@ struct SlotCounts {
   uint32_t moving = 0;   ///< kJoint
   uint32_t waiting = 0;  ///< may begin to move
   uint32_t held = 0;     ///< a target backend is not admitted, or the pool has too few backends
-  uint32_t frozen = 0;   ///< a majority of the members has lost its data, so nothing can be copied
+  uint32_t frozen = 0;   ///< a majority of the replicas has lost its data, so nothing can be copied
 
   uint32_t left() const { return moving + waiting + held + frozen; }
   bool operator==(const SlotCounts&) const = default;
@@ -34,7 +35,7 @@ struct SlotCounts {
 
 /// The slot counts of one backend.
 struct BackendSlots {
-  uint32_t held = 0;      ///< slots that have the backend as a current member
+  uint32_t held = 0;      ///< slots that have the backend as a current replica
   uint32_t arriving = 0;  ///< slots that are moving to the backend
   uint32_t wanted = 0;    ///< slots that the ring assigns to the backend
 
@@ -71,9 +72,9 @@ class Reconfiguration {
   enum class Fate : uint8_t { kInPlace, kMoving, kWaiting, kHeld, kFrozen };
   /// The inputs that determine the slots' target backends.
   struct Ring {
-    ring::PlacementRules rules;
+    ring::PlacementSpec spec;
     uint32_t replicas = 0;
-    std::vector<BackendRules> backends;
+    std::vector<BackendSpec> backends;
 
     bool operator==(const Ring&) const = default;
   };

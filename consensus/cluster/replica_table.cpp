@@ -6,47 +6,47 @@
 #include "consensus/base/assert.h"
 #include "consensus/cluster/pool_access.h"
 #include "consensus/cluster/record_keys.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 #include "consensus/ring/hash.h"
 #include "consensus/ring/hash_tag.h"
 
 namespace quorate::cluster {
 namespace {
 
-/// Returns the members in an order that rotates from slot to slot, to spread the reads.
-Members turned(const SlotMembers& from, uint16_t slot,
-               const std::vector<ReplicaBackend>& backends) {
-  Members members;
-  members.count = from.count;
+/// Returns the replicas in an order that rotates from slot to slot, to spread the reads.
+ReplicaList turned(const SlotReplicas& from, uint16_t slot,
+                   const std::vector<ReplicaBackend>& backends) {
+  ReplicaList replica_set;
+  replica_set.count = from.count;
   for (uint8_t i = 0; i < from.count; ++i) {
-    const SlotMembers::Place& place = from.places[(i + slot) % from.count];
+    const SlotReplicas::Place& place = from.places[(i + slot) % from.count];
     const auto found = std::ranges::find(backends, place.backend, &ReplicaBackend::serial);
-    members.places[i].may_return = place.former != BackendSerial{};
+    replica_set.places[i].may_return = place.former != BackendSerial{};
     if (place.backend == BackendSerial{} || found == backends.end()) continue;
-    members.places[i].backend = static_cast<BackendIndex>(found - backends.begin());
-    members.places[i].joined = place.joined;
+    replica_set.places[i].backend = static_cast<BackendIndex>(found - backends.begin());
+    replica_set.places[i].joined = place.joined;
   }
-  return members;
+  return replica_set;
 }
 
 }  // namespace
 
 std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, const Pool& pool) {
-  ASSERT(pool.rules.is_quorum());
+  ASSERT(pool.spec.is_quorum());
   std::shared_ptr<ReplicaTable> table(new ReplicaTable());
   table->cluster_ = map.cluster;
   table->index_ = map.index;
   table->pool_ = pool.serial;
-  table->pool_name_ = pool.rules.name;
-  table->hash_tag_ = pool.rules.placement.hash_tag;
-  table->replicas_ = pool.rules.replicas;
+  table->pool_name_ = pool.spec.name;
+  table->hash_tag_ = pool.spec.placement.hash_tag;
+  table->replicas_ = pool.spec.replicas;
   table->has_transactions_ = map.cluster_version >= 3;
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.rules.spare) continue;
+    if (backend.pool != pool.serial || backend.spec.spare) continue;
     if (backend.state == BackendState::kRemoved) continue;
     table->backends_.push_back({.serial = serial,
-                                .name = backend.rules.name,
-                                .address = backend.rules.address,
+                                .name = backend.spec.name,
+                                .address = backend.spec.address,
                                 .run_id = backend.run_id,
                                 .incarnation = backend.incarnation,
                                 .state = backend.state});
@@ -60,8 +60,8 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->slots_.reserve(kSlots);
   for (const SlotRun& run : pool.slots) {
     const bool is_joint = run.phase == SlotPhase::kJoint;
-    const size_t period = size_t{pool.member_sets[run.members].count} *
-                          (is_joint ? pool.member_sets[run.next].count : 1u);
+    const size_t period = size_t{pool.replica_sets[run.replica_set].count} *
+                          (is_joint ? pool.replica_sets[run.next].count : 1u);
     for (uint16_t i = 0; i < run.count; ++i) {
       if (period != 0 && i >= period) {  // the rotation repeats itself, and a copy is cheaper
         table->slots_.push_back(table->slots_[table->slots_.size() - period]);
@@ -72,8 +72,8 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
       view.configuration = run.configuration;
       view.phase = run.phase;
       view.owner = run.owner;
-      view.members = turned(pool.member_sets[run.members], slot, table->backends_);
-      if (is_joint) view.next = turned(pool.member_sets[run.next], slot, table->backends_);
+      view.replica_set = turned(pool.replica_sets[run.replica_set], slot, table->backends_);
+      if (is_joint) view.next = turned(pool.replica_sets[run.next], slot, table->backends_);
     }
   }
   return table;

@@ -1,12 +1,12 @@
 // ReplicaTable: the data path's lookup table for one quorum pool:
-// key -> slot -> members, owner, phase.
+// key -> slot -> replicas, owner, phase.
 //
 // The table is immutable. The control thread builds it from the committed ClusterMap, and workers
 // read it without a lock. The same index gives the same table in every process. The table holds the
 // agreed state, not the current health of the backends.
 //
-// A majority is counted over all places of a set. A place whose member has lost its data is
-// kNobody, counts as a member that never replies, and stays until the slot is reconfigured.
+// A majority is counted over all places of a set. A place whose replica has lost its data is
+// kNobody, counts as a replica that never replies, and stays until the slot is reconfigured.
 #pragma once
 
 #include <array>
@@ -25,12 +25,12 @@ namespace quorate::cluster {
 using BackendIndex = uint16_t;
 inline constexpr BackendIndex kNobody = UINT16_MAX;
 
-/// The members of a slot in one phase, first choice first.
-struct Members {
+/// The replicas of a slot in one phase, first choice first.
+struct ReplicaList {
   struct Place {
     BackendIndex backend = kNobody;
-    bool may_return = false;  ///< for kNobody: the former member may return with its data
-    uint32_t joined = 0;      ///< the slot's configuration when the member joined; sent in Install
+    bool may_return = false;  ///< for kNobody: the former replica may return with its data
+    uint32_t joined = 0;      ///< the slot's configuration when the replica joined; sent in Install
 
     bool operator==(const Place&) const = default;
   };
@@ -39,15 +39,15 @@ struct Members {
 
   std::span<const Place> all() const { return {places.data(), count}; }
   uint32_t majority() const { return count / 2u + 1; }
-  bool operator==(const Members&) const = default;
+  bool operator==(const ReplicaList&) const = default;
 };
 
 struct SlotView {
   uint32_t configuration = 0;  ///< the "cfg" part of the slot's terms
   SlotPhase phase = SlotPhase::kStable;
-  SessionId owner{};  ///< the committed owner, or 0
-  Members members;    ///< the old members in kJoint
-  Members next;       ///< the new members in kJoint, whose majority is also needed; otherwise empty
+  SessionId owner{};        ///< the committed owner, or 0
+  ReplicaList replica_set;  ///< the old replicas in kJoint
+  ReplicaList next;  ///< the new replicas in kJoint, whose majority is also needed; otherwise empty
 
   bool operator==(const SlotView&) const = default;
 };

@@ -1,48 +1,48 @@
-// The members of slots: initial placement, moves, and recovery after members lose their data.
+// The replicas of slots: initial placement, moves, and recovery after replicas lose their data.
 //
 //   kStable(old) -- BeginMove --> kJoint(old, new) -- EndMove --> kStable(new), or kStable(old)
 //   frozen: an old majority has lost its data -- ThawSlots --> the survivors of both sets
 //
 // Each step raises the configuration, so the fences of a majority refuse proxies with an old map.
-// The proposer of EndMove must ensure that the new members have all keys: the map cannot check it.
+// The proposer of EndMove must ensure that the new replicas have all keys: the map cannot check it.
 #include <algorithm>
 #include <array>
 #include <utility>
 
 #include "consensus/base/assert.h"
 #include "consensus/cluster/changes/change_steps.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 
 namespace quorate::cluster::steps {
 namespace {
 
-uint16_t add_set(Pool& pool, const SlotMembers& members) {
-  const auto found = std::ranges::find(pool.member_sets, members);
-  if (found == pool.member_sets.end()) {
-    pool.member_sets.push_back(members);
-    return static_cast<uint16_t>(pool.member_sets.size() - 1);
+uint16_t add_set(Pool& pool, const SlotReplicas& replica_set) {
+  const auto found = std::ranges::find(pool.replica_sets, replica_set);
+  if (found == pool.replica_sets.end()) {
+    pool.replica_sets.push_back(replica_set);
+    return static_cast<uint16_t>(pool.replica_sets.size() - 1);
   }
-  return static_cast<uint16_t>(found - pool.member_sets.begin());
+  return static_cast<uint16_t>(found - pool.replica_sets.begin());
 }
 
-/// Removes unused and duplicate member sets, orders the rest by first use, and merges equal runs.
+/// Removes unused and duplicate replica sets, orders the rest by first use, and merges equal runs.
 void tidy(Pool& pool) {
-  std::vector<SlotMembers> sets;
-  std::vector<uint16_t> renamed(pool.member_sets.size(), SlotRun::kNowhere);
+  std::vector<SlotReplicas> sets;
+  std::vector<uint16_t> renamed(pool.replica_sets.size(), SlotRun::kNowhere);
   const auto rename = [&](uint16_t& set) {
     if (set == SlotRun::kNowhere) return;
     if (renamed[set] == SlotRun::kNowhere) {
-      const auto known = std::ranges::find(sets, pool.member_sets[set]);
+      const auto known = std::ranges::find(sets, pool.replica_sets[set]);
       renamed[set] = static_cast<uint16_t>(known - sets.begin());
-      if (known == sets.end()) sets.push_back(pool.member_sets[set]);
+      if (known == sets.end()) sets.push_back(pool.replica_sets[set]);
     }
     set = renamed[set];
   };
   for (SlotRun& run : pool.slots) {
-    rename(run.members);
+    rename(run.replica_set);
     rename(run.next);
   }
-  pool.member_sets = std::move(sets);
+  pool.replica_sets = std::move(sets);
   pool.slots = joined(pool.slots);
 }
 
@@ -60,22 +60,22 @@ std::vector<SlotRun> apart(const std::vector<SlotRun>& runs) {
   return slots;
 }
 
-/// Returns a member set of `backends`. Existing members keep `joined`; empty places come last.
-SlotMembers members_of(const std::vector<BackendSerial>& backends, uint32_t replicas,
-                       const SlotMembers* before, uint32_t configuration) {
-  SlotMembers members;
-  members.count = static_cast<uint8_t>(replicas);
+/// Returns a replica set of `backends`. Existing replicas keep `joined`; empty places come last.
+SlotReplicas members_of(const std::vector<BackendSerial>& backends, uint32_t replicas,
+                        const SlotReplicas* before, uint32_t configuration) {
+  SlotReplicas replica_set;
+  replica_set.count = static_cast<uint8_t>(replicas);
   size_t place = 0;
   for (const BackendSerial backend : backends) {
-    members.places[place] = {backend, configuration};
+    replica_set.places[place] = {backend, configuration};
     if (before != nullptr) {
-      for (const SlotMembers::Place& old : before->all()) {
-        if (old.backend == backend) members.places[place] = old;
+      for (const SlotReplicas::Place& old : before->all()) {
+        if (old.backend == backend) replica_set.places[place] = old;
       }
     }
     ++place;
   }
-  return members;
+  return replica_set;
 }
 
 template <class Slots>
@@ -83,9 +83,9 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
                     SlotPhase expected) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.rules.is_quorum()) {
+  if (!pool->second.spec.is_quorum()) {
     return refuse(RefusalKind::kInvalid,
-                  "pool " + pool->second.rules.name + " has no replicas, and so no slots");
+                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
   }
   if (slots.empty() || slots.size() > kMaxSlotsInMove) {
     return refuse(RefusalKind::kInvalid,
@@ -109,29 +109,29 @@ Verdict check_slots(const ClusterMap& map, PoolSerial serial, const Slots& slots
   return std::nullopt;
 }
 
-/// Returns the members that still have their data or have returned with it. The last write may be
+/// Returns the replicas that still have their data or have returned with it. The last write may be
 /// on only one of them, so the set gets enough empty places that a majority needs them all. (A set
 /// has at most seven places, so it needs only four of five survivors.) `configuration` is the
 /// slot's new configuration.
-SlotMembers left_of(SlotMembers members, const std::vector<ThawSlots::Returned>& returned,
-                    uint32_t configuration) {
+SlotReplicas left_of(SlotReplicas replica_set, const std::vector<ThawSlots::Returned>& returned,
+                     uint32_t configuration) {
   bool is_anybody_back = false;
-  for (SlotMembers::Place& place : members.places) {
+  for (SlotReplicas::Place& place : replica_set.places) {
     if (std::ranges::binary_search(returned, place.former, {}, &ThawSlots::Returned::backend)) {
-      const bool has_gaps = place.joined == SlotMembers::Place::kWithGaps;
+      const bool has_gaps = place.joined == SlotReplicas::Place::kWithGaps;
       place = {.backend = place.former, .joined = has_gaps ? configuration : place.joined};
       is_anybody_back = true;
     }
   }
-  if (!is_anybody_back && members.has_majority()) return members;
-  const auto begin = members.places.begin();
-  const auto gone = std::stable_partition(begin, members.places.end(), [](const auto& place) {
+  if (!is_anybody_back && replica_set.has_majority()) return replica_set;
+  const auto begin = replica_set.places.begin();
+  const auto gone = std::stable_partition(begin, replica_set.places.end(), [](const auto& place) {
     return place.backend != BackendSerial{};
   });
-  std::fill(gone, members.places.end(), SlotMembers::Place{});
+  std::fill(gone, replica_set.places.end(), SlotReplicas::Place{});
   const auto left = static_cast<size_t>(gone - begin);
-  members.count = static_cast<uint8_t>(left == 0 ? 0 : std::min(2 * left - 1, kMaxReplicas));
-  return members;
+  replica_set.count = static_cast<uint8_t>(left == 0 ? 0 : std::min(2 * left - 1, kMaxReplicas));
+  return replica_set;
 }
 
 /// Returns the target backends in `places` that can start the slot empty.
@@ -148,10 +148,10 @@ std::vector<BackendSerial> beginners(const ClusterMap& map, std::vector<BackendS
 void lay_out_slots(const ClusterMap& map, Pool& pool) {
   const auto places = places_of_slots(map, pool);
   pool.slots.clear();
-  pool.member_sets.clear();
+  pool.replica_sets.clear();
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
     SlotRun run{.first = slot, .count = 1};
-    run.members = add_set(pool, members_of(places[slot], pool.rules.replicas, nullptr, 1));
+    run.replica_set = add_set(pool, members_of(places[slot], pool.spec.replicas, nullptr, 1));
     pool.slots.push_back(run);
   }
   assign_missing_owners(map, pool);
@@ -159,9 +159,9 @@ void lay_out_slots(const ClusterMap& map, Pool& pool) {
 }
 
 void empty_places_of(Pool& pool, BackendSerial backend) {
-  for (SlotMembers& members : pool.member_sets) {
-    // The empty place keeps its position, so that the other members keep theirs.
-    for (SlotMembers::Place& place : members.places) {
+  for (SlotReplicas& replica_set : pool.replica_sets) {
+    // The empty place keeps its position, so that the other replicas keep theirs.
+    for (SlotReplicas::Place& place : replica_set.places) {
       if (place.backend == backend) place = {{}, place.joined, backend};
     }
   }
@@ -169,17 +169,17 @@ void empty_places_of(Pool& pool, BackendSerial backend) {
 }
 
 void note_gaps(Pool& pool, BackendSerial former) {
-  for (SlotMembers& members : pool.member_sets) {
-    for (SlotMembers::Place& place : members.places) {
-      if (place.former == former) place.joined = SlotMembers::Place::kWithGaps;
+  for (SlotReplicas& replica_set : pool.replica_sets) {
+    for (SlotReplicas::Place& place : replica_set.places) {
+      if (place.former == former) place.joined = SlotReplicas::Place::kWithGaps;
     }
   }
   tidy(pool);
 }
 
 void forget_former(Pool& pool, BackendSerial backend) {
-  for (SlotMembers& members : pool.member_sets) {
-    for (SlotMembers::Place& place : members.places) {
+  for (SlotReplicas& replica_set : pool.replica_sets) {
+    for (SlotReplicas::Place& place : replica_set.places) {
       if (place.former == backend) place = {};
     }
   }
@@ -187,8 +187,8 @@ void forget_former(Pool& pool, BackendSerial backend) {
 }
 
 bool has_places(const Pool& pool, BackendSerial backend) {
-  return std::ranges::any_of(pool.member_sets, [&](const SlotMembers& members) {
-    return std::ranges::any_of(members.all(), [&](const SlotMembers::Place& place) {
+  return std::ranges::any_of(pool.replica_sets, [&](const SlotReplicas& replica_set) {
+    return std::ranges::any_of(replica_set.all(), [&](const SlotReplicas::Place& place) {
       return place.backend == backend || place.former == backend;
     });
   });
@@ -197,10 +197,11 @@ bool has_places(const Pool& pool, BackendSerial backend) {
 bool may_have_the_rest(const Pool& pool, BackendSerial backend) {
   return std::ranges::any_of(pool.slots, [&](const SlotRun& run) {
     if (!is_frozen(pool, run)) return false;
-    return std::ranges::any_of(std::array{run.members, run.next}, [&](uint16_t set) {
+    return std::ranges::any_of(std::array{run.replica_set, run.next}, [&](uint16_t set) {
       if (set == SlotRun::kNowhere) return false;
-      const auto members = pool.member_sets[set].all();
-      return std::ranges::find(members, backend, &SlotMembers::Place::former) != members.end();
+      const auto replica_set = pool.replica_sets[set].all();
+      return std::ranges::find(replica_set, backend, &SlotReplicas::Place::former) !=
+             replica_set.end();
     });
   });
 }
@@ -208,8 +209,9 @@ bool may_have_the_rest(const Pool& pool, BackendSerial backend) {
 uint32_t slots_with(const Pool& pool, BackendSerial backend) {
   uint32_t slots = 0;
   for (const SlotRun& run : pool.slots) {
-    const bool old = pool.member_sets[run.members].contains(backend);
-    const bool next = run.next != SlotRun::kNowhere && pool.member_sets[run.next].contains(backend);
+    const bool old = pool.replica_sets[run.replica_set].contains(backend);
+    const bool next =
+        run.next != SlotRun::kNowhere && pool.replica_sets[run.next].contains(backend);
     if (old || next) slots += run.count;
   }
   return slots;
@@ -221,13 +223,14 @@ Verdict check(const ClusterMap& map, const BeginMove& change) {
   }
   const Pool& pool = map.pools.at(change.pool);
   for (const BeginMove::Slot& slot : change.slots) {
-    if (slot.members.size() != pool.rules.replicas ||
-        std::ranges::adjacent_find(slot.members, std::greater_equal<>()) != slot.members.end()) {
+    if (slot.replica_set.size() != pool.spec.replicas ||
+        std::ranges::adjacent_find(slot.replica_set, std::greater_equal<>()) !=
+            slot.replica_set.end()) {
       return refuse(RefusalKind::kInvalid,
-                    "a slot needs " + std::to_string(pool.rules.replicas) + " members");
+                    "a slot needs " + std::to_string(pool.spec.replicas) + " members");
     }
-    const SlotMembers& before = pool.member_sets[run_of(pool, slot.slot).members];
-    for (const BackendSerial serial : slot.members) {
+    const SlotReplicas& before = pool.replica_sets[run_of(pool, slot.slot).replica_set];
+    for (const BackendSerial serial : slot.replica_set) {
       const auto backend = map.backends.find(serial);
       if (backend == map.backends.end() || backend->second.pool != change.pool) {
         return refuse(RefusalKind::kNotFound, "there is no such backend");
@@ -235,7 +238,7 @@ Verdict check(const ClusterMap& map, const BeginMove& change) {
       if (before.contains(serial)) continue;
       if (!backend->second.incarnation || backend->second.state == BackendState::kRemoved) {
         return refuse(RefusalKind::kConflict,
-                      backend->second.rules.name + " is not admitted and cannot receive slots");
+                      backend->second.spec.name + " is not admitted and cannot receive slots");
       }
     }
   }
@@ -249,9 +252,9 @@ Applied carry_out(ClusterMap& map, const BeginMove& change) {
     SlotRun& slot = slots[move.slot];
     ++slot.configuration;
     slot.phase = SlotPhase::kJoint;
-    const SlotMembers before = pool.member_sets[slot.members];
-    slot.next =
-        add_set(pool, members_of(move.members, pool.rules.replicas, &before, slot.configuration));
+    const SlotReplicas before = pool.replica_sets[slot.replica_set];
+    slot.next = add_set(
+        pool, members_of(move.replica_set, pool.spec.replicas, &before, slot.configuration));
   }
   pool.slots = std::move(slots);
   tidy(pool);
@@ -268,8 +271,8 @@ Verdict check(const ClusterMap& map, const EndMove& change) {
     if (change.back && slot.only_onward) {
       return refuse(RefusalKind::kConflict, "a slot cannot move back: its old replicas lack keys");
     }
-    // The new members had all keys when EndMove was requested, but may have lost them since.
-    if (!change.back && !pool.member_sets[slot.next].has_majority()) {
+    // The new replicas had all keys when EndMove was requested, but may have lost them since.
+    if (!change.back && !pool.replica_sets[slot.next].has_majority()) {
       return refuse(RefusalKind::kConflict, "a majority of a slot's new replicas has lost data");
     }
   }
@@ -283,7 +286,7 @@ Applied carry_out(ClusterMap& map, const EndMove& change) {
     SlotRun& slot = slots[end.slot];
     ++slot.configuration;
     slot.phase = SlotPhase::kStable;
-    if (!change.back) slot.members = slot.next;
+    if (!change.back) slot.replica_set = slot.next;
     slot.next = SlotRun::kNowhere;
     slot.only_onward = false;
   }
@@ -307,7 +310,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
     }
     if (backend->second.incarnation || backend->second.run_id != run_id) {
       return refuse(RefusalKind::kConflict,
-                    backend->second.rules.name + " was emptied or restarted in the meantime");
+                    backend->second.spec.name + " was emptied or restarted in the meantime");
     }
   }
   const auto places = places_of_slots(map, pool);
@@ -319,16 +322,16 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
       return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
     }
     bool is_left = false;
-    for (const uint16_t set : {run.members, run.next}) {
+    for (const uint16_t set : {run.replica_set, run.next}) {
       if (set == SlotRun::kNowhere) continue;
-      const SlotMembers members =
-          left_of(pool.member_sets[set], change.returned, run.configuration + 1);
-      is_left = is_left || members.count > 0;
-      for (const SlotMembers::Place& place : pool.member_sets[set].all()) {
-        if (place.former == BackendSerial{} || members.contains(place.former)) continue;
+      const SlotReplicas replica_set =
+          left_of(pool.replica_sets[set], change.returned, run.configuration + 1);
+      is_left = is_left || replica_set.count > 0;
+      for (const SlotReplicas::Place& place : pool.replica_sets[set].all()) {
+        if (place.former == BackendSerial{} || replica_set.contains(place.former)) continue;
         return refuse(
             RefusalKind::kConflict,
-            map.backends.at(place.former).rules.name +
+            map.backends.at(place.former).spec.name +
                 " has restarted and may have the missing keys on disk, but is not available yet");
       }
     }
@@ -341,7 +344,7 @@ Verdict check(const ClusterMap& map, const ThawSlots& change) {
   }
   if (frozen > 0) return std::nullopt;
   return refuse(RefusalKind::kConflict,
-                "no slot of " + pool.rules.name +
+                "no slot of " + pool.spec.name +
                     " needs recovery: every slot has a majority of intact copies");
 }
 
@@ -352,19 +355,19 @@ Applied carry_out(ClusterMap& map, const ThawSlots& change) {
   for (SlotRun& slot : slots) {
     if (!is_frozen(pool, slot)) continue;
     ++slot.configuration;
-    SlotMembers members =
-        left_of(pool.member_sets[slot.members], change.returned, slot.configuration);
-    SlotMembers next;
+    SlotReplicas replica_set =
+        left_of(pool.replica_sets[slot.replica_set], change.returned, slot.configuration);
+    SlotReplicas next;
     if (slot.phase == SlotPhase::kJoint) {
-      next = left_of(pool.member_sets[slot.next], change.returned, slot.configuration);
+      next = left_of(pool.replica_sets[slot.next], change.returned, slot.configuration);
     }
-    if (members.count == 0) members = std::exchange(next, {});
-    if (members.count == 0) {
+    if (replica_set.count == 0) replica_set = std::exchange(next, {});
+    if (replica_set.count == 0) {
       const auto backends = beginners(map, places[slot.first]);
-      members =
+      replica_set =
           members_of(backends, static_cast<uint32_t>(backends.size()), nullptr, slot.configuration);
     }
-    slot.members = add_set(pool, members);
+    slot.replica_set = add_set(pool, replica_set);
     slot.only_onward = next.count > 0;
     slot.phase = slot.only_onward ? SlotPhase::kJoint : SlotPhase::kStable;
     slot.next = slot.only_onward ? add_set(pool, next) : SlotRun::kNowhere;

@@ -5,42 +5,42 @@
 namespace quorate::cluster {
 namespace {
 
-bool is_on_ring(const Backend& backend, const PoolRules& rules) {
+bool is_on_ring(const Backend& backend, const PoolSpec& spec) {
   switch (backend.state) {
     case BackendState::kUp: return true;
     case BackendState::kEjected:
-      // The members of a quorum pool change by reconfiguration only.
-      return rules.is_quorum() || rules.on_eject != OnEject::kRehash;
-    case BackendState::kDraining: return rules.is_quorum();
+      // The replicas of a quorum pool change by reconfiguration only.
+      return spec.is_quorum() || spec.on_eject != OnEject::kRehash;
+    case BackendState::kDraining: return spec.is_quorum();
     case BackendState::kJoining:
     case BackendState::kRemoved: return false;
   }
   return false;
 }
 
-BackendView view_of(const Backend& backend, const Backend& server, const PoolRules& rules) {
+BackendView view_of(const Backend& backend, const Backend& server, const PoolSpec& spec) {
   BackendView view;
   view.serial = backend.serial;
   view.server = server.serial;
-  view.address = server.rules.address;
+  view.address = server.spec.address;
   view.incarnation = server.incarnation;
   view.state = backend.state;
-  view.member = {.name = backend.rules.name,
-                 .weight = backend.rules.weight,
-                 .on_ring = is_on_ring(backend, rules),
-                 .zone = backend.rules.zone};
-  view.refuses = backend.state == BackendState::kEjected && view.member.on_ring &&
-                 &server == &backend && !rules.is_quorum();
+  view.node = {.name = backend.spec.name,
+               .weight = backend.spec.weight,
+               .on_ring = is_on_ring(backend, spec),
+               .zone = backend.spec.zone};
+  view.refuses = backend.state == BackendState::kEjected && view.node.on_ring &&
+                 &server == &backend && !spec.is_quorum();
   return view;
 }
 
-BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolRules& rules) {
+BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolSpec& spec) {
   const Backend& primary = map.backends.at(shard.primary.backend);
-  BackendView view = view_of(primary, primary, rules);
-  view.member.name = shard.name;
+  BackendView view = view_of(primary, primary, spec);
+  view.node.name = shard.name;
   // The keys stay while the primary changes.
   if (primary.state == BackendState::kDraining || has_failover_target(map, shard)) {
-    view.member.on_ring = primary.state != BackendState::kJoining;
+    view.node.on_ring = primary.state != BackendState::kJoining;
     view.refuses = false;
   }
   return view;
@@ -51,21 +51,21 @@ BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolRules& 
 PoolView view_of(const ClusterMap& map, const Pool& pool) {
   PoolView view;
   view.serial = pool.serial;
-  view.name = pool.rules.name;
+  view.name = pool.spec.name;
   view.epoch = pool.epoch;
-  view.rules = pool.rules.placement;
-  for (const Shard& shard : pool.shards) view.members.push_back(view_of(map, shard, pool.rules));
+  view.spec = pool.spec.placement;
+  for (const Shard& shard : pool.shards) view.nodes.push_back(view_of(map, shard, pool.spec));
   if (!pool.shards.empty()) return view;
   std::map<BackendSerial, const Backend*> stand_ins;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.stands_in_for != BackendSerial{}) stand_ins[backend.stands_in_for] = &backend;
   }
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.rules.spare) continue;
+    if (backend.pool != pool.serial || backend.spec.spare) continue;
     if (backend.state == BackendState::kRemoved) continue;
     const auto stand_in = stand_ins.find(serial);
     const Backend& server = stand_in == stand_ins.end() ? backend : *stand_in->second;
-    view.members.push_back(view_of(backend, server, pool.rules));
+    view.nodes.push_back(view_of(backend, server, pool.spec));
   }
   return view;
 }

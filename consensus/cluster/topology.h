@@ -55,7 +55,7 @@ struct BackendView {
   std::string address;     ///< the address of `server`
   Nonce incarnation;       ///< the incarnation of `server`
   BackendState state{};
-  ring::RingNode member;  ///< name, weight, zone, and whether it is on the ring
+  ring::RingNode node;  ///< name, weight, zone, and whether it is on the ring
   /// True if commands fail immediately: the backend is ejected, on the ring, and has no stand-in.
   bool refuses = false;
 
@@ -66,9 +66,9 @@ struct PoolView {
   PoolSerial serial{};
   std::string name;
   uint64_t epoch = 0;  ///< identifies the fields below, and grows whenever they change
-  ring::PlacementRules rules;
+  ring::PlacementSpec spec;
   /// One for each of Pool::shards. Else ascending by serial, without spares and removed backends.
-  std::vector<BackendView> members;
+  std::vector<BackendView> nodes;
 
   bool operator==(const PoolView&) const = default;
 };

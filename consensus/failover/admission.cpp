@@ -160,7 +160,7 @@ std::string refusal_for_twin(const cluster::ClusterMap& map, cluster::BackendSer
     const bool is_primary = shard != nullptr && shard->primary.backend == serial &&
                             shard->primary.run_id == server.run_id;
     if (!is_primary && !other.run_id.starts_with(server.run_id)) continue;
-    return "is the same server as " + map.pools.at(other.pool).rules.name + "/" + other.rules.name;
+    return "is the same server as " + map.pools.at(other.pool).spec.name + "/" + other.spec.name;
   }
   return {};
 }

@@ -26,7 +26,7 @@ void Failover::match_shards(const cluster::ClusterMap& map, Output& output) {
     return true;
   });
   for (const auto& [serial, pool] : map.pools) {
-    if (pool.rules.protocol != cluster::Protocol::kRedis) continue;
+    if (pool.spec.protocol != cluster::Protocol::kRedis) continue;
     for (const cluster::Shard& shard : pool.shards) {
       if (!numbers_.try_emplace({serial, shard.name}, next_number_).second) continue;
       controllers_[next_number_] = std::make_unique<ShardController>(

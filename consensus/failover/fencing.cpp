@@ -22,7 +22,7 @@ void Fencing::step(ShardServers& servers) {
   std::erase_if(attempts_, [&](const auto& entry) {
     return !shard.find_managed(entry.first) && entry.first != shard.primary.backend;
   });
-  if (shard.is_fencing && cluster::has_shard_replicas(servers.pool().rules.consistency))
+  if (shard.is_fencing && cluster::has_shard_replicas(servers.pool().spec.consistency))
     fence_primary(servers);
   for (const cluster::ManagedServer& one : shard.managed) {
     if (one.fence != 0) fence_former_primary(servers, one);

@@ -120,7 +120,7 @@ bool note_fitness(ShardServers& servers) {
 
 void InSyncReplicas::step(ShardServers& servers, const OffsetHistory& offsets) {
   const cluster::Shard& shard = servers.shard();
-  if (!cluster::has_shard_replicas(servers.pool().rules.consistency)) {
+  if (!cluster::has_shard_replicas(servers.pool().spec.consistency)) {
     if (!shard.replicas.empty()) drop_replica(servers, shard.replicas.front().server.backend);
     return;
   }

@@ -45,7 +45,7 @@ void propose_primary_term(ShardServers& servers, cluster::BackendSerial backend,
   next.replicas.clear();
   next.failover_target = {};
   next.replid.clear();
-  if (cluster::has_shard_replicas(servers.pool().rules.consistency))
+  if (cluster::has_shard_replicas(servers.pool().spec.consistency))
     begin_managing(servers, next, backend, seen);
   if (cluster::ManagedServer* known = next.find_managed(backend)) known->has_diverged = false;
   servers.propose(std::move(next));
@@ -86,7 +86,7 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
         other.state == cluster::BackendState::kRemoved) {
       continue;
     }
-    return "lacks the shard's newest data, which is at " + other.rules.address +
+    return "lacks the shard's newest data, which is at " + other.spec.address +
            ": the shard waits until the servers have their own addresses, or are adopted";
   }
   if (best.run_id == shard.primary.run_id) return {};
@@ -99,12 +99,12 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
     // which may lose writes, takes such a server for empty.
     const bool runs = servers.answers_others(other);
     const bool has_files =
-        (known->is_persistent || servers.pool().rules.consistency == cluster::Consistency::kAll) &&
+        (known->is_persistent || servers.pool().spec.consistency == cluster::Consistency::kAll) &&
         !mutated(cluster::ShardMutation::kIgnorePersistence);
     const bool may_have_data = runs || miss != Miss::kRefused || has_files;
     if (best.has_data() ? runs && best.view < shard.view : may_have_data) {
       return std::string("has restarted ") + (best.has_data() ? "with older data" : "empty") +
-             ", and " + missed.rules.address +
+             ", and " + missed.spec.address +
              " may have the shard's data: the shard waits until that server answers, or is removed";
     }
   }
@@ -115,7 +115,7 @@ std::string doubt_about(const ShardServers& servers, const ServerState& best, Lo
       continue;
     return "has restarted with keys but without the shard's mark, so these may be other keys: the "
            "shard waits until " +
-           silent.rules.address + " answers, or is removed";
+           silent.spec.address + " answers, or is removed";
   }
   return {};
 }
@@ -185,7 +185,7 @@ bool Promotion::step(ShardServers& servers) {
   blocking_server_ = {};
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial primary = shard.primary.backend;
-  if (!cluster::has_shard_replicas(servers.pool().rules.consistency)) {
+  if (!cluster::has_shard_replicas(servers.pool().spec.consistency)) {
     // Nothing fails over, but proxies accept only the process that the map names.
     *this = {};
     const ServerState* seen = servers.seen(primary);

@@ -42,7 +42,7 @@ void ShardController::decide() {
   keep_view(servers_);
   keep_servers(servers_, primary_term_.offsets);
   primary_term_.fencing.step(servers_);
-  if (!cluster::has_shard_replicas(servers_.pool().rules.consistency)) {
+  if (!cluster::has_shard_replicas(servers_.pool().spec.consistency)) {
     primary_term_ = {.fencing = std::move(primary_term_.fencing)};
     return;
   }

@@ -60,9 +60,8 @@ void ShardServers::match_servers() {
   for (const cluster::Backend* server : cluster::servers_of(*map_, *pool_, *shard_)) {
     backends_.push_back(server->serial);
     const bool is_primary = server->serial == shard_->primary.backend;
-    if (cluster::has_shard_replicas(pool_->rules.consistency) ||
-        (is_primary && shard_->is_open())) {
-      wanted.emplace(server->serial, server->rules.address);
+    if (cluster::has_shard_replicas(pool_->spec.consistency) || (is_primary && shard_->is_open())) {
+      wanted.emplace(server->serial, server->spec.address);
     }
   }
   for (const cluster::ManagedServer& one : shard_->managed)
@@ -268,7 +267,7 @@ bool ShardServers::list_clients(cluster::BackendSerial backend, uint32_t fence) 
 }
 
 cluster::DataMark ShardServers::mark(uint32_t view, uint32_t fence) const {
-  return {view, fence, {map_->cluster, pool_->serial, pool_->rules.name, shard_->name}};
+  return {view, fence, {map_->cluster, pool_->serial, pool_->spec.name, shard_->name}};
 }
 
 bool ShardServers::can_send(cluster::BackendSerial backend, const Entry& entry) const {

@@ -68,7 +68,7 @@ cluster::ServerLimits limits_in_service(const ShardServers& servers, const Offse
   cluster::ServerLimits limits = seen.limits;
   // The operator's rule holds for as many replicas as are in sync. So a primary that is cut off
   // stops, and one that the cluster knows to be alone goes on.
-  const bool is_bounded = servers.pool().rules.bounded_loss;
+  const bool is_bounded = servers.pool().spec.bounded_loss;
   const uint32_t wanted = std::max<uint32_t>(one.own.min_replicas, is_bounded ? 1 : 0);
   limits.min_replicas = is_primary ? std::min(wanted, count(cluster::ReplicaStage::kInSync)) : 0;
   limits.max_lag_s =
@@ -105,7 +105,7 @@ void stop_managing(ShardServers& servers, const cluster::ManagedServer& one) {
 const cluster::Backend* successor_at_address(const ShardServers& servers,
                                              const cluster::ManagedServer& one) {
   for (const auto& [serial, other] : servers.map().backends) {
-    if (other.state != cluster::BackendState::kRemoved && other.rules.address == one.address)
+    if (other.state != cluster::BackendState::kRemoved && other.spec.address == one.address)
       return &other;
   }
   return nullptr;
@@ -128,7 +128,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
   const cluster::Backend* successor = is_removed ? successor_at_address(servers, one) : nullptr;
   // Any other pool would never give the server its own settings back.
   if (successor != nullptr &&
-      cluster::has_shard_replicas(servers.map().pools.at(successor->pool).rules.consistency)) {
+      cluster::has_shard_replicas(servers.map().pools.at(successor->pool).spec.consistency)) {
     return pass_on_address(servers, one, *successor);
   }
   const ServerState* seen = servers.seen(backend);
@@ -170,7 +170,7 @@ void release_server(ShardServers& servers, const cluster::ManagedServer& one) {
     return set_limits(servers, backend, *seen, one.own);
   }
   // A drained server stays on the list, because it may have to be protected.
-  const bool copies = cluster::has_shard_replicas(servers.pool().rules.consistency);
+  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
   if (is_removed || (!copies && !is_protected(servers.shard(), backend, *seen)))
     stop_managing(servers, one);
 }
@@ -193,7 +193,7 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   const cluster::BackendState state = servers.state_of(backend);
   const bool is_leaving =
       state == cluster::BackendState::kRemoved || state == cluster::BackendState::kDraining;
-  const bool has_left = cluster::has_shard_replicas(servers.pool().rules.consistency)
+  const bool has_left = cluster::has_shard_replicas(servers.pool().spec.consistency)
                             ? is_leaving && !is_primary && replica == nullptr
                             : shard.replicas.empty();
   // A server that replicates from the primary must not reconnect to it by itself: the primary may
@@ -237,7 +237,7 @@ void begin_managing(const ShardServers& servers, cluster::Shard& next,
   cluster::ServerLimits own = seen.settings.limits;
   if (own.min_replicas == kNoWriteReplicas) own.min_replicas = 0;
   next.managed.push_back({.server = {backend, seen.run_id},
-                          .address = servers.map().backends.at(backend).rules.address,
+                          .address = servers.map().backends.at(backend).spec.address,
                           .own = own,
                           .apply_errors = seen.is_replica ? 0 : seen.apply_errors,
                           .is_persistent = seen.is_persistent()});
@@ -255,7 +255,7 @@ void keep_view(ShardServers& servers) {
   if (primary == nullptr || primary->hides_view ||
       shard.failover_target != cluster::BackendSerial{})
     return;
-  const bool copies = cluster::has_shard_replicas(servers.pool().rules.consistency);
+  const bool copies = cluster::has_shard_replicas(servers.pool().spec.consistency);
   if (copies && shard.find_managed(backend) == nullptr && primary->first_error.empty()) {
     cluster::Shard next = shard;
     begin_managing(servers, next, backend, *primary);

@@ -15,7 +15,7 @@ void Detector::follow(const cluster::ClusterMap& map, Instant now) {
     const auto backend = map.backends.find(entry.first);
     const bool stays = backend != map.backends.end() &&
                        backend->second.state != cluster::BackendState::kRemoved &&
-                       backend->second.rules.address == entry.second.address;
+                       backend->second.spec.address == entry.second.address;
     if (!stays && entry.second.probe != 0) under_way_.erase(entry.second.probe);
     return !stays;
   });
@@ -23,13 +23,13 @@ void Detector::follow(const cluster::ClusterMap& map, Instant now) {
     if (backend.state == cluster::BackendState::kRemoved) continue;
     const auto [place, is_new] = watches_.try_emplace(serial);
     Watch& watch = place->second;
-    watch.rules = map.pools.at(backend.pool).rules.detection;
+    watch.spec = map.pools.at(backend.pool).spec.detection;
     if (!is_new) continue;
-    watch.address = backend.rules.address;
+    watch.address = backend.spec.address;
     // A random start spreads the probes of different backends and voters over time.
-    const auto spread = static_cast<uint64_t>(milliseconds(watch.rules.interval_ms).count());
+    const auto spread = static_cast<uint64_t>(milliseconds(watch.spec.interval_ms).count());
     watch.next = now + Duration(static_cast<int64_t>(random_.below(spread + 1)));
-    watch.ordered = now - milliseconds(watch.rules.interval_ms);
+    watch.ordered = now - milliseconds(watch.spec.interval_ms);
   }
 }
 
@@ -41,8 +41,8 @@ void Detector::rest() {
 void Detector::order(BackendSerial serial, Watch& watch, Instant now) {
   watch.probe = ++last_probe_;
   watch.ordered = now;
-  watch.deadline = now + milliseconds(watch.rules.deadline_ms);
-  watch.next = now + milliseconds(watch.rules.interval_ms);
+  watch.deadline = now + milliseconds(watch.spec.deadline_ms);
+  watch.next = now + milliseconds(watch.spec.interval_ms);
   under_way_[watch.probe] = serial;
   orders_.push_back({watch.probe, serial, watch.deadline});
 }
@@ -75,11 +75,11 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   if (result.answered) {
     watch.failures = 0;
     watch.answers = std::min(watch.answers, UINT32_MAX - 1) + 1;
-    if (watch.answers >= watch.rules.readmit_count) watch.is_unreached = false;
+    if (watch.answers >= watch.spec.readmit_count) watch.is_unreached = false;
     watch.latency = result.latency;
     watch.failure.clear();
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
-    if (watch.answers == watch.rules.readmit_count) {
+    if (watch.answers == watch.spec.readmit_count) {
       news_.push_back({EventKind::kHealthCheck, watch.address + " passes its health checks",
                        Condition::kHealthy});
     }
@@ -89,7 +89,7 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
   watch.failures = std::min(watch.failures, UINT32_MAX - 1) + 1;
   watch.failure = result.failure;
   if (watch.failures >= 2 * multiplier_) watch.is_unreached = true;
-  if (watch.failures == watch.rules.count) {
+  if (watch.failures == watch.spec.count) {
     news_.push_back({EventKind::kHealthCheck,
                      watch.address + " fails its health checks: " + watch.failure,
                      Condition::kUnhealthy});
@@ -100,7 +100,7 @@ void Detector::on_traffic(BackendSerial backend, Instant now) {
   const auto found = watches_.find(backend);
   if (found == watches_.end()) return;
   Watch& watch = found->second;
-  const Instant soonest = watch.ordered + milliseconds(watch.rules.interval_ms) / 4;
+  const Instant soonest = watch.ordered + milliseconds(watch.spec.interval_ms) / 4;
   watch.next = std::min(watch.next, std::max(now, soonest));
   if (watch.probe == 0) next_ = std::min(next_, watch.next);
 }

@@ -47,7 +47,7 @@ class Detector {
 
  private:
   struct Watch {
-    cluster::DetectionRules rules;
+    cluster::DetectionSpec spec;
     std::string address;
     Instant next{};        ///< the time of the next probe
     Instant ordered{};     ///< the start of the last probe

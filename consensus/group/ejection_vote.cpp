@@ -16,11 +16,11 @@ Duration milliseconds(uint64_t count) {
 }
 
 /// Returns the minimum time out of service after `flaps` consecutive ejections.
-Duration time_off(const cluster::DetectionRules& rules, uint32_t flaps) {
+Duration time_off(const cluster::DetectionSpec& spec, uint32_t flaps) {
   if (flaps <= 1 || mutated(Mutation::kForgetBackoff)) return Duration(0);
   const uint32_t doublings = std::min(flaps - 2, 30u);
   return milliseconds(
-      std::min<uint64_t>(uint64_t{rules.backoff_ms} << doublings, rules.backoff_max_ms));
+      std::min<uint64_t>(uint64_t{spec.backoff_ms} << doublings, spec.backoff_max_ms));
 }
 
 /// Returns the voters whose majority decides on the pool's backends, or nullopt if all do. Where
@@ -129,13 +129,13 @@ std::vector<EjectionVote::Proposal> EjectionVote::decide(const cluster::ClusterM
 
 std::vector<MemberId> EjectionVote::agreeing_voters(
     const Ballot& one, const raft::Configuration& configuration,
-    bool (*holds)(const VoterResult&, const cluster::DetectionRules&),
-    const cluster::DetectionRules& rules, Instant now) const {
+    bool (*holds)(const VoterResult&, const cluster::DetectionSpec&),
+    const cluster::DetectionSpec& spec, Instant now) const {
   const Duration fresh =
-      milliseconds(rules.interval_ms) + milliseconds(rules.deadline_ms) + options_.evidence_slack;
+      milliseconds(spec.interval_ms) + milliseconds(spec.deadline_ms) + options_.evidence_slack;
   std::vector<MemberId> result;
   for (const auto& [id, voter_result] : one.results) {
-    if (!configuration.is_voter(id) || !holds(voter_result, rules)) continue;
+    if (!configuration.is_voter(id) || !holds(voter_result, spec)) continue;
     if (now - voter_result.seen > fresh && !mutated(Mutation::kTrustOldEvidence)) continue;
     result.push_back(id);
   }
@@ -149,15 +149,15 @@ std::optional<cluster::Change> EjectionVote::judge(const cluster::ClusterMap& ma
                                                    const cluster::Backend& backend, Ballot& one,
                                                    const raft::Configuration& configuration,
                                                    Instant now) {
-  const cluster::PoolRules& pool = map.pools.at(backend.pool).rules;
-  const cluster::DetectionRules& rules = pool.detection;
+  const cluster::PoolSpec& pool = map.pools.at(backend.pool).spec;
+  const cluster::DetectionSpec& spec = pool.detection;
   if (cluster::is_in_service(map, backend)) {
-    if (rules.count == 0) return std::nullopt;
-    const auto fails = [](const VoterResult& t, const cluster::DetectionRules& r) {
+    if (spec.count == 0) return std::nullopt;
+    const auto fails = [](const VoterResult& t, const cluster::DetectionSpec& r) {
       return t.failures >= (mutated(Mutation::kEjectAfterOneFailure) ? 1 : r.count);
     };
-    const bool was_steady = now - one.since >= milliseconds(rules.steady_ms);
-    auto seen_by = agreeing_voters(one, configuration, fails, rules, now);
+    const bool was_steady = now - one.since >= milliseconds(spec.steady_ms);
+    auto seen_by = agreeing_voters(one, configuration, fails, spec, now);
     if (seen_by.empty()) {
       one.held = false;
       return std::nullopt;
@@ -172,15 +172,15 @@ std::optional<cluster::Change> EjectionVote::judge(const cluster::ClusterMap& ma
   if (!comes_back && !joins) return std::nullopt;
   // A healthy replica returns without backoff, or the next failure could lose the quorum.
   const bool at_once = joins || keeps_copies(pool.consistency);
-  const Instant not_before = one.since + (at_once ? Duration(0) : time_off(rules, backend.flaps));
+  const Instant not_before = one.since + (at_once ? Duration(0) : time_off(spec, backend.flaps));
   if (now < not_before) {
     wake_at(not_before);
     return std::nullopt;
   }
-  const auto answers = [](const VoterResult& t, const cluster::DetectionRules& r) {
+  const auto answers = [](const VoterResult& t, const cluster::DetectionSpec& r) {
     return t.answers >= r.readmit_count;
   };
-  auto seen_by = agreeing_voters(one, configuration, answers, rules, now);
+  auto seen_by = agreeing_voters(one, configuration, answers, spec, now);
   if (seen_by.empty()) return std::nullopt;
   return cluster::ReadyBackend{backend.serial, cluster::Cause::kEvidence, std::move(seen_by)};
 }

@@ -83,8 +83,8 @@ class EjectionVote {
 
   std::vector<MemberId> agreeing_voters(const Ballot& one, const raft::Configuration& configuration,
                                         bool (*holds)(const VoterResult&,
-                                                      const cluster::DetectionRules&),
-                                        const cluster::DetectionRules& rules, Instant now) const;
+                                                      const cluster::DetectionSpec&),
+                                        const cluster::DetectionSpec& spec, Instant now) const;
   std::optional<cluster::Change> judge(const cluster::ClusterMap& map,
                                        const cluster::Backend& backend, Ballot& one,
                                        const raft::Configuration& configuration, Instant now);

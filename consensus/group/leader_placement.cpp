@@ -60,14 +60,14 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
   Fitness fitness;
   fitness.members = std::ranges::count_if(configuration.members(), is_linked);
   const auto needs_leader = [&](const cluster::Pool& pool) {
-    return (pool.rules.is_quorum() || !pool.shards.empty()) &&
+    return (pool.spec.is_quorum() || !pool.shards.empty()) &&
            cluster::may_connect(map, member, pool);
   };
   for (const auto& [serial, pool] : map.pools) fitness.pools += needs_leader(pool) ? 1 : 0;
   for (const auto& [serial, backend] : map.backends) {
     const cluster::Pool& pool = map.pools.at(backend.pool);
     if (backend.state == cluster::BackendState::kRemoved || !needs_leader(pool) ||
-        !keeps_copies(pool.rules.consistency) || !state->reaches(serial)) {
+        !keeps_copies(pool.spec.consistency) || !state->reaches(serial)) {
       continue;
     }
     // A voter that is slow, or has just started, needs longer to call a dead server unreached.

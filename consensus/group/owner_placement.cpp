@@ -36,20 +36,20 @@ size_t servers_among(const cluster::ClusterMap& map, const cluster::Pool& pool,
 
 uint32_t slots_with_quorum(const cluster::Pool& pool,
                            const std::vector<cluster::BackendSerial>& missing) {
-  const auto is_reached = [&](const cluster::SlotMembers::Place& place) {
+  const auto is_reached = [&](const cluster::SlotReplicas::Place& place) {
     return place.backend != cluster::BackendSerial{} &&
            !std::ranges::binary_search(missing, place.backend);
   };
   std::vector<uint8_t> has_quorum;  // by member set
-  has_quorum.reserve(pool.member_sets.size());
-  for (const cluster::SlotMembers& members : pool.member_sets) {
-    has_quorum.push_back(2 * std::ranges::count_if(members.all(), is_reached) > members.count ? 1
-                                                                                              : 0);
+  has_quorum.reserve(pool.replica_sets.size());
+  for (const cluster::SlotReplicas& replica_set : pool.replica_sets) {
+    has_quorum.push_back(
+        2 * std::ranges::count_if(replica_set.all(), is_reached) > replica_set.count ? 1 : 0);
   }
   uint32_t slots = 0;
   for (const cluster::SlotRun& run : pool.slots) {
     const bool is_joint = run.phase == cluster::SlotPhase::kJoint;
-    if (has_quorum[run.members] != 0 && (!is_joint || has_quorum[run.next] != 0))
+    if (has_quorum[run.replica_set] != 0 && (!is_joint || has_quorum[run.next] != 0))
       slots += run.count;
   }
   return slots;
@@ -130,7 +130,7 @@ std::optional<cluster::ExcludeOwners> OwnerPlacement::step(const cluster::Cluste
   const std::map<cluster::PoolSerial, Plan> before = std::exchange(plans_, {});
   std::optional<cluster::ExcludeOwners> change;
   for (const auto& [serial, pool] : map.pools) {
-    if (!pool.rules.is_quorum()) continue;
+    if (!pool.spec.is_quorum()) continue;
     const auto exclusion = exclusion_for(map, pool, table);
     if (!exclusion) continue;
     const auto known = before.find(serial);

@@ -17,14 +17,14 @@ namespace {
 constexpr std::array<std::string_view, kDistributions> kDistributionNames = {
     "ring", "ketama", "modula", "random", "libmemcached-ketama", "libmemcached-consistent"};
 
-using MemberSpan = std::span<const RingNode>;
+using NodeSpan = std::span<const RingNode>;
 
 /// Returns true if the distribution hashes an empty key to 0, as twemproxy does.
 bool hashes_nothing_to_zero(Distribution distribution) {
   return distribution == Distribution::kKetama || distribution == Distribution::kModula;
 }
 
-std::vector<uint32_t> on_ring(MemberSpan nodes) {
+std::vector<uint32_t> on_ring(NodeSpan nodes) {
   std::vector<uint32_t> chosen;
   for (uint32_t i = 0; i < nodes.size(); ++i) {
     if (nodes[i].on_ring) chosen.push_back(i);
@@ -33,7 +33,7 @@ std::vector<uint32_t> on_ring(MemberSpan nodes) {
 }
 
 /// Twemproxy orders its servers by name, short ones first.
-std::vector<uint32_t> in_twemproxy_order(MemberSpan nodes) {
+std::vector<uint32_t> in_twemproxy_order(NodeSpan nodes) {
   std::vector<uint32_t> order = on_ring(nodes);
   std::ranges::sort(order, [nodes](uint32_t a, uint32_t b) {
     const std::string& left = nodes[a].name;
@@ -45,7 +45,7 @@ std::vector<uint32_t> in_twemproxy_order(MemberSpan nodes) {
 
 /// Returns the sorted points of all nodes. A point is XXH3 of the node's name and the point's
 /// number (four bytes), so adding or removing a node moves only that node's keys.
-std::vector<RingPoint> virtual_nodes(MemberSpan nodes, uint32_t points_per_weight) {
+std::vector<RingPoint> virtual_nodes(NodeSpan nodes, uint32_t points_per_weight) {
   std::vector<RingPoint> points;
   std::string hashed;
   for (const uint32_t node : on_ring(nodes)) {
@@ -63,7 +63,7 @@ std::vector<RingPoint> virtual_nodes(MemberSpan nodes, uint32_t points_per_weigh
   return points;
 }
 
-std::vector<KetamaServer> servers_of(MemberSpan nodes, const std::vector<uint32_t>& order) {
+std::vector<KetamaServer> servers_of(NodeSpan nodes, const std::vector<uint32_t>& order) {
   std::vector<KetamaServer> servers;
   servers.reserve(order.size());
   for (const uint32_t node : order) {
@@ -72,7 +72,7 @@ std::vector<KetamaServer> servers_of(MemberSpan nodes, const std::vector<uint32_
   return servers;
 }
 
-std::vector<uint32_t> number_zones(MemberSpan nodes) {
+std::vector<uint32_t> number_zones(NodeSpan nodes) {
   std::unordered_map<std::string_view, uint32_t> numbers;
   std::vector<uint32_t> zones;
   for (const RingNode& node : nodes) {
@@ -90,9 +90,9 @@ uint32_t count_members(std::span<const RingPoint> points) {
 
 std::string quoted_name(std::string_view name) { return '"' + std::string(name) + '"'; }
 
-std::optional<std::string> problem_with(const PlacementRules& rules, const RingNode& node) {
+std::optional<std::string> problem_with(const PlacementSpec& spec, const RingNode& node) {
   if (node.name.empty()) return "a node has no name";
-  const uint32_t limit = max_weight(rules.distribution);
+  const uint32_t limit = max_weight(spec.distribution);
   if (node.weight < 1 || node.weight > limit) {
     return "the weight of " + quoted_name(node.name) + " is not in 1.." + std::to_string(limit);
   }
@@ -112,23 +112,23 @@ std::optional<Distribution> distribution_named(std::string_view name) {
   return std::nullopt;
 }
 
-std::optional<std::string> problem_with(const PlacementRules& rules, MemberSpan nodes) {
-  if (!rules.hash_tag.empty() && rules.hash_tag.size() != 2) {
+std::optional<std::string> problem_with(const PlacementSpec& spec, NodeSpan nodes) {
+  if (!spec.hash_tag.empty() && spec.hash_tag.size() != 2) {
     return "a hash tag must be two characters, or empty";
   }
-  const bool ring = rules.distribution == Distribution::kRing;
-  if (ring && (rules.points < 1 || rules.points > kMaxPointsPerWeight)) {
+  const bool ring = spec.distribution == Distribution::kRing;
+  if (ring && (spec.points < 1 || spec.points > kMaxPointsPerWeight)) {
     return "the number of points is not in 1.." + std::to_string(kMaxPointsPerWeight);
   }
   std::unordered_set<std::string_view> names;
   uint64_t total_weight = 0;
   for (const RingNode& node : nodes) {
-    if (auto problem = problem_with(rules, node)) return problem;
+    if (auto problem = problem_with(spec, node)) return problem;
     if (!names.insert(node.name).second) return "two nodes are named " + quoted_name(node.name);
     total_weight += node.weight;
   }
-  if (ring && total_weight * rules.points > Ring::kMaxPoints) {
-    return "the weights times " + std::to_string(rules.points) + " points make more than " +
+  if (ring && total_weight * spec.points > Ring::kMaxPoints) {
+    return "the weights times " + std::to_string(spec.points) + " points make more than " +
            std::to_string(Ring::kMaxPoints) + " points";
   }
   if (total_weight > std::numeric_limits<uint32_t>::max()) return "the weights add up to over 2^32";
@@ -144,22 +144,22 @@ uint16_t redis_cluster_slot(std::string_view key) {
 Placement Placement::of_redis_cluster(std::span<const uint32_t> owners) {
   ASSERT(owners.size() == kRedisClusterSlots);
   Placement placement;
-  placement.rules_ = {HashKind::kCrc16, Distribution::kModula, "{}", 1};
+  placement.spec_ = {HashKind::kCrc16, Distribution::kModula, "{}", 1};
   placement.position_shift_ = 32;
   for (const uint32_t owner : owners) placement.slots_.add(owner, 1);
   return placement;
 }
 
-Placement Placement::build(const PlacementRules& rules, MemberSpan nodes) {
-  ASSERT(!problem_with(rules, nodes).has_value());
+Placement Placement::build(const PlacementSpec& spec, NodeSpan nodes) {
+  ASSERT(!problem_with(spec, nodes).has_value());
   Placement placement;
-  placement.rules_ = rules;
-  placement.position_shift_ = position_of(rules.hash, 1) == 1 ? 0 : 32;
+  placement.spec_ = spec;
+  placement.position_shift_ = position_of(spec.hash, 1) == 1 ? 0 : 32;
   placement.zones_ = number_zones(nodes);
 
   std::vector<RingPoint> points;
-  switch (rules.distribution) {
-    case Distribution::kRing: points = virtual_nodes(nodes, rules.points); break;
+  switch (spec.distribution) {
+    case Distribution::kRing: points = virtual_nodes(nodes, spec.points); break;
     case Distribution::kKetama:
       points = ketama_points(servers_of(nodes, in_twemproxy_order(nodes)));
       break;
@@ -167,7 +167,7 @@ Placement Placement::build(const PlacementRules& rules, MemberSpan nodes) {
       points = ketama_points(servers_of(nodes, on_ring(nodes)));
       break;
     case Distribution::kLibmemcachedConsistent:
-      points = consistent_points(servers_of(nodes, on_ring(nodes)), rules.hash);
+      points = consistent_points(servers_of(nodes, on_ring(nodes)), spec.hash);
       break;
     case Distribution::kModula:
       for (const uint32_t i : in_twemproxy_order(nodes)) placement.slots_.add(i, nodes[i].weight);
@@ -182,19 +182,19 @@ Placement Placement::build(const PlacementRules& rules, MemberSpan nodes) {
 }
 
 inline std::string_view Placement::part_to_hash(std::string_view key) const {
-  if (rules_.hash_tag.empty()) return key;
-  return hashed_part(key, rules_.hash_tag[0], rules_.hash_tag[1]);
+  if (spec_.hash_tag.empty()) return key;
+  return hashed_part(key, spec_.hash_tag[0], spec_.hash_tag[1]);
 }
 
 [[gnu::always_inline]] inline uint64_t Placement::key_hash(std::string_view key) const {
-  if (key.empty() && hashes_nothing_to_zero(rules_.distribution)) [[unlikely]]
+  if (key.empty() && hashes_nothing_to_zero(spec_.distribution)) [[unlikely]]
     return 0;
-  return hash_of(rules_.hash, part_to_hash(key));
+  return hash_of(spec_.hash, part_to_hash(key));
 }
 
 bool Placement::keeps_with(std::string_view prefix, std::string_view key) const {
   const std::string_view tag = part_to_hash(prefix);
-  return rules_.distribution != Distribution::kRandom && tag.size() < prefix.size() &&
+  return spec_.distribution != Distribution::kRandom && tag.size() < prefix.size() &&
          tag == part_to_hash(key);
 }
 
@@ -206,7 +206,7 @@ uint32_t Placement::owner(std::string_view key, base::Random& random) const {
   if (!ring_.empty()) [[likely]]
     return ring_.owner(key_hash(key) << position_shift_);
   ASSERT(!slots_.empty());
-  if (rules_.distribution == Distribution::kRandom) {
+  if (spec_.distribution == Distribution::kRandom) {
     return slots_.owner(static_cast<uint32_t>(random.below(slots_.count())));
   }
   return slots_.owner(slots_.slot(key_hash(key)));
@@ -216,10 +216,10 @@ Explanation Placement::explain(std::string_view key) const {
   Explanation told{.hashed = part_to_hash(key), .hash = key_hash(key), .token = {}, .node = {}};
   if (!ring_.empty()) {
     const size_t point = ring_.successor(told.hash << position_shift_);
-    const bool narrow = rules_.distribution != Distribution::kRing;
+    const bool narrow = spec_.distribution != Distribution::kRing;
     told.token = narrow ? ketama_token(ring_.token(point)) : ring_.token(point);
     told.node = ring_.node(point);
-  } else if (rules_.distribution == Distribution::kModula && !slots_.empty()) {
+  } else if (spec_.distribution == Distribution::kModula && !slots_.empty()) {
     told.token = slots_.slot(told.hash);
     told.node = slots_.owner(slots_.slot(told.hash));
   }

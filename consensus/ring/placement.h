@@ -55,13 +55,13 @@ inline constexpr uint32_t kRedisClusterSlots = 16384;
 /// Returns CRC16 of the key or of its hash tag, modulo kRedisClusterSlots.
 uint16_t redis_cluster_slot(std::string_view key);
 
-struct PlacementRules {
+struct PlacementSpec {
   HashKind hash = HashKind::kXxh3;
   Distribution distribution = Distribution::kRing;
   std::string hash_tag;   ///< empty, or the opening and the closing character
   uint32_t points = 160;  ///< virtual nodes per unit of weight, 1..kMaxPointsPerWeight; kRing only
 
-  bool operator==(const PlacementRules&) const = default;
+  bool operator==(const PlacementSpec&) const = default;
 };
 
 struct RingNode {
@@ -74,8 +74,7 @@ struct RingNode {
 };
 
 /// Returns an error text for the operator if the rules cannot place these nodes.
-std::optional<std::string> problem_with(const PlacementRules& rules,
-                                        std::span<const RingNode> nodes);
+std::optional<std::string> problem_with(const PlacementSpec& spec, std::span<const RingNode> nodes);
 
 /// The steps from a key to its owner.
 struct Explanation {
@@ -92,7 +91,7 @@ class Placement {
   Placement() = default;
 
   /// REQUIRES: !problem_with(rules, nodes). The ring may be empty.
-  static Placement build(const PlacementRules& rules, std::span<const RingNode> nodes);
+  static Placement build(const PlacementSpec& spec, std::span<const RingNode> nodes);
 
   /// Returns a Redis Cluster's placement, in which slot i belongs to node owners[i]. The Redis
   /// Cluster itself reports the owners, so the proxies need no shared rules.
@@ -127,7 +126,7 @@ class Placement {
   std::string_view part_to_hash(std::string_view key) const;
   uint64_t key_hash(std::string_view key) const;
 
-  PlacementRules rules_;
+  PlacementSpec spec_;
   int position_shift_ = 0;        // 32 for hashes of 32 bits
   Ring ring_;                     // empty for kModula and kRandom
   Slots slots_;                   // empty for the other distributions

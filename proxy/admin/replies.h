@@ -460,7 +460,7 @@ struct RingReply {
   std::string hash_tag{};
   uint64_t points = 0;
   std::vector<PrefixReply> prefixes{};
-  std::vector<RingNodeReply> members{};
+  std::vector<RingNodeReply> nodes{};
   std::optional<uint64_t> replicas{};
   std::optional<std::vector<SlotRunReply>> slots{};
 
@@ -472,7 +472,7 @@ struct RingReply {
     io.required("hash_tag", hash_tag);
     io.required("points", points);
     io.optional("prefixes", prefixes);
-    io.required("members", members);
+    io.required("members", nodes);
     io.optional("replicas", replicas);
     io.optional("slots", slots);
   }

@@ -4,7 +4,7 @@
 #include <ostream>
 
 #include "consensus/cluster/shard_name.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 #include "proxy/admin/replies.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/config/choices.h"
@@ -35,18 +35,18 @@ std::vector<PoolRing> rings_of_file(const std::string& file, int& exit_code, std
     }
     PoolRing ring;
     ring.name = pool.name;
-    ring.rules = pool.placement_rules();
+    ring.spec = pool.placement_spec();
     ring.replicas = pool.replicas;
     ring.prefixes = pool.prefix_rules();
-    for (const ring::RingNode& member : pool.ring_members()) {
-      if (!member.on_ring) continue;
+    for (const ring::RingNode& node : pool.ring_nodes()) {
+      if (!node.on_ring) continue;
       // The file knows only which server of a shard is primary at the beginning.
       const auto first =
-          std::ranges::find(pool.backends, member.name, &config::BackendSettings::shard_name);
-      ring.members.push_back(member);
+          std::ranges::find(pool.backends, node.name, &config::BackendSettings::shard_name);
+      ring.nodes.push_back(node);
       ring.servers.push_back(
           {first->name, first->address.text(), "-",
-           pool.has_shards() ? cluster::shown_shard_name(member.name) : member.name});
+           pool.has_shards() ? cluster::shown_shard_name(node.name) : node.name});
     }
     rings.push_back(std::move(ring));
   }
@@ -57,18 +57,18 @@ PoolRing ring_of(const admin::RingReply& pool) {
   PoolRing ring;
   ring.name = pool.name;
   ring.epoch = pool.epoch;
-  ring.rules.hash_tag = pool.hash_tag;
-  ring.rules.points = static_cast<uint32_t>(pool.points);
+  ring.spec.hash_tag = pool.hash_tag;
+  ring.spec.points = static_cast<uint32_t>(pool.points);
   for (const auto& choice : config::choices<ring::HashKind>()) {
-    if (choice.text == pool.hash) ring.rules.hash = choice.value;
+    if (choice.text == pool.hash) ring.spec.hash = choice.value;
   }
   const auto distribution = ring::distribution_named(pool.distribution);
-  if (distribution) ring.rules.distribution = *distribution;
-  for (const admin::RingNodeReply& node : pool.members) {
-    ring.members.push_back({.name = node.name,
-                            .weight = static_cast<uint32_t>(node.weight),
-                            .on_ring = node.on_ring,
-                            .zone = node.zone});
+  if (distribution) ring.spec.distribution = *distribution;
+  for (const admin::RingNodeReply& node : pool.nodes) {
+    ring.nodes.push_back({.name = node.name,
+                          .weight = static_cast<uint32_t>(node.weight),
+                          .on_ring = node.on_ring,
+                          .zone = node.zone});
     ring.servers.push_back({node.server, node.address, node.state, node.shard.value_or(node.name)});
   }
   for (const admin::PrefixReply& rule : pool.prefixes) {
@@ -78,11 +78,11 @@ PoolRing ring_of(const admin::RingReply& pool) {
   ring.replicas = static_cast<uint32_t>(pool.replicas.value_or(1));
   ring.slots.resize(cluster::kSlots);
   for (const admin::SlotRunReply& run : *pool.slots) {
-    SlotHolders holders{.members = {}, .owner = run.owner};
+    SlotHolders holders{.nodes = {}, .owner = run.owner};
     for (const std::string& name : run.backends) {
-      const auto member = std::ranges::find(ring.servers, name, &RingServer::name);
-      if (member == ring.servers.end()) continue;
-      holders.members.push_back(static_cast<uint32_t>(member - ring.servers.begin()));
+      const auto node = std::ranges::find(ring.servers, name, &RingServer::name);
+      if (node == ring.servers.end()) continue;
+      holders.nodes.push_back(static_cast<uint32_t>(node - ring.servers.begin()));
     }
     for (size_t slot = run.first; slot < cluster::kSlots && slot - run.first < run.count; ++slot)
       ring.slots[slot] = holders;
@@ -94,8 +94,8 @@ PoolRing ring_of(const admin::RingReply& pool) {
 std::vector<SlotHolders> slots_of(const PoolRing& ring) {
   std::vector<SlotHolders> slots;
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    auto members = ring.placement.preference_list(cluster::position_of_slot(slot), ring.replicas);
-    slots.push_back({.members = std::move(members), .owner = {}});
+    auto nodes = ring.placement.preference_list(cluster::position_of_slot(slot), ring.replicas);
+    slots.push_back({.nodes = std::move(nodes), .owner = {}});
   }
   return slots;
 }
@@ -118,10 +118,10 @@ uint16_t PoolRing::slot_of(const std::string& key) const {
 }
 
 std::vector<uint32_t> PoolRing::holders(const std::string& key) const {
-  if (!slots.empty()) return slots[slot_of(key)].members;
+  if (!slots.empty()) return slots[slot_of(key)].nodes;
   if (placement.empty()) return {};
-  const auto member = placement.explain(key).node;
-  return member ? std::vector{*member} : std::vector<uint32_t>();
+  const auto node = placement.explain(key).node;
+  return node ? std::vector{*node} : std::vector<uint32_t>();
 }
 
 std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::ostream& err) {
@@ -134,8 +134,8 @@ std::vector<PoolRing> load_rings(const RingSource& source, int& exit_code, std::
     return !source.pool.empty() && ring.name != source.pool;
   });
   for (PoolRing& ring : rings) {
-    if (!ring::problem_with(ring.rules, ring.members)) {
-      ring.placement = ring::Placement::build(ring.rules, ring.members);
+    if (!ring::problem_with(ring.spec, ring.nodes)) {
+      ring.placement = ring::Placement::build(ring.spec, ring.nodes);
       if (ring.replicas > 1 && ring.slots.empty()) ring.slots = slots_of(ring);
     }
   }

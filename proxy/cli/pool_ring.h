@@ -22,15 +22,15 @@ struct RingServer {
 
 /// The backends that hold one slot of a quorum pool.
 struct SlotHolders {
-  std::vector<uint32_t> members;
+  std::vector<uint32_t> nodes;
   std::string owner;  ///< the coordinating proxy; empty if none is known
 };
 
 struct PoolRing {
   std::string name;
   std::optional<uint64_t> epoch;  ///< not set for a ring from a file
-  ring::PlacementRules rules;
-  std::vector<ring::RingNode> members;
+  ring::PlacementSpec spec;
+  std::vector<ring::RingNode> nodes;
   std::vector<RingServer> servers;  ///< the server of each node
   ring::Placement placement;
   uint32_t replicas = 1;           ///< copies of each key

@@ -30,7 +30,7 @@ std::string percent(size_t part, size_t whole) {
 
 std::vector<std::string> holder_names(const PoolRing& ring, const std::string& key) {
   std::vector<std::string> names;
-  for (const uint32_t member : ring.holders(key)) names.push_back(ring.servers[member].name);
+  for (const uint32_t node : ring.holders(key)) names.push_back(ring.servers[node].name);
   std::ranges::sort(names);
   return names;
 }
@@ -59,8 +59,8 @@ KeyLocation location_of(const PoolRing& ring, const std::string& key,
   if (!ring.slots.empty()) found.token = fmt::format("slot {}", ring.slot_of(key));
   const std::vector<uint32_t> holders = ring.holders(key);
   Json all = Json::array();
-  for (const uint32_t member : holders) {
-    const RingServer& server = ring.servers[member];
+  for (const uint32_t node : holders) {
+    const RingServer& server = ring.servers[node];
     found.backends += (found.backends.empty() ? "" : " ") + server.name;
     found.addresses += (found.addresses.empty() ? "" : " ") + server.address;
     all.push_back({{"backend", server.name}, {"address", server.address}});
@@ -82,7 +82,7 @@ KeyLocation location_of(const PoolRing& ring, const std::string& key,
 void add_location(const std::string& asked, const PoolRing& ring, const std::string& key,
                   Table& table, Json& json) {
   const auto how = ring.placement.explain(key);
-  const std::string hash = fmt::format("{}:{:x}", ring::name_of(ring.rules.hash), how.hash);
+  const std::string hash = fmt::format("{}:{:x}", ring::name_of(ring.spec.hash), how.hash);
   const KeyLocation found = location_of(ring, key, how);
   const bool is_own = asked == ring.name;
   table.add({is_own ? asked : asked + "->" + ring.name, key, std::string(how.hashed), hash,
@@ -132,25 +132,24 @@ int run_ring_show(const RingOptions& options, std::ostream& out, std::ostream& e
                "ADDRESS"});
   Json json = Json::array();
   for (const PoolRing& ring : rings) {
-    std::vector<size_t> keys(ring.members.size(), 0);
+    std::vector<size_t> keys(ring.nodes.size(), 0);
     for (size_t i = 0; i < kSampledKeys; ++i) {
       for (const uint32_t holder : ring.holders(sampled_key(i))) ++keys[holder];
     }
-    for (size_t i = 0; i < ring.members.size(); ++i) {
-      const auto& member = ring.members[i];
+    for (size_t i = 0; i < ring.nodes.size(); ++i) {
+      const auto& node = ring.nodes[i];
       const RingServer& server = ring.servers[i];
       const std::string epoch = ring.epoch ? std::to_string(*ring.epoch) : "-";
-      table.add({ring.name, epoch, server.place, std::to_string(member.weight),
-                 member.zone.empty() ? "-" : member.zone, server.state,
-                 member.on_ring ? "yes" : "no", percent(keys[i], kSampledKeys), server.name,
-                 server.address});
+      table.add({ring.name, epoch, server.place, std::to_string(node.weight),
+                 node.zone.empty() ? "-" : node.zone, server.state, node.on_ring ? "yes" : "no",
+                 percent(keys[i], kSampledKeys), server.name, server.address});
       json.push_back({{"pool", ring.name},
                       {"epoch", ring.epoch ? Json(*ring.epoch) : Json(nullptr)},
                       {"place", server.place},
-                      {"weight", member.weight},
-                      {"zone", member.zone},
+                      {"weight", node.weight},
+                      {"zone", node.zone},
                       {"state", server.state},
-                      {"on_ring", member.on_ring},
+                      {"on_ring", node.on_ring},
                       {"share", static_cast<double>(keys[i]) / kSampledKeys},
                       {"answers", server.name},
                       {"address", server.address}});

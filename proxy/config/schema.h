@@ -58,37 +58,37 @@ template <class Owner, class... Types>
 using MemberOf = std::variant<Types Owner::*...>;
 
 template <class Owner>
-struct Members;
+struct FieldTypes;
 template <>
-struct Members<Settings> {
+struct FieldTypes<Settings> {
   using Type = MemberOf<Settings, uint32_t, uint64_t, Duration>;
 };
 template <>
-struct Members<LogSettings> {
+struct FieldTypes<LogSettings> {
   using Type = MemberOf<LogSettings, LogLevel, LogFormat, std::string>;
 };
 template <>
-struct Members<AdminSettings> {
+struct FieldTypes<AdminSettings> {
   using Type =
       MemberOf<AdminSettings, std::optional<Address>, std::vector<std::string>, tls::Choice>;
 };
 template <>
-struct Members<ClusterSettings> {
+struct FieldTypes<ClusterSettings> {
   using Type = MemberOf<ClusterSettings, bool, uint32_t, Duration, std::string, MemberRole,
                         std::optional<Address>, std::vector<BootstrapMember>, std::vector<Address>,
                         tls::Choice>;
 };
 template <>
-struct Members<TlsSettings> {
+struct FieldTypes<TlsSettings> {
   using Type =
       MemberOf<TlsSettings, std::string, tls::Clients, tls::UserFrom, tls::Version, tls::Verify>;
 };
 template <>
-struct Members<ListenerTable> {
+struct FieldTypes<ListenerTable> {
   using Type = MemberOf<ListenerTable, Address, tls::Choice>;
 };
 template <>
-struct Members<PoolSettings> {
+struct FieldTypes<PoolSettings> {
   template <class... Types>
   using LimitOrMember =
       std::variant<bool PoolLimits::*, uint32_t PoolLimits::*, uint64_t PoolLimits::*,
@@ -99,11 +99,11 @@ struct Members<PoolSettings> {
                              std::vector<RuleSettings>, std::vector<std::string>, tls::Choice>;
 };
 template <>
-struct Members<RuleSettings> {
+struct FieldTypes<RuleSettings> {
   using Type = MemberOf<RuleSettings, std::string, Consistency>;
 };
 template <>
-struct Members<BackendSettings> {
+struct FieldTypes<BackendSettings> {
   using Type =
       MemberOf<BackendSettings, bool, uint32_t, std::string, Address, std::optional<Address>>;
 };
@@ -136,7 +136,7 @@ struct KeyTraits {
 template <class Owner>
 struct Key {
   std::string_view name;
-  typename Members<Owner>::Type member;  ///< determines the type of the value
+  typename FieldTypes<Owner>::Type member;  ///< determines the type of the value
   KeyTraits traits{};
   /// The key's name in the previous release. The reader still accepts it, and nothing prints it.
   std::string_view former_name{};

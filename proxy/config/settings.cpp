@@ -41,16 +41,16 @@ bool PoolSettings::has_shards() const {
                              [](const BackendSettings& one) { return !one.shard.empty(); });
 }
 
-std::vector<ring::RingNode> PoolSettings::ring_members() const {
-  std::vector<ring::RingNode> members;
+std::vector<ring::RingNode> PoolSettings::ring_nodes() const {
+  std::vector<ring::RingNode> nodes;
   std::set<std::string_view> placed;
   const bool by_shard = has_shards();
   for (const BackendSettings& one : backends) {
     if (by_shard && !placed.insert(one.shard_name()).second) continue;
-    members.push_back(
+    nodes.push_back(
         {.name = one.shard_name(), .weight = one.weight, .on_ring = !one.spare, .zone = one.zone});
   }
-  return members;
+  return nodes;
 }
 
 PoolSettings default_pool(Protocol protocol, Distribution distribution) {

@@ -172,10 +172,10 @@ struct PoolSettings {
   /// Returns true if the nodes of the ring are shards, which may have several servers.
   bool has_shards() const;
   /// Returns the nodes of the ring: each backend, or the first server of each shard.
-  std::vector<ring::RingNode> ring_members() const;
+  std::vector<ring::RingNode> ring_nodes() const;
   /// Returns `rules` as the cluster keeps them.
   std::vector<cluster::PrefixRule> prefix_rules() const;
-  ring::PlacementRules placement_rules() const { return {hash, distribution, hash_tag, points}; }
+  ring::PlacementSpec placement_spec() const { return {hash, distribution, hash_tag, points}; }
 };
 
 struct LogSettings {

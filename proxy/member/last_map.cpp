@@ -28,9 +28,9 @@ std::string head_of(std::string_view bytes) {
 
 cluster::ClusterMap servable(cluster::ClusterMap map) {
   std::erase_if(map.backends, [&](const auto& entry) {
-    return map.pools.at(entry.second.pool).rules.is_quorum();
+    return map.pools.at(entry.second.pool).spec.is_quorum();
   });
-  std::erase_if(map.pools, [](const auto& entry) { return entry.second.rules.is_quorum(); });
+  std::erase_if(map.pools, [](const auto& entry) { return entry.second.spec.is_quorum(); });
   return map;
 }
 

@@ -152,8 +152,8 @@ void Observer::pump() {
 }
 
 void Observer::connect_to_owners() {
-  const bool has_quorum_pool = std::ranges::any_of(
-      map_->pools, [](const auto& one) { return one.second.rules.is_quorum(); });
+  const bool has_quorum_pool =
+      std::ranges::any_of(map_->pools, [](const auto& one) { return one.second.spec.is_quorum(); });
   std::map<raft::MemberId, std::string> voters;
   for (const auto& [id, member] : map_->members) {
     if (has_quorum_pool && member.role == cluster::MemberRole::kVoter) voters[id] = member.address;

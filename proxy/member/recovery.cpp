@@ -148,7 +148,7 @@ base::Result<RecoveryReport, std::string> recover(storage::Directory& directory,
   for (const auto& [serial, pool] : map.pools) {
     const auto count = std::ranges::count_if(
         map.backends, [of = serial](const auto& entry) { return entry.second.pool == of; });
-    report.pools.push_back(pool.rules.name + ": " + std::to_string(count) + " backends, epoch " +
+    report.pools.push_back(pool.spec.name + ": " + std::to_string(count) + " backends, epoch " +
                            std::to_string(pool.epoch));
   }
   const raft::Term term = last_credible_term(durable) + 1;

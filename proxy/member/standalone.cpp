@@ -10,7 +10,7 @@ namespace quorate::member {
 namespace {
 
 bool same(const cluster::DefinePool& a, const cluster::DefinePool& b) {
-  return a.rules == b.rules && a.backends == b.backends;
+  return a.spec == b.spec && a.backends == b.backends;
 }
 
 }  // namespace
@@ -29,14 +29,14 @@ void Standalone::define(const std::vector<cluster::DefinePool>& seeds) {
   };
   for (const cluster::DefinePool& old : seeds_) {
     if (unchanged(seeds, old)) continue;
-    const cluster::Pool* pool = map_.find_pool(old.rules.name);
+    const cluster::Pool* pool = map_.find_pool(old.spec.name);
     if (pool != nullptr) decide(cluster::RemovePool{pool->serial});
   }
   for (const cluster::DefinePool& seed : seeds) {
     if (unchanged(seeds_, seed)) continue;
     // The Resolver may have defined a pool of this name, which it can only change in place.
-    const cluster::Pool* other = map_.find_pool(seed.rules.name);
-    if (other != nullptr && other->rules.protocol != seed.rules.protocol) {
+    const cluster::Pool* other = map_.find_pool(seed.spec.name);
+    if (other != nullptr && other->spec.protocol != seed.spec.protocol) {
       decide(cluster::RemovePool{other->serial});
     }
     decide(seed);

@@ -109,7 +109,7 @@ void Voter::propose_setup() {
   }
   for (const cluster::DescribeMember& one : moved) propose("address of " + one.name, one);
   for (const cluster::DefinePool& seed : seeds_) {
-    if (map_->find_pool(seed.rules.name) == nullptr) propose("pool " + seed.rules.name, seed);
+    if (map_->find_pool(seed.spec.name) == nullptr) propose("pool " + seed.spec.name, seed);
   }
 }
 

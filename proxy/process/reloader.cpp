@@ -47,10 +47,10 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
   }
   for (const auto& [serial, pool] : map.pools) {
     if (!next.cluster.grouped() ||
-        std::ranges::count(next.pools, pool.rules.name, &config::PoolSettings::name) != 0)
+        std::ranges::count(next.pools, pool.spec.name, &config::PoolSettings::name) != 0)
       continue;
-    text += "note: the cluster still has pool " + pool.rules.name +
-            "; when no file has it, run quorate pool remove -p " + pool.rules.name + "\n";
+    text += "note: the cluster still has pool " + pool.spec.name +
+            "; when no file has it, run quorate pool remove -p " + pool.spec.name + "\n";
   }
   return text;
 }

@@ -64,8 +64,8 @@ struct ReplicaSet {
     count = needed = needed_next = 0;
     current = next = 0;
     configuration = view.configuration;
-    add(table, view.members, current);
-    needed = static_cast<uint8_t>(view.members.majority());
+    add(table, view.replica_set, current);
+    needed = static_cast<uint8_t>(view.replica_set.majority());
     if (view.phase == cluster::SlotPhase::kJoint && !mutated(Mutation::kSkipJoint)) {
       add(table, view.next, next);
       needed_next = static_cast<uint8_t>(view.next.majority());
@@ -79,8 +79,9 @@ struct ReplicaSet {
             std::popcount(static_cast<ReplicaMask>(mask & next)) >= needed_next);
   }
 
-  void add(const cluster::ReplicaTable& table, const cluster::Members& from, ReplicaMask& mask) {
-    for (const cluster::Members::Place& entry : from.all()) {
+  void add(const cluster::ReplicaTable& table, const cluster::ReplicaList& from,
+           ReplicaMask& mask) {
+    for (const cluster::ReplicaList::Place& entry : from.all()) {
       if (entry.backend == cluster::kNobody) continue;
       const cluster::ReplicaBackend& backend = table.backends()[entry.backend];
       if (!backend.admitted()) continue;

@@ -24,11 +24,11 @@ const ClusterMap& one_of_everything() {
     must(RaiseVersion{kNewestClusterVersion});
     must(AddMember{"m", "m:1"});
     must(OpenSession{.nonce = {2, 2}, .member = MemberId{1}, .name = "m", .coordinator = true});
-    must(DefinePool{.rules = {.name = "cache", .on_eject = OnEject::kSpare},
+    must(DefinePool{.spec = {.name = "cache", .on_eject = OnEject::kSpare},
                     .backends = {{.name = "a", .address = "a:1", .zone = "x"},
                                  {.name = "b", .address = "b:1", .zone = "x"},
                                  {.name = "s", .address = "s:1", .spare = true}}});
-    must(DefinePool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
+    must(DefinePool{.spec = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                     .backends = {{.name = "a", .address = "a:2"}}});
     must(TakeLease{.nonce = {3, 3}, .ttl_ms = 1});
     must(BeginDrill{.nonce = {4, 4}, .ttl_ms = 1});
@@ -59,9 +59,9 @@ void try_map(std::string_view bytes) {
   ASSERT(encode(map.value()) == bytes);
   for (const auto& [serial, pool] : map.value().pools) {
     const PoolView view = view_of(map.value(), pool);
-    std::vector<ring::RingNode> members;
-    for (const BackendView& member : view.members) members.push_back(member.member);
-    ASSERT(!problem_with(view.rules, members));
+    std::vector<ring::RingNode> nodes;
+    for (const BackendView& member : view.nodes) nodes.push_back(member.node);
+    ASSERT(!problem_with(view.spec, nodes));
   }
 }
 

@@ -18,21 +18,21 @@ const Origin& found_at(const Backend& backend) { return backend.join_refusal.for
 /// Returns a hash of where each key lies, or 0 while a slot moves or lacks a member.
 uint64_t layout_of(const ClusterMap& map, const Pool& pool) {
   std::vector<uint64_t> of_sets;
-  for (const SlotMembers& members : pool.member_sets) {
+  for (const SlotReplicas& replica_set : pool.replica_sets) {
     uint64_t sum = 0;
-    for (const SlotMembers::Place& place : members.all()) {
+    for (const SlotReplicas::Place& place : replica_set.all()) {
       if (place.backend == BackendSerial{}) return 0;
-      sum += ring::hash_of(ring::HashKind::kXxh3, map.backends.at(place.backend).rules.name);
+      sum += ring::hash_of(ring::HashKind::kXxh3, map.backends.at(place.backend).spec.name);
     }
     of_sets.push_back(sum);
   }
-  const ring::PlacementRules& rules = pool.rules.placement;
+  const ring::PlacementSpec& spec = pool.spec.placement;
   uint64_t layout =
-      ring::hash_of(ring::HashKind::kXxh3, rules.hash_tag) + static_cast<uint64_t>(rules.hash);
+      ring::hash_of(ring::HashKind::kXxh3, spec.hash_tag) + static_cast<uint64_t>(spec.hash);
   for (const SlotRun& run : pool.slots) {
     if (run.phase != SlotPhase::kStable) return 0;
     for (uint16_t i = 0; i < run.count; ++i)
-      layout = layout * 0x100000001B3u + of_sets[run.members];
+      layout = layout * 0x100000001B3u + of_sets[run.replica_set];
   }
   return layout | 1;
 }
@@ -61,9 +61,9 @@ void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
     Backend* there =
         found_at(here).serial == pool.serial ? vacant_backend(map, found_at(here)) : nullptr;
     if (there == nullptr) return;
-    std::swap(here.rules.address, there->rules.address);
-    std::swap(here.rules.replicate_from, there->rules.replicate_from);
-    std::swap(here.rules.zone, there->rules.zone);
+    std::swap(here.spec.address, there->spec.address);
+    std::swap(here.spec.replicate_from, there->spec.replicate_from);
+    std::swap(here.spec.zone, there->spec.zone);
     here.join_refusal = std::exchange(there->join_refusal, {});
     if (there->state == BackendState::kEjected && !there->by_operator) {
       there->state = BackendState::kUp;
@@ -72,7 +72,7 @@ void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
       for (const Backend* backend : {&here, there}) {
         ManagedServer* known = shard.find_managed(backend->serial);
         if (known == nullptr) continue;
-        known->address = backend->rules.address;
+        known->address = backend->spec.address;
         ++shard.index;
       }
     }
@@ -83,16 +83,16 @@ void exchange_addresses(ClusterMap& map, Pool& pool, BackendSerial serial) {
 // ---- Servers of another cluster or pool. Each function returns a refusal, or "".
 
 std::string has_begun(const Backend& backend) {
-  return "the keys of " + backend.rules.address +
+  return "the keys of " + backend.spec.address +
          " cannot be adopted, because the pool already serves them from other servers";
 }
 
 std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
-  const bool is_redis = pool.rules.protocol == Protocol::kRedis;
+  const bool is_redis = pool.spec.protocol == Protocol::kRedis;
   std::map<std::string, std::string> renamed;
   for (const Backend* backend : adopted) {
     if (is_redis && backend->join_refusal.foreign.view == 0) {
-      return backend->rules.address + " has the data of a quorum pool";
+      return backend->spec.address + " has the data of a quorum pool";
     }
     const Shard& shard = *shard_of(map, *backend);
     const bool may_take_over =
@@ -101,8 +101,8 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
     for (const Backend* other : servers_of(map, pool, shard)) {
       const bool is_silent = other->state == BackendState::kEjected || other->run_id.empty();
       if (!is_redis || !is_silent || found_at(*other)) continue;
-      return other->rules.address + " does not answer, and may have newer keys than " +
-             backend->rules.address + ": start it, or remove it";
+      return other->spec.address + " does not answer, and may have newer keys than " +
+             backend->spec.address + ": start it, or remove it";
     }
     const std::string& name = found_at(*backend).part;
     if (name == shard.name) continue;
@@ -115,25 +115,25 @@ std::string adopt_shards(ClusterMap& map, Pool& pool, const std::vector<Backend*
   if (renamed.empty()) return {};
   // The ring hashes the names of the shards, so the keys are found only under the old names.
   for (auto& [serial, backend] : map.backends) {
-    const auto shard = renamed.find(shard_name_of(backend.rules));
+    const auto shard = renamed.find(shard_name_of(backend.spec));
     if (backend.pool != pool.serial || shard == renamed.end()) continue;
     const std::string name = found_at(backend) ? found_at(backend).part : shard->second;
-    backend.rules.shard = name == backend.rules.name ? "" : name;
+    backend.spec.shard = name == backend.spec.name ? "" : name;
   }
   std::erase_if(pool.shards, [](const Shard& shard) { return shard.is_new; });
   const size_t kept = pool.shards.size();
   steps::settle_shards(map, pool);
   for (size_t i = kept; i < pool.shards.size(); ++i) pool.shards[i].is_new = true;
-  return steps::shards_problem(pool.rules, steps::rules_of_backends(map, pool.serial)).value_or("");
+  return steps::shards_problem(pool.spec, steps::specs_of_backends(map, pool.serial)).value_or("");
 }
 
 std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>& adopted) {
   uint32_t highest = 0;
   for (Backend* backend : adopted) {
     const DataMark& mark = backend->join_refusal.foreign;
-    if (mark.view != 0) return backend->rules.address + " has the data of a shard";
+    if (mark.view != 0) return backend->spec.address + " has the data of a shard";
     if (!holds_slots(pool, backend->serial) || backend->incarnation) return has_begun(*backend);
-    backend->rules.name = mark.origin.part;
+    backend->spec.name = mark.origin.part;
     highest = std::max(highest, mark.fence);
   }
   if (auto problem = steps::placement_problem(map, pool)) return *problem;
@@ -141,7 +141,7 @@ std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>
   const uint64_t layout = layout_of(map, pool);
   for (const Backend* backend : adopted) {
     if (backend->join_refusal.foreign.layout == layout && layout != 0) continue;
-    return "the keys of " + backend->rules.address +
+    return "the keys of " + backend->spec.address +
            " were placed in another way: the pool needs the same backends, weights, zones and "
            "replicas as before, and no slot may have been moving";
   }
@@ -157,7 +157,7 @@ std::string adopt_slots(ClusterMap& map, Pool& pool, const std::vector<Backend*>
     steps::forget_former(pool, serial);
     backend.incarnation = {};
     backend.adopted = origin;
-    backend.adopted.part = backend.rules.name;
+    backend.adopted.part = backend.spec.name;
     if (backend.state != BackendState::kRemoved) backend.state = BackendState::kJoining;
   }
   const bool lacks_majority =
@@ -195,14 +195,14 @@ base::Result<ClusterMap, std::string> adopt_servers(const ClusterMap& before, Po
   }
   if (sources.size() > 1) return base::Failure{std::string("the servers are of different pools")};
   if (!adopted.empty()) {
-    if (!keeps_copies(pool.rules.consistency)) return base::Failure{has_begun(*adopted.front())};
-    std::string refusal = (pool.rules.is_quorum() ? adopt_slots : adopt_shards)(map, pool, adopted);
+    if (!keeps_copies(pool.spec.consistency)) return base::Failure{has_begun(*adopted.front())};
+    std::string refusal = (pool.spec.is_quorum() ? adopt_slots : adopt_shards)(map, pool, adopted);
     if (!refusal.empty()) return base::Failure{std::move(refusal)};
     for (Backend* backend : adopted)
       backend->adopted = std::exchange(backend->join_refusal, {}).foreign.origin;
   }
   if (map == before) {
-    return base::Failure{"no server of pool " + pool.rules.name + " has data that it can adopt"};
+    return base::Failure{"no server of pool " + pool.spec.name + " has data that it can adopt"};
   }
   pool.epoch = ++map.epoch;
   return map;

@@ -159,14 +159,14 @@ uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
 // ---- Settings (pool_validation.cpp).
 
 /// Returns an error text if the rules are invalid.
-std::optional<std::string> problem_with(const PoolRules& rules);
+std::optional<std::string> problem_with(const PoolSpec& spec);
 /// Returns an error text if `placement` cannot place the backends.
-std::optional<std::string> problem_with(const ring::PlacementRules& placement,
-                                        const std::vector<BackendRules>& backends);
+std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
+                                        const std::vector<BackendSpec>& backends);
 /// Returns an error text if the pool's rules cannot place its backends.
 std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool);
 /// Returns the rules of the pool's backends, except for removed backends.
-std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool);
+std::vector<BackendSpec> specs_of_backends(const ClusterMap& map, PoolSerial pool);
 
 // ---- Shards (shard_changes.cpp).
 
@@ -174,10 +174,10 @@ std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial po
 std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
                                         const Shard& shard);
 /// Returns true if a pool with these settings has shards.
-bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends);
+bool needs_shards(const PoolSpec& spec, const std::vector<BackendSpec>& backends);
 /// Returns an error text if a pool with shards cannot have these settings.
-std::optional<std::string> shards_problem(const PoolRules& rules,
-                                          const std::vector<BackendRules>& backends);
+std::optional<std::string> shards_problem(const PoolSpec& spec,
+                                          const std::vector<BackendSpec>& backends);
 /// Creates the shards that new backends name, with the oldest of them as the primary. Forgets
 /// removed replicas, and shards whose primary is removed.
 void settle_shards(const ClusterMap& map, Pool& pool);

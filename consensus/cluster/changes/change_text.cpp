@@ -35,11 +35,11 @@ class Describer {
            kWhy[static_cast<size_t>(c.cause)];
   }
   std::string operator()(const DefinePool& c) const {
-    return "define pool " + c.rules.name + " with " + plain(c.backends.size()) + " backends";
+    return "define pool " + c.spec.name + " with " + plain(c.backends.size()) + " backends";
   }
   std::string operator()(const RemovePool& c) const { return "remove pool " + name_of(c.pool); }
   std::string operator()(const AddBackend& c) const {
-    return "add backend " + name_of(c.pool) + "/" + c.rules.name + " at " + c.rules.address;
+    return "add backend " + name_of(c.pool) + "/" + c.spec.name + " at " + c.spec.address;
   }
   std::string operator()(const EjectBackend& c) const {
     return "eject " + name_of(c.backend) + because(c.cause, c.agreeing_voters);
@@ -160,12 +160,12 @@ class Describer {
   std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }
   std::string name_of(PoolSerial serial) const {
     const auto pool = map_.pools.find(serial);
-    return pool == map_.pools.end() ? "pool " + plain(number(serial)) : pool->second.rules.name;
+    return pool == map_.pools.end() ? "pool " + plain(number(serial)) : pool->second.spec.name;
   }
   std::string name_of(BackendSerial serial) const {
     const auto backend = map_.backends.find(serial);
     if (backend == map_.backends.end()) return "backend " + plain(number(serial));
-    return name_of(backend->second.pool) + "/" + backend->second.rules.name;
+    return name_of(backend->second.pool) + "/" + backend->second.spec.name;
   }
   std::string slots(PoolSerial pool, uint32_t first, uint32_t count) const {
     return "slots " + plain(first) + ".." + plain(first + std::max(count, 1u) - 1) + " of " +

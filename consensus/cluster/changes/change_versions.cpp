@@ -82,24 +82,24 @@ ClusterVersion version_needed(Consistency consistency) {
   return kNewestClusterVersion;
 }
 
-ClusterVersion version_needed(const BackendRules& backend) {
+ClusterVersion version_needed(const BackendSpec& backend) {
   return backend.shard.empty() && backend.replicate_from.empty() ? kFirstClusterVersion : 3;
 }
 
-ClusterVersion version_needed(const AddBackend& change) { return version_needed(change.rules); }
+ClusterVersion version_needed(const AddBackend& change) { return version_needed(change.spec); }
 
 ClusterVersion version_needed(const OpenSession& change) {
   return change.zone.empty() ? kFirstClusterVersion : 3;
 }
 
 ClusterVersion version_needed(const DefinePool& change) {
-  const PoolRules& pool = change.rules;
+  const PoolSpec& pool = change.spec;
   ClusterVersion needed =
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
                 version_needed(pool.placement.distribution)});
   if (pool.bounded_loss || !pool.prefixes.empty()) needed = std::max<ClusterVersion>(needed, 3);
-  for (const BackendRules& backend : change.backends) {
+  for (const BackendSpec& backend : change.backends) {
     needed = std::max(needed, version_needed(backend));
   }
   return needed;

@@ -30,12 +30,12 @@ LossCause cause_of_change(const Shard& before, const ShardServer& primary) {
 
 /// A cache may forget any key. Each acknowledged write of `all` is at the replica, once no proxy
 /// can acknowledge by an older consistency.
-bool is_harmless(const PoolRules& rules, const Shard& shard, LossCause cause) {
+bool is_harmless(const PoolSpec& spec, const Shard& shard, LossCause cause) {
   const bool all_keys_wait =
-      rules.consistency == Consistency::kAll &&
+      spec.consistency == Consistency::kAll &&
       (!shard.is_fencing || mutated(ShardMutation::kHarmlessBeforeFence)) &&
-      std::ranges::count(rules.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
-  return rules.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
+      std::ranges::count(spec.prefixes, Consistency::kAsync, &PrefixRule::consistency) == 0;
+  return spec.protocol == Protocol::kMemcached || (cause == LossCause::kTakeover && all_keys_wait);
 }
 
 /// Drops the oldest records, but those that are not final last.
@@ -53,14 +53,14 @@ void drop_old_losses(Pool& pool) {
 
 void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const Shard& next) {
   const bool goes_on = before.primary == next.primary &&
-                       (before.since == next.since || pool.rules.protocol != Protocol::kRedis);
+                       (before.since == next.since || pool.spec.protocol != Protocol::kRedis);
   if (goes_on || before.primary.run_id.empty()) return;
   const LossCause cause = cause_of_change(before, next.primary);
   // A memcached primary that drains needs no failover target, because no command waits for the
   // switchover.
   const bool is_planned =
       before.failover_target == next.primary.backend ||
-      (pool.rules.protocol == Protocol::kMemcached &&
+      (pool.spec.protocol == Protocol::kMemcached &&
        map.backends.at(before.primary.backend).state == BackendState::kDraining);
   if (cause == LossCause::kTakeover && is_planned) return;
   add_to_sum(pool.losses.count, 1);
@@ -71,8 +71,8 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
        .cause = cause,
        .former = before.primary,
        .successor = next.primary.backend,
-       .former_address = map.backends.at(before.primary.backend).rules.address,
-       .successor_address = map.backends.at(next.primary.backend).rules.address});
+       .former_address = map.backends.at(before.primary.backend).spec.address,
+       .successor_address = map.backends.at(next.primary.backend).spec.address});
   LossFindings& findings = pool.losses.records.back().findings;
   const ManagedServer* successor = before.find_managed(next.primary.backend);
   if (successor != nullptr && successor->has_diverged) {
@@ -88,7 +88,7 @@ void record_loss(const ClusterMap& map, Pool& pool, const Shard& before, const S
   } else if (cause == LossCause::kDemotion) {
     findings = {.stage = LossStage::kEstimated,
                 .remark = "the primary has been a replica, so its data may have been replaced"};
-  } else if (is_harmless(pool.rules, before, cause)) {
+  } else if (is_harmless(pool.spec, before, cause)) {
     findings.stage = LossStage::kHarmless;
   }
   drop_old_losses(pool);
@@ -107,8 +107,8 @@ void record_outside_writes(const ClusterMap& map, Pool& pool, const SetShard& ch
        .cause = LossCause::kRejoin,
        .former = outside.server,
        .successor = primary,
-       .former_address = map.backends.at(outside.server.backend).rules.address,
-       .successor_address = map.backends.at(primary).rules.address,
+       .former_address = map.backends.at(outside.server.backend).spec.address,
+       .successor_address = map.backends.at(primary).spec.address,
        .findings = {.stage = LossStage::kUnread,
                     .has_size = outside.count != 0,
                     .writes = outside.count,

@@ -91,7 +91,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
   map.epoch += change.raise_epochs_by;
   for (auto& [serial, pool] : map.pools) {
     pool.epoch = ++map.epoch;
-    if (pool.rules.is_quorum()) {
+    if (pool.spec.is_quorum()) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
     raise_views(pool, change.raise_configurations_by);

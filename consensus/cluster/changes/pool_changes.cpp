@@ -25,12 +25,12 @@ const Backend* find(const ClusterMap& map, BackendSerial serial) {
   return found == map.backends.end() ? nullptr : &found->second;
 }
 
-const PoolRules& rules_of(const ClusterMap& map, const Backend& backend) {
-  return map.pools.at(backend.pool).rules;
+const PoolSpec& spec_of(const ClusterMap& map, const Backend& backend) {
+  return map.pools.at(backend.pool).spec;
 }
 
 std::string name_of(const ClusterMap& map, const Backend& backend) {
-  return rules_of(map, backend).name + "/" + backend.rules.name;
+  return spec_of(map, backend).name + "/" + backend.spec.name;
 }
 
 Verdict conflict(const ClusterMap& map, const Backend& backend, const std::string& why) {
@@ -43,9 +43,9 @@ Verdict conflict(const ClusterMap& map, const Backend& backend, const std::strin
 Backend* free_spare(ClusterMap& map, const Backend& target) {
   Backend* best = nullptr;
   for (auto& [serial, backend] : map.backends) {
-    if (backend.pool != target.pool || !backend.rules.spare) continue;
+    if (backend.pool != target.pool || !backend.spec.spare) continue;
     if (backend.state != BackendState::kUp || backend.stands_in_for != BackendSerial{}) continue;
-    const bool same_zone = backend.rules.zone == target.rules.zone;
+    const bool same_zone = backend.spec.zone == target.spec.zone;
     if (same_zone) return &backend;
     if (best == nullptr) best = &backend;
   }
@@ -53,9 +53,9 @@ Backend* free_spare(ClusterMap& map, const Backend& target) {
 }
 
 bool needs_stand_in(const ClusterMap& map, const Backend& backend) {
-  const PoolRules& rules = rules_of(map, backend);
-  return backend.state == BackendState::kEjected && !backend.rules.spare &&
-         rules.on_eject == OnEject::kSpare && !rules.is_quorum();
+  const PoolSpec& spec = spec_of(map, backend);
+  return backend.state == BackendState::kEjected && !backend.spec.spare &&
+         spec.on_eject == OnEject::kSpare && !spec.is_quorum();
 }
 
 /// Releases stand-ins that are no longer needed or usable, then assigns spares to vacant places.
@@ -63,7 +63,7 @@ void assign_spares(ClusterMap& map, PoolSerial pool) {
   for (auto& [serial, backend] : map.backends) {
     if (backend.pool != pool || backend.stands_in_for == BackendSerial{}) continue;
     const Backend* target = find(map, backend.stands_in_for);
-    const bool able = backend.rules.spare && backend.state == BackendState::kUp;
+    const bool able = backend.spec.spare && backend.state == BackendState::kUp;
     const bool needed = target != nullptr && needs_stand_in(map, *target);
     if (!able || !(needed || mutated(Mutation::kKeepStandIn))) backend.stands_in_for = {};
   }
@@ -87,7 +87,7 @@ size_t places_in_service(const ClusterMap& map, PoolSerial pool) {
   }
   return static_cast<size_t>(std::ranges::count_if(map.backends, [&](const auto& entry) {
     const Backend& backend = entry.second;
-    if (backend.pool != pool || backend.rules.spare) return false;
+    if (backend.pool != pool || backend.spec.spare) return false;
     return backend.state == BackendState::kUp || map.stand_in_of(backend.serial) != nullptr;
   }));
 }
@@ -109,36 +109,36 @@ Verdict check_floor(const ClusterMap& map, const Backend& backend, BackendState 
   const size_t after = places_after(map, backend, state);
   // An idle spare, or a backend that is already down, does not reduce the count.
   if (after >= places_in_service(map, backend.pool)) return std::nullopt;
-  const PoolRules& rules = rules_of(map, backend);
-  if (after >= rules.min_up || mutated(Mutation::kForgetFloor)) return std::nullopt;
+  const PoolSpec& spec = spec_of(map, backend);
+  if (after >= spec.min_up || mutated(Mutation::kForgetFloor)) return std::nullopt;
   const std::string left =
       after == 0 ? "no backend" : "only " + std::to_string(after) + " of the backends";
-  return refuse(RefusalKind::kFloor, left + " of " + rules.name + " would be left without " +
-                                         backend.rules.name +
-                                         " (min_up = " + std::to_string(rules.min_up) + ")");
+  return refuse(RefusalKind::kFloor, left + " of " + spec.name + " would be left without " +
+                                         backend.spec.name +
+                                         " (min_up = " + std::to_string(spec.min_up) + ")");
 }
 
 /// Refuses if the pool would have fewer backends than replicas without `backend`.
 Verdict check_replicas(const ClusterMap& map, const Backend& backend) {
-  const PoolRules& rules = rules_of(map, backend);
-  if (!rules.is_quorum() || backend.rules.spare) return std::nullopt;
+  const PoolSpec& spec = spec_of(map, backend);
+  if (!spec.is_quorum() || backend.spec.spare) return std::nullopt;
   const auto others = std::ranges::count_if(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
-    return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
+    return other.pool == backend.pool && other.serial != backend.serial && !other.spec.spare &&
            other.state != BackendState::kDraining && other.state != BackendState::kRemoved;
   });
-  if (others >= rules.replicas) return std::nullopt;
+  if (others >= spec.replicas) return std::nullopt;
   return refuse(RefusalKind::kFloor, "without " + name_of(map, backend) + " the pool would have " +
                                          std::to_string(others) + " backends for " +
-                                         std::to_string(rules.replicas) +
+                                         std::to_string(spec.replicas) +
                                          " replicas: add a backend first");
 }
 
 /// Refuses if a slot would lose its majority without `backend`.
 Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
   const Pool& pool = map.pools.at(backend.pool);
-  const auto serving = [&](const SlotMembers& members, BackendSerial without) {
-    return std::ranges::count_if(members.all(), [&](const SlotMembers::Place& place) {
+  const auto serving = [&](const SlotReplicas& replica_set, BackendSerial without) {
+    return std::ranges::count_if(replica_set.all(), [&](const SlotReplicas::Place& place) {
       if (place.backend == BackendSerial{} || place.backend == without) return false;
       const Backend& member = map.backends.at(place.backend);
       return member.incarnation && member.state != BackendState::kEjected;
@@ -146,13 +146,13 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
   };
   uint32_t lost = 0;
   const auto is_lost = [&](uint16_t set) {
-    const SlotMembers& members = pool.member_sets[set];
-    const auto majority = members.count / 2 + 1;
-    return serving(members, {}) >= majority && serving(members, backend.serial) < majority;
+    const SlotReplicas& replica_set = pool.replica_sets[set];
+    const auto majority = replica_set.count / 2 + 1;
+    return serving(replica_set, {}) >= majority && serving(replica_set, backend.serial) < majority;
   };
   for (const SlotRun& run : pool.slots) {
     const bool moves = run.phase == SlotPhase::kJoint;
-    if (is_lost(run.members) || (moves && is_lost(run.next))) lost += run.count;
+    if (is_lost(run.replica_set) || (moves && is_lost(run.next))) lost += run.count;
   }
   if (lost == 0) return std::nullopt;
   return refuse(RefusalKind::kFloor,
@@ -161,19 +161,19 @@ Verdict check_majorities(const ClusterMap& map, const Backend& backend) {
 }
 
 Verdict check_zone(const ClusterMap& map, const Backend& backend) {
-  if (backend.rules.zone.empty() || backend.rules.spare) return std::nullopt;
+  if (backend.spec.zone.empty() || backend.spec.spare) return std::nullopt;
   const Shard* shard = shard_of(map, backend);
   if (shard != nullptr && (!is_primary(map, backend) || has_failover_target(map, *shard)))
     return std::nullopt;
   const bool another = std::ranges::any_of(map.backends, [&](const auto& entry) {
     const Backend& other = entry.second;
-    return other.pool == backend.pool && other.serial != backend.serial && !other.rules.spare &&
-           other.rules.zone == backend.rules.zone && other.state == BackendState::kUp;
+    return other.pool == backend.pool && other.serial != backend.serial && !other.spec.spare &&
+           other.spec.zone == backend.spec.zone && other.state == BackendState::kUp;
   });
   if (another || mutated(Mutation::kForgetZone)) return std::nullopt;
   return refuse(
       RefusalKind::kZone,
-      name_of(map, backend) + " is the last backend that is up in zone " + backend.rules.zone);
+      name_of(map, backend) + " is the last backend that is up in zone " + backend.spec.zone);
 }
 
 Verdict check_agreeing_voters(Cause cause, const std::vector<MemberId>& agreeing_voters) {
@@ -195,32 +195,32 @@ bool has_room(const ClusterMap& map, size_t backends) {
 }
 
 /// Adds a backend under a new serial, and deletes a removed backend of the same name.
-BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendRules& rules,
+BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& spec,
                           BackendState state) {
   std::erase_if(map.backends, [&](const auto& entry) {
     const Backend& backend = entry.second;
     return backend.pool == pool && backend.state == BackendState::kRemoved &&
-           backend.rules.name == rules.name;
+           backend.spec.name == spec.name;
   });
   const BackendSerial serial{map.next_backend++};
   Backend& backend = map.backends[serial];
   backend.serial = serial;
   backend.pool = pool;
-  backend.rules = rules;
+  backend.spec = spec;
   backend.state = state;
   return serial;
 }
 
 /// Updates a backend's rules. A new address means a new server, so the health history is reset.
-void redefine(Backend& backend, const BackendRules& rules) {
-  if (backend.rules.address != rules.address) {
+void redefine(Backend& backend, const BackendSpec& spec) {
+  if (backend.spec.address != spec.address) {
     backend.run_id.clear();
     backend.flaps = 0;
     if (backend.state == BackendState::kEjected) backend.state = BackendState::kUp;
     backend.by_operator = false;
   }
-  if (backend.rules.spare != rules.spare) backend.stands_in_for = {};
-  backend.rules = rules;
+  if (backend.spec.spare != spec.spare) backend.stands_in_for = {};
+  backend.spec = spec;
 }
 
 /// Refuses the first shards of a pool while a backend drains: as a primary it would own keys again.
@@ -234,18 +234,18 @@ Verdict check_none_drains(const ClusterMap& map, PoolSerial pool) {
 
 /// Refuses if a pool with shards would lose a primary, or a server would become another one.
 Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const DefinePool& change) {
-  if (pool.shards.empty() && !needs_shards(change.rules, change.backends)) return std::nullopt;
-  if (auto problem = shards_problem(change.rules, change.backends)) {
+  if (pool.shards.empty() && !needs_shards(change.spec, change.backends)) return std::nullopt;
+  if (auto problem = shards_problem(change.spec, change.backends)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const auto named = std::ranges::find(change.backends, backend.rules.name, &BackendRules::name);
+    const auto named = std::ranges::find(change.backends, backend.spec.name, &BackendSpec::name);
     if (named == change.backends.end()) {
       if (is_primary(map, backend))
         return conflict(map, backend, "is the primary of its shard: drain it first");
-    } else if (named->address != backend.rules.address ||
-               shard_name_of(*named) != shard_name_of(backend.rules)) {
+    } else if (named->address != backend.spec.address ||
+               shard_name_of(*named) != shard_name_of(backend.spec)) {
       return conflict(map, backend, "belongs to a shard: replace it with a new backend");
     }
   }
@@ -253,8 +253,8 @@ Verdict check_servers_of_shards(const ClusterMap& map, const Pool& pool, const D
 }
 
 Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const DefinePool& change) {
-  const PoolRules& before = pool.rules;
-  const PoolRules& after = change.rules;
+  const PoolSpec& before = pool.spec;
+  const PoolSpec& after = change.spec;
   const bool is_fixed = before.is_quorum() || after.is_quorum();
   if (before.protocol != after.protocol || (is_fixed && before.consistency != after.consistency)) {
     return refuse(RefusalKind::kConflict, "protocol and consistency of pool " + before.name +
@@ -265,17 +265,17 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
     return refuse(RefusalKind::kConflict, "the placement of a quorum pool cannot change");
   }
   // In a quorum pool, changes of weights, zones and the replica count are made by moving slots.
-  auto places = std::ranges::count(change.backends, false, &BackendRules::spare);
+  auto places = std::ranges::count(change.backends, false, &BackendSpec::spare);
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const auto named = std::ranges::find(change.backends, backend.rules.name, &BackendRules::name);
+    const auto named = std::ranges::find(change.backends, backend.spec.name, &BackendSpec::name);
     if (named == change.backends.end()) {
       return conflict(map, backend, "holds replicas: drain and remove it first");
     }
-    if (named->address != backend.rules.address || named->spare != backend.rules.spare) {
+    if (named->address != backend.spec.address || named->spare != backend.spec.spare) {
       return conflict(map, backend, "holds replicas: replace it with a new backend");
     }
-    if (backend.state == BackendState::kDraining && !backend.rules.spare) --places;
+    if (backend.state == BackendState::kDraining && !backend.spec.spare) --places;
   }
   if (after.replicas > before.replicas && places < after.replicas) {
     return refuse(RefusalKind::kFloor, "pool " + before.name + " has " + std::to_string(places) +
@@ -289,13 +289,12 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
 bool moves_keys(const PoolView& before, const PoolView& after) {
   const auto ring_of = [](const PoolView& view) {
     std::vector<std::pair<std::string_view, uint32_t>> ring;
-    for (const BackendView& one : view.members) {
-      if (one.member.on_ring) ring.emplace_back(one.member.name, one.member.weight);
+    for (const BackendView& one : view.nodes) {
+      if (one.node.on_ring) ring.emplace_back(one.node.name, one.node.weight);
     }
     return ring;
   };
-  return !before.members.empty() &&
-         (before.rules != after.rules || ring_of(before) != ring_of(after));
+  return !before.nodes.empty() && (before.spec != after.spec || ring_of(before) != ring_of(after));
 }
 
 }  // namespace
@@ -315,16 +314,16 @@ uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before)
 // ---- Pools.
 
 Verdict check(const ClusterMap& map, const DefinePool& change) {
-  if (auto problem = problem_with(change.rules)) return refuse(RefusalKind::kInvalid, *problem);
-  if (auto problem = problem_with(change.rules.placement, change.backends)) {
+  if (auto problem = problem_with(change.spec)) return refuse(RefusalKind::kInvalid, *problem);
+  if (auto problem = problem_with(change.spec.placement, change.backends)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  const Pool* pool = map.find_pool(change.rules.name);
+  const Pool* pool = map.find_pool(change.spec.name);
   if (pool == nullptr && (map.pools.size() >= kMaxPools || map.next_pool == UINT32_MAX)) {
     return refuse(RefusalKind::kLimit, "there are too many pools");
   }
   if (pool != nullptr && change.only_if_absent) {
-    return refuse(RefusalKind::kConflict, "pool " + change.rules.name + " already exists");
+    return refuse(RefusalKind::kConflict, "pool " + change.spec.name + " already exists");
   }
   if (!has_room(map, change.backends.size())) {
     return refuse(RefusalKind::kLimit, "there are too many backends");
@@ -332,59 +331,59 @@ Verdict check(const ClusterMap& map, const DefinePool& change) {
   if (pool != nullptr) {
     if (Verdict refusal = check_redefinition(map, *pool, change)) return refusal;
   }
-  if (!needs_shards(change.rules, change.backends)) return std::nullopt;
-  if (auto problem = shards_problem(change.rules, change.backends)) {
+  if (!needs_shards(change.spec, change.backends)) return std::nullopt;
+  if (auto problem = shards_problem(change.spec, change.backends)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
   return std::nullopt;
 }
 
 Applied carry_out(ClusterMap& map, const DefinePool& change) {
-  const Pool* known = map.find_pool(change.rules.name);
+  const Pool* known = map.find_pool(change.spec.name);
   const bool created = known == nullptr;
   const PoolSerial serial = created ? PoolSerial{map.next_pool++} : known->serial;
   if (created) {
     Pool& pool = map.pools[serial];
     pool.serial = serial;
-    pool.rules = change.rules;
+    pool.spec = change.spec;
     pool.epoch = ++map.epoch;
     note_plain_text(map, pool);
   }
   // A quorum pool's backends count only once they are admitted.
-  const bool first_up = created && !change.rules.is_quorum();
-  const PoolRules& before = map.pools.at(serial).rules;
+  const bool first_up = created && !change.spec.is_quorum();
+  const PoolSpec& before = map.pools.at(serial).spec;
   const bool is_stronger =
-      change.rules.consistency > before.consistency || change.rules.prefixes != before.prefixes;
+      change.spec.consistency > before.consistency || change.spec.prefixes != before.prefixes;
   for (auto& [other, holder] : map.pools) {
     // A proxy with the old prefix rules writes to the servers of the pools that they name.
-    if (change.rules.prefixes != before.prefixes &&
-        std::ranges::count(before.prefixes, holder.rules.name, &PrefixRule::pool) > 0) {
+    if (change.spec.prefixes != before.prefixes &&
+        std::ranges::count(before.prefixes, holder.spec.name, &PrefixRule::pool) > 0) {
       raise_fences(holder);
     }
   }
   const uint64_t epoch = change_ring(map, serial, [&] {
-    map.pools.at(serial).rules = change.rules;
+    map.pools.at(serial).spec = change.spec;
     std::set<std::string_view> named;
-    for (const BackendRules& rules : change.backends) {
-      named.insert(rules.name);
-      const Backend* backend = map.find_backend(serial, rules.name);
+    for (const BackendSpec& spec : change.backends) {
+      named.insert(spec.name);
+      const Backend* backend = map.find_backend(serial, spec.name);
       if (backend != nullptr) {
-        redefine(map.backends.at(backend->serial), rules);
+        redefine(map.backends.at(backend->serial), spec);
       } else {
-        add_backend(map, serial, rules, first_up ? BackendState::kUp : BackendState::kJoining);
+        add_backend(map, serial, spec, first_up ? BackendState::kUp : BackendState::kJoining);
       }
     }
     std::erase_if(map.backends, [&](const auto& entry) {
       const Backend& backend = entry.second;
       return backend.pool == serial && backend.state != BackendState::kRemoved &&
-             !named.contains(backend.rules.name);
+             !named.contains(backend.spec.name);
     });
   });
   Pool& pool = map.pools.at(serial);
-  if (created && change.rules.is_quorum()) lay_out_slots(map, pool);
+  if (created && change.spec.is_quorum()) lay_out_slots(map, pool);
   for (Shard& shard : pool.shards) {
     // Without replicas a shard is never opened, and serves at once.
-    shard.is_new = (created || shard.is_new) && has_shard_replicas(change.rules.consistency);
+    shard.is_new = (created || shard.is_new) && has_shard_replicas(change.spec.consistency);
   }
   if (is_stronger) raise_fences(pool);
   return {number(serial), epoch};
@@ -397,7 +396,7 @@ Verdict check(const ClusterMap& map, const RemovePool& change) {
 
 Applied carry_out(ClusterMap& map, const RemovePool& change) {
   std::erase_if(map.backends, [&](const auto& entry) { return entry.second.pool == change.pool; });
-  const std::string& name = map.pools.at(change.pool).rules.name;
+  const std::string& name = map.pools.at(change.pool).spec.name;
   std::erase_if(map.busy_scripts, [&](const BusyScripts& one) { return one.pool == name; });
   map.pools.erase(change.pool);
   return {number(change.pool), 0};
@@ -408,19 +407,19 @@ Applied carry_out(ClusterMap& map, const RemovePool& change) {
 Verdict check(const ClusterMap& map, const AddBackend& change) {
   const auto pool = map.pools.find(change.pool);
   if (pool == map.pools.end()) return no_such("pool");
-  if (const Backend* known = map.find_backend(change.pool, change.rules.name)) {
+  if (const Backend* known = map.find_backend(change.pool, change.spec.name)) {
     return conflict(map, *known, "already exists");
   }
   if (!has_room(map, 1)) {
     return refuse(RefusalKind::kLimit, "there are too many backends");
   }
-  std::vector<BackendRules> all = rules_of_backends(map, change.pool);
-  all.push_back(change.rules);
-  if (auto problem = problem_with(pool->second.rules.placement, all)) {
+  std::vector<BackendSpec> all = specs_of_backends(map, change.pool);
+  all.push_back(change.spec);
+  if (auto problem = problem_with(pool->second.spec.placement, all)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
-  if (pool->second.shards.empty() && !needs_shards(pool->second.rules, all)) return std::nullopt;
-  if (auto problem = shards_problem(pool->second.rules, all)) {
+  if (pool->second.shards.empty() && !needs_shards(pool->second.spec, all)) return std::nullopt;
+  if (auto problem = shards_problem(pool->second.spec, all)) {
     return refuse(RefusalKind::kInvalid, *problem);
   }
   return pool->second.shards.empty() ? check_none_drains(map, change.pool) : std::nullopt;
@@ -430,13 +429,12 @@ namespace {
 
 /// Refuses if the pool may not have a backend at this address, because one other than `self` has
 /// it.
-Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::string& address,
+Verdict check_address(const ClusterMap& map, const PoolSpec& pool, const std::string& address,
                       const Backend* self = nullptr) {
   for (const auto& [serial, other] : map.backends) {
-    if (other.state == BackendState::kRemoved || other.rules.address != address) continue;
+    if (other.state == BackendState::kRemoved || other.spec.address != address) continue;
     if (&other == self) continue;
-    if (!keeps_copies(pool.consistency) && !keeps_copies(rules_of(map, other).consistency))
-      continue;
+    if (!keeps_copies(pool.consistency) && !keeps_copies(spec_of(map, other).consistency)) continue;
     return conflict(map, other, "already has this address: each replica needs its own server");
   }
   return std::nullopt;
@@ -445,29 +443,29 @@ Verdict check_address(const ClusterMap& map, const PoolRules& pool, const std::s
 }  // namespace
 
 Verdict advise(const ClusterMap& map, const DefinePool& change) {
-  const Pool* pool = map.find_pool(change.rules.name);
-  for (const BackendRules& rules : change.backends) {
-    const Backend* known = pool == nullptr ? nullptr : map.find_backend(pool->serial, rules.name);
-    const bool is_as_before = known != nullptr && known->rules.address == rules.address &&
-                              pool->rules.consistency == change.rules.consistency;
+  const Pool* pool = map.find_pool(change.spec.name);
+  for (const BackendSpec& spec : change.backends) {
+    const Backend* known = pool == nullptr ? nullptr : map.find_backend(pool->serial, spec.name);
+    const bool is_as_before = known != nullptr && known->spec.address == spec.address &&
+                              pool->spec.consistency == change.spec.consistency;
     if (is_as_before) continue;
-    if (Verdict refusal = check_address(map, change.rules, rules.address, known)) return refusal;
+    if (Verdict refusal = check_address(map, change.spec, spec.address, known)) return refusal;
   }
   return std::nullopt;
 }
 
 Verdict advise(const ClusterMap& map, const AddBackend& change) {
-  const PoolRules& pool = map.pools.at(change.pool).rules;
-  if (pool.is_quorum() && change.rules.spare) {
+  const PoolSpec& pool = map.pools.at(change.pool).spec;
+  if (pool.is_quorum() && change.spec.spare) {
     return refuse(RefusalKind::kInvalid, "a quorum pool cannot have spares");
   }
-  return check_address(map, pool, change.rules.address);
+  return check_address(map, pool, change.spec.address);
 }
 
 Applied carry_out(ClusterMap& map, const AddBackend& change) {
   BackendSerial serial{};
   const uint64_t epoch = change_ring(map, change.pool, [&] {
-    serial = add_backend(map, change.pool, change.rules, BackendState::kJoining);
+    serial = add_backend(map, change.pool, change.spec, BackendState::kJoining);
   });
   return {number(serial), epoch};
 }
@@ -483,7 +481,7 @@ Verdict check(const ClusterMap& map, const EjectBackend& change) {
   if (!is_in_service(map, *backend)) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
-  if (!by_operator && rules_of(map, *backend).detection.count == 0) {
+  if (!by_operator && spec_of(map, *backend).detection.count == 0) {
     return conflict(map, *backend, "is in a pool with automatic ejection turned off");
   }
   if (change.cause == Cause::kOperatorForced) return std::nullopt;
@@ -519,7 +517,7 @@ Verdict check(const ClusterMap& map, const ReadyBackend& change) {
   if (!waits && backend->state != BackendState::kDraining) {
     return conflict(map, *backend, std::string("is ") + to_string(backend->state));
   }
-  const bool is_quorum_pool = rules_of(map, *backend).is_quorum();
+  const bool is_quorum_pool = spec_of(map, *backend).is_quorum();
   if (is_quorum_pool && !backend->incarnation) {
     return conflict(map, *backend, "is not admitted yet");
   }
@@ -615,8 +613,8 @@ bool is_new(const ClusterMap& map, const Backend& backend) {
   const Pool& pool = map.pools.at(backend.pool);
   return !backend.incarnation && std::ranges::all_of(pool.slots, [&](const SlotRun& run) {
     if (run.configuration == 1) return true;
-    return !pool.member_sets[run.members].contains(backend.serial) &&
-           (run.next == SlotRun::kNowhere || !pool.member_sets[run.next].contains(backend.serial));
+    return !pool.replica_sets[run.replica_set].contains(backend.serial) &&
+           (run.next == SlotRun::kNowhere || !pool.replica_sets[run.next].contains(backend.serial));
   });
 }
 
@@ -643,7 +641,7 @@ Verdict check(const ClusterMap& map, const NoteIdentity& change) {
 Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
   Backend& backend = map.backends.at(change.backend);
   const bool another =
-      !backend.run_id.empty() && rules_of(map, backend).is_quorum() && !is_new(map, backend);
+      !backend.run_id.empty() && spec_of(map, backend).is_quorum() && !is_new(map, backend);
   const uint64_t epoch = change_ring(map, backend.pool, [&] {
     backend.run_id = change.run_id;
     if (another) forget_memory(map, backend);
@@ -655,7 +653,7 @@ Verdict check(const ClusterMap& map, const AdmitBackend& change) {
   const Backend* backend = find(map, change.backend);
   if (backend == nullptr) return no_such("backend");
   if (!change.incarnation) return refuse(RefusalKind::kInvalid, "the incarnation must not be zero");
-  if (!rules_of(map, *backend).is_quorum()) {
+  if (!spec_of(map, *backend).is_quorum()) {
     return conflict(map, *backend, "needs no admission: its pool has no replicas");
   }
   if (backend->state == BackendState::kRemoved) return conflict(map, *backend, "is removed");

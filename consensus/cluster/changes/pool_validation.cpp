@@ -14,32 +14,32 @@ bool is_pool_name(const std::string& name) {
   return !name.empty() && name.size() <= 64 && std::ranges::all_of(name, base::is_name_character);
 }
 
-std::optional<std::string> problem_with(const DetectionRules& rules) {
+std::optional<std::string> problem_with(const DetectionSpec& spec) {
   const auto in_range = [](uint32_t value, uint32_t low, uint32_t high) {
     return value >= low && value <= high;
   };
-  if (rules.count == 1 || rules.count > kMaxDetectionCount) {
+  if (spec.count == 1 || spec.count > kMaxDetectionCount) {
     return "the number of failed health checks must be 2 to 100, or 0 (never eject)";
   }
-  if (!in_range(rules.readmit_count, 1, kMaxDetectionCount)) {
+  if (!in_range(spec.readmit_count, 1, kMaxDetectionCount)) {
     return "the number of passed health checks must be 1 to 100";
   }
-  if (!in_range(rules.interval_ms, 10, kMaxDetectionMs)) {
+  if (!in_range(spec.interval_ms, 10, kMaxDetectionMs)) {
     return "the probe interval must be between 10 ms and one hour";
   }
-  if (!in_range(rules.deadline_ms, 1, kMaxDetectionMs)) {
+  if (!in_range(spec.deadline_ms, 1, kMaxDetectionMs)) {
     return "the probe timeout must be between 1 ms and one hour";
   }
-  if (rules.backoff_ms > rules.backoff_max_ms || rules.backoff_max_ms > kMaxDetectionMs ||
-      rules.steady_ms > kMaxDetectionMs) {
+  if (spec.backoff_ms > spec.backoff_max_ms || spec.backoff_max_ms > kMaxDetectionMs ||
+      spec.steady_ms > kMaxDetectionMs) {
     return "backoff times must be at most one hour, and the first must not exceed the maximum";
   }
   return std::nullopt;
 }
 
-std::optional<std::string> replicas_problem(const PoolRules& rules) {
-  const uint32_t n = rules.replicas;
-  switch (rules.consistency) {
+std::optional<std::string> replicas_problem(const PoolSpec& spec) {
+  const uint32_t n = spec.replicas;
+  switch (spec.consistency) {
     case Consistency::kNone:
       if (n != 1) return "consistency \"none\" allows only 1 replica";
       return std::nullopt;
@@ -54,31 +54,31 @@ std::optional<std::string> replicas_problem(const PoolRules& rules) {
       if (n != 4 && n != 7) return "byzantine consistency needs 4 or 7 replicas";
       break;
   }
-  if (rules.placement.distribution != ring::Distribution::kRing) {
+  if (spec.placement.distribution != ring::Distribution::kRing) {
     return "a quorum pool needs distribution \"ring\"";
   }
   return std::nullopt;
 }
 
-std::optional<std::string> shard_replicas_problem(const PoolRules& rules) {
-  const bool is_redis = rules.protocol == Protocol::kRedis;
-  if (rules.bounded_loss && (rules.consistency != Consistency::kAsync || !is_redis)) {
+std::optional<std::string> shard_replicas_problem(const PoolSpec& spec) {
+  const bool is_redis = spec.protocol == Protocol::kRedis;
+  if (spec.bounded_loss && (spec.consistency != Consistency::kAsync || !is_redis)) {
     return "bounded_loss needs a Redis pool with consistency \"async\"";
   }
-  if (!has_shard_replicas(rules.consistency)) return std::nullopt;
-  if (!is_redis && rules.consistency == Consistency::kAll) {
+  if (!has_shard_replicas(spec.consistency)) return std::nullopt;
+  if (!is_redis && spec.consistency == Consistency::kAll) {
     return "a memcached pool cannot have consistency \"all\": it may forget a key at any time";
   }
-  if (is_redis && rules.on_eject != OnEject::kKeep) {
+  if (is_redis && spec.on_eject != OnEject::kKeep) {
     return "a Redis pool with replicas needs on_eject = \"keep\": a key must stay in its shard";
   }
-  if (rules.placement.distribution == ring::Distribution::kRandom) {
+  if (spec.placement.distribution == ring::Distribution::kRandom) {
     return "a pool with replicas cannot have distribution \"random\"";
   }
   return std::nullopt;
 }
 
-std::optional<std::string> prefix_rule_problem(const PoolRules& pool, const PrefixRule& rule) {
+std::optional<std::string> prefix_rule_problem(const PoolSpec& pool, const PrefixRule& rule) {
   if (auto problem = prefix_problem(rule.prefix)) return "a prefix " + *problem;
   if (rule.pool.empty() ? !has_shard_replicas(rule.consistency)
                         : rule.consistency != Consistency::kNone || !is_pool_name(rule.pool)) {
@@ -94,63 +94,63 @@ std::optional<std::string> prefix_rule_problem(const PoolRules& pool, const Pref
 }
 
 /// The pool that a rule names need not be in the map: pools with discovery never are.
-std::optional<std::string> prefixes_problem(const PoolRules& pool) {
-  const std::vector<PrefixRule>& rules = pool.prefixes;
-  if (rules.size() > kMaxPrefixRules) return "a pool can have at most 64 rules";
-  for (size_t i = 0; i < rules.size(); ++i) {
-    if (auto problem = prefix_rule_problem(pool, rules[i])) return problem;
-    if (i > 0 && rules[i - 1].prefix >= rules[i].prefix) {
+std::optional<std::string> prefixes_problem(const PoolSpec& pool) {
+  const std::vector<PrefixRule>& prefixes = pool.prefixes;
+  if (prefixes.size() > kMaxPrefixRules) return "a pool can have at most 64 rules";
+  for (size_t i = 0; i < prefixes.size(); ++i) {
+    if (auto problem = prefix_rule_problem(pool, prefixes[i])) return problem;
+    if (i > 0 && prefixes[i - 1].prefix >= prefixes[i].prefix) {
       return "the rules of a pool must have different prefixes, in ascending order";
     }
   }
   return std::nullopt;
 }
 
-bool is_sane(const BackendRules& rules) {
-  return is_name(rules.name) && is_name(rules.address) && fits(rules.zone) && fits(rules.shard) &&
-         fits(rules.replicate_from);
+bool is_sane(const BackendSpec& spec) {
+  return is_name(spec.name) && is_name(spec.address) && fits(spec.zone) && fits(spec.shard) &&
+         fits(spec.replicate_from);
 }
 
-ring::RingNode placed(const BackendRules& rules) {
-  return {.name = rules.name, .weight = rules.weight, .on_ring = true, .zone = rules.zone};
+ring::RingNode placed(const BackendSpec& spec) {
+  return {.name = spec.name, .weight = spec.weight, .on_ring = true, .zone = spec.zone};
 }
 
 }  // namespace
 
-std::optional<std::string> problem_with(const ring::PlacementRules& placement,
-                                        const std::vector<BackendRules>& backends) {
-  std::vector<ring::RingNode> members;
-  for (const BackendRules& rules : backends) {
-    if (!is_sane(rules)) return "a backend needs a name and an address of at most 255 bytes";
-    members.push_back(placed(rules));
+std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
+                                        const std::vector<BackendSpec>& backends) {
+  std::vector<ring::RingNode> nodes;
+  for (const BackendSpec& spec : backends) {
+    if (!is_sane(spec)) return "a backend needs a name and an address of at most 255 bytes";
+    nodes.push_back(placed(spec));
   }
-  return ring::problem_with(placement, members);
+  return ring::problem_with(placement, nodes);
 }
 
-std::vector<BackendRules> rules_of_backends(const ClusterMap& map, PoolSerial pool) {
-  std::vector<BackendRules> rules;
+std::vector<BackendSpec> specs_of_backends(const ClusterMap& map, PoolSerial pool) {
+  std::vector<BackendSpec> spec;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool || backend.state == BackendState::kRemoved) continue;
-    rules.push_back(backend.rules);
+    spec.push_back(backend.spec);
   }
-  return rules;
+  return spec;
 }
 
-std::optional<std::string> problem_with(const PoolRules& rules) {
-  if (!is_pool_name(rules.name)) {
+std::optional<std::string> problem_with(const PoolSpec& spec) {
+  if (!is_pool_name(spec.name)) {
     return "a pool's name must be 1 to 64 characters from A-Z a-z 0-9 _ -";
   }
-  if (auto problem = replicas_problem(rules)) return problem;
-  if (rules.min_up == 0 && rules.on_eject != OnEject::kKeep) {
+  if (auto problem = replicas_problem(spec)) return problem;
+  if (spec.min_up == 0 && spec.on_eject != OnEject::kKeep) {
     return "min_up = 0 needs on_eject = \"keep\"";
   }
-  if (auto problem = shard_replicas_problem(rules)) return problem;
-  if (auto problem = prefixes_problem(rules)) return problem;
-  return problem_with(rules.detection);
+  if (auto problem = shard_replicas_problem(spec)) return problem;
+  if (auto problem = prefixes_problem(spec)) return problem;
+  return problem_with(spec.detection);
 }
 
 std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool) {
-  return problem_with(pool.rules.placement, rules_of_backends(map, pool.serial));
+  return problem_with(pool.spec.placement, specs_of_backends(map, pool.serial));
 }
 
 }  // namespace quorate::cluster::steps

@@ -16,7 +16,7 @@ bool is_server_of(const ClusterMap& map, const Pool& pool, const Shard& shard,
   if (found == map.backends.end()) return false;
   const Backend& backend = found->second;
   return backend.pool == pool.serial && backend.state != BackendState::kRemoved &&
-         shard_name_of(backend.rules) == shard.name;
+         shard_name_of(backend.spec) == shard.name;
 }
 
 /// Forgets the replicas that have left the pool. Returns false if the primary has left.
@@ -88,20 +88,20 @@ std::optional<std::string> problem_with(const ClusterMap& map, const Pool& pool,
   return std::nullopt;
 }
 
-bool needs_shards(const PoolRules& rules, const std::vector<BackendRules>& backends) {
-  return has_shard_replicas(rules.consistency) ||
+bool needs_shards(const PoolSpec& spec, const std::vector<BackendSpec>& backends) {
+  return has_shard_replicas(spec.consistency) ||
          std::ranges::any_of(backends, [](const auto& one) { return !one.shard.empty(); });
 }
 
-std::optional<std::string> shards_problem(const PoolRules& rules,
-                                          const std::vector<BackendRules>& backends) {
-  if (rules.is_quorum()) return "a quorum pool has no shards";
-  if (rules.on_eject == OnEject::kSpare ||
-      std::ranges::any_of(backends, std::identity(), &BackendRules::spare)) {
+std::optional<std::string> shards_problem(const PoolSpec& spec,
+                                          const std::vector<BackendSpec>& backends) {
+  if (spec.is_quorum()) return "a quorum pool has no shards";
+  if (spec.on_eject == OnEject::kSpare ||
+      std::ranges::any_of(backends, std::identity(), &BackendSpec::spare)) {
     return "a pool with shards has no spares: a replica takes the place of its primary";
   }
-  std::map<std::string_view, std::vector<const BackendRules*>> shards;
-  for (const BackendRules& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
+  std::map<std::string_view, std::vector<const BackendSpec*>> shards;
+  for (const BackendSpec& backend : backends) shards[shard_name_of(backend)].push_back(&backend);
   for (const auto& [name, servers] : shards) {
     if (servers.size() > kMaxShardServers) {
       return "shard " + shown_shard_name(name) + " can have at most " +
@@ -116,19 +116,19 @@ std::optional<std::string> shards_problem(const PoolRules& rules,
 }
 
 void settle_shards(const ClusterMap& map, Pool& pool) {
-  const std::vector<BackendRules> backends = rules_of_backends(map, pool.serial);
-  if (pool.shards.empty() && !needs_shards(pool.rules, backends)) return;
+  const std::vector<BackendSpec> backends = specs_of_backends(map, pool.serial);
+  if (pool.shards.empty() && !needs_shards(pool.spec, backends)) return;
   std::erase_if(pool.shards,
                 [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
-    const std::string& name = shard_name_of(backend.rules);
+    const std::string& name = shard_name_of(backend.spec);
     if (pool.find_shard(name) != nullptr) continue;
     const bool is_new =
-        has_shard_replicas(pool.rules.consistency) && backend.state == BackendState::kJoining;
+        has_shard_replicas(pool.spec.consistency) && backend.state == BackendState::kJoining;
     // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.
-    const bool opens = pool.rules.protocol == Protocol::kRedis &&
-                       !has_shard_replicas(pool.rules.consistency) &&
+    const bool opens = pool.spec.protocol == Protocol::kRedis &&
+                       !has_shard_replicas(pool.spec.consistency) &&
                        std::ranges::any_of(pool.shards, &Shard::is_open);
     Shard& shard =
         pool.shards.emplace_back(Shard{.name = name, .primary = {serial}, .is_new = is_new});
@@ -137,8 +137,7 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
 }
 
 void raise_fences(Pool& pool) {
-  if (pool.rules.protocol != Protocol::kRedis || !has_shard_replicas(pool.rules.consistency))
-    return;
+  if (pool.spec.protocol != Protocol::kRedis || !has_shard_replicas(pool.spec.consistency)) return;
   for (Shard& shard : pool.shards) {
     if (shard.is_new || std::max(shard.index, shard.view) >= kMaxShardNumber) continue;
     ++shard.index;
@@ -193,7 +192,7 @@ Applied carry_out(ClusterMap& map, const SetShard& change) {
     record_loss(map, map.pools.at(change.pool), shard, change.next);
     record_outside_writes(map, map.pools.at(change.pool), change);
     const Shard before = std::exchange(shard, change.next);
-    if (map.pools.at(change.pool).rules.protocol == Protocol::kRedis) {
+    if (map.pools.at(change.pool).spec.protocol == Protocol::kRedis) {
       fence_former_primary(before, shard);
     }
     if (shard.is_open()) shard.is_new = false;
@@ -208,7 +207,7 @@ Verdict check(const ClusterMap& map, const RemoveShard& change) {
   if (pool->second.find_shard(change.name) == nullptr) return no_such("shard");
   if (pool->second.shards.size() == 1) {
     return refuse(RefusalKind::kFloor,
-                  change.name + " is the last shard of " + pool->second.rules.name);
+                  change.name + " is the last shard of " + pool->second.spec.name);
   }
   return std::nullopt;
 }
@@ -218,7 +217,7 @@ Applied carry_out(ClusterMap& map, const RemoveShard& change) {
     pass_on_managed(map.pools.at(change.pool), change.name);
     std::erase_if(map.backends, [&](const auto& entry) {
       const Backend& backend = entry.second;
-      return backend.pool == change.pool && shard_name_of(backend.rules) == change.name;
+      return backend.pool == change.pool && shard_name_of(backend.spec) == change.name;
     });
   });
   return {number(change.pool), epoch};

@@ -6,7 +6,7 @@
 #include "consensus/cluster/changes/change_steps.h"
 #include "consensus/cluster/mutation.h"
 #include "consensus/cluster/pool_access.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 
 namespace quorate::cluster::steps {
 namespace {
@@ -87,9 +87,9 @@ std::vector<const Session*> coordinators_of(const ClusterMap& map, const Pool& p
 Verdict check_range(const ClusterMap& map, PoolSerial serial, uint16_t first, uint16_t count) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return refuse(RefusalKind::kNotFound, "there is no such pool");
-  if (!pool->second.rules.is_quorum()) {
+  if (!pool->second.spec.is_quorum()) {
     return refuse(RefusalKind::kInvalid,
-                  "pool " + pool->second.rules.name + " has no replicas, and so no slots");
+                  "pool " + pool->second.spec.name + " has no replicas, and so no slots");
   }
   if (!in_range(first, count)) {
     return refuse(RefusalKind::kInvalid, "slots must be in 0.." + std::to_string(kSlots - 1));

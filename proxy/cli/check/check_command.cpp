@@ -52,7 +52,7 @@ std::string verdict(const config::Settings& settings) {
 /// Writes a note for each pool whose servers cannot notice that a script uses another server's key.
 void note_scripts(const config::Settings& settings, const CheckOptions& options, std::ostream& to) {
   for (const config::PoolSettings& pool : settings.pools) {
-    const auto sharing = std::ranges::count(pool.ring_members(), true, &ring::RingNode::on_ring);
+    const auto sharing = std::ranges::count(pool.ring_nodes(), true, &ring::RingNode::on_ring);
     if (pool.protocol != config::Protocol::kRedis || pool.discovery != config::Discovery::kNone ||
         pool.is_quorum() || (sharing < 2 && pool.resolve != config::Resolve::kAll)) {
       continue;

@@ -70,7 +70,7 @@ CanaryOptions canary_options(CanaryOptions options, const std::string& pool,
   // A node that is off the ring gets no key, so only the others are numbered.
   std::vector<uint32_t> numbers;
   options.node_count = 0;
-  for (const ring::RingNode& node : ring->members) {
+  for (const ring::RingNode& node : ring->nodes) {
     numbers.push_back(node.on_ring ? options.node_count++ : 0);
   }
   options.node_of = [&placed = *ring, numbers = std::move(numbers)](const std::string& key) {

@@ -110,7 +110,7 @@ DrillResult<drill::FleetSnapshot> first_fleet(const AdminPorts& ports, base::Dur
 std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
   std::map<std::vector<uint32_t>, double> shares;
   for (const SlotHolders& slot : ring.slots) {
-    shares[slot.members] += 1.0 / static_cast<double>(ring.slots.size());
+    shares[slot.nodes] += 1.0 / static_cast<double>(ring.slots.size());
   }
   if (!ring.slots.empty() || ring.placement.empty()) return shares;
   base::Random random(1);
@@ -134,10 +134,10 @@ void add_groups(drill::FleetPool& pool, const admin::PoolReply& reply,
       if (replica.stage == "in-sync") replicas[shard.primary].push_back(replica.address);
     }
   }
-  for (const auto& [members, share] : shares_of(*ring)) {
-    if (members.empty()) continue;
+  for (const auto& [nodes, share] : shares_of(*ring)) {
+    if (nodes.empty()) continue;
     drill::KeyGroup group{.share = share};
-    for (const uint32_t member : members) group.holders.push_back(ring->servers[member].address);
+    for (const uint32_t node : nodes) group.holders.push_back(ring->servers[node].address);
     const std::vector<std::string>& more = replicas[group.holders.front()];
     group.holders.insert(group.holders.end(), more.begin(), more.end());
     pool.groups.push_back(std::move(group));

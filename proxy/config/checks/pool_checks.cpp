@@ -169,15 +169,15 @@ void check_spares(const PoolSettings& pool, const TableFindings& table) {
 
 void check_ejection(const PoolSettings& pool, const TableFindings& table) {
   if (!table.are_valid({"min_up", "on_eject", "eject_after", "backends", "readmit_after"})) return;
-  const auto members = pool.ring_members();
+  const auto nodes = pool.ring_nodes();
   const auto regular = pool.has_shards()
-                           ? std::ssize(members)
+                           ? std::ssize(nodes)
                            : std::ranges::count(pool.backends, false, &BackendSettings::spare);
   const std::string noun = pool.has_shards() ? " shard" : " backend";
   if (table.is_set("min_up") && pool.min_up > static_cast<uint64_t>(regular)) {
     table.error("min_up", "min_up is " + std::to_string(pool.min_up) + ", but the pool has " +
                               std::to_string(regular) + noun + (regular == 1 ? "" : "s") +
-                              (regular < std::ssize(members) ? ", not counting spares" : ""));
+                              (regular < std::ssize(nodes) ? ", not counting spares" : ""));
   }
   check_spares(pool, table);
   if (pool.min_up == 0 && pool.on_eject != OnEject::kKeep) {
@@ -311,7 +311,7 @@ void check_pool(const PoolSettings& pool, const TableFindings& table) {
 }
 
 void check_ring_builds(const PoolSettings& pool, const TableFindings& table) {
-  if (const auto problem = ring::problem_with(pool.placement_rules(), pool.ring_members())) {
+  if (const auto problem = ring::problem_with(pool.placement_spec(), pool.ring_nodes())) {
     table.error("backends", "[" + table.path() + "] cannot be placed: " + *problem);
   }
 }

@@ -97,10 +97,10 @@ class PoolWriter {
   }
 
   void placement() {
-    const auto rules = pool_.rules();
-    set("hash", toml_string(ring::name_of(rules.hash)));
-    set("distribution", toml_string(ring::name_of(rules.distribution)));
-    set("hash_tag", literal(rules.hash_tag));
+    const auto spec = pool_.spec();
+    set("hash", toml_string(ring::name_of(spec.hash)));
+    set("distribution", toml_string(ring::name_of(spec.distribution)));
+    set("hash_tag", literal(spec.hash_tag));
   }
 
   void timeout() {
@@ -208,7 +208,7 @@ class PoolWriter {
   /// and twemproxy's default name.
   bool is_default_name(const TwemproxyServer& server) const {
     return server.name == server.address &&
-           server.name == ring::ring_name(pool_.rules().distribution, server.address);
+           server.name == ring::ring_name(pool_.spec().distribution, server.address);
   }
 
   const TwemproxyPool& pool_;

@@ -180,7 +180,7 @@ class PoolReader {
                                          in_quotes(server.name) + "; the other is on line " +
                                          std::to_string(first->second)));
       }
-      const uint32_t heaviest = ring::max_weight(pool_.rules().distribution);
+      const uint32_t heaviest = ring::max_weight(pool_.spec().distribution);
       if (server.weight > heaviest) {
         errors_.push_back(location.error("the weight " + std::to_string(server.weight) +
                                          " is above quorate's limit of " +
@@ -190,10 +190,10 @@ class PoolReader {
   }
 
   void check_placement() {
-    const auto problem = ring::problem_with(pool_.rules(), pool_.members());
+    const auto problem = ring::problem_with(pool_.spec(), pool_.nodes());
     if (problem) {
       fail(yaml_.name, *problem);
-    } else if (pool_.rules().distribution == Distribution::kKetama) {
+    } else if (pool_.spec().distribution == Distribution::kKetama) {
       check_lengths();
     }
   }
@@ -249,19 +249,19 @@ class Distinct {
 
 }  // namespace
 
-ring::PlacementRules TwemproxyPool::rules() const {
+ring::PlacementSpec TwemproxyPool::spec() const {
   return {.hash = hash.value_or(HashKind::kFnv1a_64),
           .distribution = distribution.value_or(Distribution::kKetama),
           .hash_tag = hash_tag};
 }
 
-std::vector<ring::RingNode> TwemproxyPool::members() const {
-  std::vector<ring::RingNode> members;
-  members.reserve(servers.size());
+std::vector<ring::RingNode> TwemproxyPool::nodes() const {
+  std::vector<ring::RingNode> nodes;
+  nodes.reserve(servers.size());
   for (const TwemproxyServer& server : servers) {
-    members.push_back({.name = server.name, .weight = server.weight, .on_ring = true, .zone = ""});
+    nodes.push_back({.name = server.name, .weight = server.weight, .on_ring = true, .zone = ""});
   }
-  return members;
+  return nodes;
 }
 
 base::Result<std::vector<TwemproxyPool>, std::vector<ImportError>> read_twemproxy(

@@ -42,9 +42,9 @@ struct TwemproxyPool {
   std::optional<uint32_t> server_failure_limit;
   std::vector<TwemproxyServer> servers;
 
-  ring::PlacementRules rules() const;
+  ring::PlacementSpec spec() const;
   /// Returns one ring node for each of `servers`, in the same order.
-  std::vector<ring::RingNode> members() const;
+  std::vector<ring::RingNode> nodes() const;
 };
 
 /// Returns the pools, or all errors in file order.

@@ -6,7 +6,7 @@
 #include <map>
 
 #include "consensus/cluster/cluster_change.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 
 namespace quorate::control {
 
@@ -20,17 +20,17 @@ std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return {};
   const cluster::PoolView view = cluster::view_of(map, pool->second);
-  std::vector<ring::RingNode> members;
-  for (const cluster::BackendView& one : view.members) members.push_back(one.member);
-  const auto placement = ring::Placement::build(view.rules, members);
+  std::vector<ring::RingNode> nodes;
+  for (const cluster::BackendView& one : view.nodes) nodes.push_back(one.node);
+  const auto placement = ring::Placement::build(view.spec, nodes);
   if (placement.empty()) return {};
   const bool has_shards = !pool->second.shards.empty();
   std::vector<std::string> owners;
   for (size_t i = 0; i < kComparedKeys; ++i) {
     const auto member = placement.explain(fmt::format("key:{}", i)).node;
     if (!member) return {};
-    const cluster::BackendView& owner = view.members[*member];
-    owners.push_back(has_shards ? owner.member.name : map.backends.at(owner.server).rules.name);
+    const cluster::BackendView& owner = view.nodes[*member];
+    owners.push_back(has_shards ? owner.node.name : map.backends.at(owner.server).spec.name);
   }
   return owners;
 }
@@ -61,19 +61,19 @@ RecoveredSlots count_recovered(const cluster::Pool& before, const cluster::Pool&
     if (is.configuration == was.configuration) continue;
     bool has_majority = true;
     bool is_any_left = false;
-    for (const uint16_t set : {was.members, was.next}) {
+    for (const uint16_t set : {was.replica_set, was.next}) {
       if (set == cluster::SlotRun::kNowhere) continue;
-      const cluster::SlotMembers& members = before.member_sets[set];
-      const auto left = std::ranges::count_if(members.all(), [&](const auto& place) {
+      const cluster::SlotReplicas& replica_set = before.replica_sets[set];
+      const auto left = std::ranges::count_if(replica_set.all(), [&](const auto& place) {
         const auto holder =
             place.backend != cluster::BackendSerial{} ? place.backend : place.former;
         const bool is_move_target =
-            is.next != cluster::SlotRun::kNowhere && after.member_sets[is.next].contains(holder);
+            is.next != cluster::SlotRun::kNowhere && after.replica_sets[is.next].contains(holder);
         return holder != cluster::BackendSerial{} &&
-               (after.member_sets[is.members].contains(holder) || is_move_target);
+               (after.replica_sets[is.replica_set].contains(holder) || is_move_target);
       });
       is_any_left = is_any_left || left > 0;
-      has_majority = has_majority && left > members.count / 2;
+      has_majority = has_majority && left > replica_set.count / 2;
     }
     ++(!is_any_left ? slots.empty : has_majority ? slots.with_majority : slots.with_minority);
   }
@@ -88,7 +88,7 @@ std::optional<std::string> describe_moved_keys(const cluster::ClusterMap& before
   const double share = moved_share(before, after, pool);
   if (share == 0) return std::nullopt;
   return fmt::format("moves {:.1f} % of the keys of pool {}", share * 100,
-                     before.pools.at(pool).rules.name);
+                     before.pools.at(pool).spec.name);
 }
 
 std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
@@ -106,11 +106,10 @@ std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
     }
   }
   const double share = places == 0 ? 0 : static_cast<double>(moved) / static_cast<double>(places);
-  return fmt::format("copies {:.1f} % of the data of pool {}", share * 100, pool.rules.name);
+  return fmt::format("copies {:.1f} % of the data of pool {}", share * 100, pool.spec.name);
 }
 
-std::string describe_rule_changes(const cluster::PoolRules& before,
-                                  const cluster::PoolRules& after) {
+std::string describe_rule_changes(const cluster::PoolSpec& before, const cluster::PoolSpec& after) {
   std::string text;
   const auto compare = [&text](const char* key, const auto& was, const auto& is) {
     if (was != is)
@@ -130,7 +129,7 @@ std::string describe_rule_changes(const cluster::PoolRules& before,
 std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
                                               const cluster::Pool& pool,
                                               cluster::Consistency next) {
-  if (next == pool.rules.consistency) return {};
+  if (next == pool.spec.consistency) return {};
   if (!has_shard_replicas(next)) {
     return {
         "the primaries keep their data and go on; no server replicates, and no shard fails over"};
@@ -140,13 +139,13 @@ std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,
           ? "replies wait until the replicas have the write; no key moves"
           : "replies do not wait for replicas, so a failover may lose the last writes; no key "
             "moves"};
-  if (pool.rules.protocol == cluster::Protocol::kMemcached) {
+  if (pool.spec.protocol == cluster::Protocol::kMemcached) {
     lines = {"the primaries keep their items; every other server of a shard is emptied"};
   }
   std::map<std::string_view, size_t> servers;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;
-    ++servers[shard_name_of(backend.rules)];
+    ++servers[shard_name_of(backend.spec)];
   }
   const auto alone =
       std::ranges::count_if(servers, [](const auto& one) { return one.second == 1; });
@@ -167,12 +166,12 @@ std::vector<std::string> describe_adoption(const cluster::ClusterMap& before,
   for (const auto& [serial, is] : after.backends) {
     if (is.pool != pool) continue;
     const cluster::Backend& was = before.backends.at(serial);
-    if (was.rules.address != is.rules.address) {
+    if (was.spec.address != is.spec.address) {
       lines.push_back(
-          fmt::format("backend {} is at {} from now on", is.rules.name, is.rules.address));
+          fmt::format("backend {} is at {} from now on", is.spec.name, is.spec.address));
     }
     if (was.adopted == is.adopted || !was.join_refusal.foreign.origin) continue;
-    lines.push_back(fmt::format("{} serves the data of {}", is.rules.address,
+    lines.push_back(fmt::format("{} serves the data of {}", is.spec.address,
                                 to_string(is.adopted, after.cluster)));
     is_of_other_cluster = is_of_other_cluster || is.adopted.cluster != after.cluster;
   }
@@ -188,7 +187,7 @@ RecoveryDescription describe_recovery(const cluster::Pool& before, const cluster
   RecoveryDescription description;
   description.text =
       fmt::format("recover {} slots of {} from the copies that are left",
-                  slots.with_majority + slots.with_minority + slots.empty, before.rules.name);
+                  slots.with_majority + slots.with_minority + slots.empty, before.spec.name);
   const auto add = [&description](uint32_t count, const char* loss) {
     if (count == 0) return;
     description.losses.push_back(fmt::format("{} of {} slots{}", count, cluster::kSlots, loss));

@@ -23,8 +23,7 @@ std::optional<std::string> describe_copies(const cluster::ClusterMap& before,
                                            const cluster::Pool& pool);
 
 /// Returns a list such as "min_up from 1 to 2, …" for "pool set", or "" if no rule differs.
-std::string describe_rule_changes(const cluster::PoolRules& before,
-                                  const cluster::PoolRules& after);
+std::string describe_rule_changes(const cluster::PoolSpec& before, const cluster::PoolSpec& after);
 
 /// Returns what changes for the clients of `pool` when its consistency becomes `next`.
 std::vector<std::string> describe_consistency(const cluster::ClusterMap& map,

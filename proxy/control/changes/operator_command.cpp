@@ -8,7 +8,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
 #include "proxy/control/changes/operator_plan.h"
@@ -70,7 +70,7 @@ class Planner {
     const auto found = backend_named(map_, request_.pool, request_.name);
     if (!found.ok()) return found.error();
     const cluster::BackendSerial serial = found.value()->serial;
-    command_.pool = map_.pools.at(found.value()->pool).rules.name;
+    command_.pool = map_.pools.at(found.value()->pool).spec.name;
     const bool force = request_.force;
     const auto cause = force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     if (verb == "eject") return eject(*found.value(), cause);
@@ -95,8 +95,8 @@ class Planner {
   }
 
   std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
-    const cluster::PoolRules& rules = map_.pools.at(backend.pool).rules;
-    if (!rules.is_quorum() && rules.on_eject == cluster::OnEject::kKeep) {
+    const cluster::PoolSpec& spec = map_.pools.at(backend.pool).spec;
+    if (!spec.is_quorum() && spec.on_eject == cluster::OnEject::kKeep) {
       command_.consequences.emplace_back("its keys get errors until it is back (on_eject: keep)");
     }
     return add_step(cluster::EjectBackend{backend.serial, cause, false, {}});
@@ -112,8 +112,8 @@ class Planner {
     }
     const cluster::Pool& pool = map_.pools.at(backend.pool);
     command_.text =
-        "remove " + pool.rules.name + "/" + backend.rules.name + " when its slots have moved";
-    command_.moves_slots_of = pool.rules.name;
+        "remove " + pool.spec.name + "/" + backend.spec.name + " when its slots have moved";
+    command_.moves_slots_of = pool.spec.name;
     return {};
   }
 
@@ -122,15 +122,15 @@ class Planner {
   std::string change_address(const cluster::Backend& old, const config::Address& address) {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     cluster::DefinePool definition = definition_of(map_, pool);
-    const auto rules =
-        std::ranges::find(definition.backends, old.rules.name, &cluster::BackendRules::name);
-    rules->address = address.text();
-    if (!request_.new_name.empty()) rules->name = request_.new_name;
-    command_.consequences.push_back("its name on the ring is " + rules->name +
+    const auto spec =
+        std::ranges::find(definition.backends, old.spec.name, &cluster::BackendSpec::name);
+    spec->address = address.text();
+    if (!request_.new_name.empty()) spec->name = request_.new_name;
+    command_.consequences.push_back("its name on the ring is " + spec->name +
                                     ": use this name in the configuration file, too");
     std::string problem = add_step(definition);
-    command_.text = fmt::format("change the address of {}/{} from {} to {}", pool.rules.name,
-                                rules->name, old.rules.address, rules->address);
+    command_.text = fmt::format("change the address of {}/{} from {} to {}", pool.spec.name,
+                                spec->name, old.spec.address, spec->address);
     return problem;
   }
 
@@ -139,17 +139,17 @@ class Planner {
     const cluster::Pool& pool = map_.pools.at(old.pool);
     const auto parsed = config::parse_address(request_.address);
     if (!parsed.ok()) return parsed.error();
-    if (!pool.rules.is_quorum()) return change_address(old, parsed.value());
-    cluster::BackendRules rules = old.rules;
-    rules.address = parsed.value().text();
-    rules.name = request_.new_name.empty() ? config::default_backend_name(
-                                                 parsed.value(), pool.rules.placement.distribution)
-                                           : request_.new_name;
-    if (std::string problem = add_step(cluster::AddBackend{old.pool, rules}); !problem.empty()) {
+    if (!pool.spec.is_quorum()) return change_address(old, parsed.value());
+    cluster::BackendSpec spec = old.spec;
+    spec.address = parsed.value().text();
+    spec.name = request_.new_name.empty()
+                    ? config::default_backend_name(parsed.value(), pool.spec.placement.distribution)
+                    : request_.new_name;
+    if (std::string problem = add_step(cluster::AddBackend{old.pool, spec}); !problem.empty()) {
       return problem;
     }
     remove_afterwards(command_, map_, old);
-    command_.moves_slots_of = pool.rules.name;
+    command_.moves_slots_of = pool.spec.name;
     // The drain is not checked here: the group checks it after the new backend is added. An earlier
     // replacement, whose server did not fit, may have begun it.
     if (old.state != cluster::BackendState::kDraining) {
@@ -159,19 +159,19 @@ class Planner {
     if (auto line = describe_copies(map_, map_after(command_, map_), pool)) {
       command_.consequences = {std::move(*line)};
     }
-    command_.text += ", drain " + pool.rules.name + "/" + old.rules.name + ", then remove it";
+    command_.text += ", drain " + pool.spec.name + "/" + old.spec.name + ", then remove it";
     return {};
   }
 
   std::string set_weight(const cluster::Backend& backend) {
     const cluster::Pool& pool = map_.pools.at(backend.pool);
     cluster::DefinePool definition = definition_of(map_, pool);
-    const auto rules =
-        std::ranges::find(definition.backends, backend.rules.name, &cluster::BackendRules::name);
-    rules->weight = request_.number_or("weight", 0);
+    const auto spec =
+        std::ranges::find(definition.backends, backend.spec.name, &cluster::BackendSpec::name);
+    spec->weight = request_.number_or("weight", 0);
     std::string problem = add_step(definition);
-    command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.rules.name,
-                                backend.rules.name, backend.rules.weight, rules->weight);
+    command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.spec.name,
+                                backend.spec.name, backend.spec.weight, spec->weight);
     return problem;
   }
 
@@ -195,20 +195,20 @@ class Planner {
   std::string remove_pool() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
-    const cluster::PoolRules& rules = pool.value()->rules;
+    const cluster::PoolSpec& spec = pool.value()->spec;
     for (const auto& [serial, other] : map_.pools) {
-      if (std::ranges::count(other.rules.prefixes, rules.name, &cluster::PrefixRule::pool) != 0) {
-        return "a rule of pool " + other.rules.name + " sends keys to pool " + rules.name +
+      if (std::ranges::count(other.spec.prefixes, spec.name, &cluster::PrefixRule::pool) != 0) {
+        return "a rule of pool " + other.spec.name + " sends keys to pool " + spec.name +
                ": run quorate pool rule remove first";
       }
     }
-    command_.text = "remove pool " + rules.name;
-    command_.removed_pool = rules.name;
+    command_.text = "remove pool " + spec.name;
+    command_.removed_pool = spec.name;
     command_.steps.emplace_back(cluster::Change(cluster::RemovePool{pool.value()->serial}));
     command_.consequences.emplace_back(
         "no proxy serves the pool any more; a member whose file still has it creates it anew");
     command_.consequences.emplace_back(
-        keeps_copies(rules.consistency)
+        keeps_copies(spec.consistency)
             ? "the keys stay on the servers; a new pool uses them only after quorate pool adopt"
             : "the keys stay on the servers");
     return {};
@@ -220,7 +220,7 @@ class Planner {
     const cluster::PoolSerial serial = pool.value()->serial;
     const auto after = cluster::adopt_servers(map_, serial);
     if (!after.ok()) return after.error();
-    command_.text = "adopt the servers of pool " + pool.value()->rules.name;
+    command_.text = "adopt the servers of pool " + pool.value()->spec.name;
     command_.consequences = describe_adoption(map_, after.value(), serial);
     command_.steps.emplace_back(
         cluster::Change(cluster::AdoptServers{serial, cluster::foreign_servers(map_, serial)}));
@@ -230,15 +230,15 @@ class Planner {
   std::string set_replicas() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
-    const cluster::PoolRules& before = pool.value()->rules;
+    const cluster::PoolSpec& before = pool.value()->spec;
     if (!pool.value()->shards.empty()) {
       return "each server of a shard keeps one copy: add one with quorate backend add --shard";
     }
     cluster::DefinePool definition = definition_of(map_, *pool.value());
-    definition.rules.replicas = request_.number_or("replicas", 0);
+    definition.spec.replicas = request_.number_or("replicas", 0);
     std::string problem = add_step(definition);
     command_.text = fmt::format("change the replicas of pool {} from {} to {}", before.name,
-                                before.replicas, definition.rules.replicas);
+                                before.replicas, definition.spec.replicas);
     return problem;
   }
 
@@ -247,25 +247,25 @@ class Planner {
     const auto named = pool_named(map_, request_.pool);
     if (!named.ok()) return named.error();
     const cluster::PoolSerial pool = named.value()->serial;
-    const cluster::PoolRules& rules = named.value()->rules;
-    if (has_shard_replicas(rules.consistency)) {
-      return "pool " + rules.name +
+    const cluster::PoolSpec& spec = named.value()->spec;
+    if (has_shard_replicas(spec.consistency)) {
+      return "pool " + spec.name +
              " is no quorum pool: start a dead primary again, or give it up with quorate "
              "backend remove --force";
     }
-    if (!rules.is_quorum()) return "pool " + rules.name + " has no replicas";
+    if (!spec.is_quorum()) return "pool " + spec.name + " has no replicas";
     cluster::ThawSlots thaw{.pool = pool, .returned = {}};
     for (const cluster::ThawSlots::Returned& one : returned_) {
       if (map_.backends.at(one.backend).pool == pool) thaw.returned.push_back(one);
     }
     cluster::ClusterMap after = map_;
     for (const std::string& name : request_.without) {
-      const auto gone = backend_named(map_, rules.name, name);
+      const auto gone = backend_named(map_, spec.name, name);
       if (!gone.ok()) return gone.error();
       std::erase_if(thaw.returned, [serial = gone.value()->serial](const auto& returned) {
         return returned.backend == serial;
       });
-      command_.consequences.push_back(gone.value()->rules.name +
+      command_.consequences.push_back(gone.value()->spec.name +
                                       " is given up with all its data: stop the server first, or a "
                                       "proxy that is cut off may keep using it");
       const cluster::Change dismissal =
@@ -280,10 +280,10 @@ class Planner {
     }
     for (const cluster::ThawSlots::Returned& one : thaw.returned) {
       command_.consequences.push_back("keeps the data that " +
-                                      map_.backends.at(one.backend).rules.name +
+                                      map_.backends.at(one.backend).spec.name +
                                       " loaded at its restart");
     }
-    command_.moves_slots_of = rules.name;
+    command_.moves_slots_of = spec.name;
     command_.steps.emplace_back(cluster::Change(thaw));
     const cluster::Pool before = after.pools.at(pool);
     static_cast<void>(cluster::apply(after, after.index + 1, cluster::Change(thaw)));
@@ -298,18 +298,18 @@ class Planner {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
     cluster::DefinePool definition = definition_of(map_, *pool.value());
-    cluster::PoolRules& rules = definition.rules;
+    cluster::PoolSpec& spec = definition.spec;
     const auto set = [this](const char* key, uint32_t& value) {
       value = request_.number_or(key, value);
     };
-    set("probe_interval_ms", rules.detection.interval_ms);
-    set("probe_timeout_ms", rules.detection.deadline_ms);
-    set("probe_failures", rules.detection.count);
-    set("readmit_after", rules.detection.readmit_count);
-    set("min_up", rules.min_up);
+    set("probe_interval_ms", spec.detection.interval_ms);
+    set("probe_timeout_ms", spec.detection.deadline_ms);
+    set("probe_failures", spec.detection.count);
+    set("readmit_after", spec.detection.readmit_count);
+    set("min_up", spec.min_up);
     if (const std::string& word = request_.on_eject; !word.empty()) {
-      if (rules.is_quorum()) {
-        return "pool " + rules.name +
+      if (spec.is_quorum()) {
+        return "pool " + spec.name +
                " keeps replicas: an ejected backend's keys stay where they are";
       }
       const auto known = {cluster::OnEject::kKeep, cluster::OnEject::kRehash,
@@ -317,73 +317,72 @@ class Planner {
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
       if (wanted == known.end()) return "on_eject must be \"keep\", \"rehash\" or \"spare\"";
-      rules.on_eject = *wanted;
+      spec.on_eject = *wanted;
     }
-    if (std::string problem = set_consistency(*pool.value(), rules); !problem.empty())
+    if (std::string problem = set_consistency(*pool.value(), spec); !problem.empty())
       return problem;
     const auto regular =
         !pool.value()->shards.empty()
             ? std::ssize(pool.value()->shards)
-            : std::ranges::count(definition.backends, false, &cluster::BackendRules::spare);
-    if (rules.min_up != pool.value()->rules.min_up &&
-        rules.min_up > static_cast<uint64_t>(regular)) {
-      return fmt::format("min_up is {}, but the pool has {} {}", rules.min_up, regular,
+            : std::ranges::count(definition.backends, false, &cluster::BackendSpec::spare);
+    if (spec.min_up != pool.value()->spec.min_up && spec.min_up > static_cast<uint64_t>(regular)) {
+      return fmt::format("min_up is {}, but the pool has {} {}", spec.min_up, regular,
                          pool.value()->shards.empty() ? "backends" : "shards");
     }
     // A repeated command waits again, if the first one has given up.
-    command_.pool = rules.name;
-    if (!request_.consistency.empty() && has_shard_replicas(rules.consistency) &&
-        rules.consistency >= pool.value()->rules.consistency) {
-      command_.awaits.fenced_pool = rules.name;
+    command_.pool = spec.name;
+    if (!request_.consistency.empty() && has_shard_replicas(spec.consistency) &&
+        spec.consistency >= pool.value()->spec.consistency) {
+      command_.awaits.fenced_pool = spec.name;
     }
-    const std::string differences = describe_rule_changes(pool.value()->rules, rules);
+    const std::string differences = describe_rule_changes(pool.value()->spec, spec);
     if (differences.empty()) {
-      command_.text = "pool " + rules.name + " already has these settings";
+      command_.text = "pool " + spec.name + " already has these settings";
       return {};
     }
     std::string problem = add_step(definition);
-    command_.text = "pool " + rules.name + ": change " + differences;
+    command_.text = "pool " + spec.name + ": change " + differences;
     return problem;
   }
 
-  std::string set_consistency(const cluster::Pool& pool, cluster::PoolRules& rules) {
+  std::string set_consistency(const cluster::Pool& pool, cluster::PoolSpec& spec) {
     using enum cluster::Consistency;
     if (const std::string& word = request_.consistency; !word.empty()) {
       const auto known = {kNone, kAsync, kAll};
       const auto* const wanted =
           std::ranges::find(known, word, [](auto one) { return std::string(to_string(one)); });
-      if (wanted == known.end() || rules.is_quorum()) {
+      if (wanted == known.end() || spec.is_quorum()) {
         return R"(a pool changes only between "none", "async" and "all": "quorum" needs a new pool)";
       }
-      rules.consistency = *wanted;
+      spec.consistency = *wanted;
     }
-    rules.bounded_loss =
-        request_.bounded_loss.value_or(rules.bounded_loss && rules.consistency == kAsync);
-    command_.consequences = describe_consistency(map_, pool, rules.consistency);
+    spec.bounded_loss =
+        request_.bounded_loss.value_or(spec.bounded_loss && spec.consistency == kAsync);
+    command_.consequences = describe_consistency(map_, pool, spec.consistency);
     return {};
   }
 
   std::string add_backend() {
     const auto pool = pool_named(map_, request_.pool);
     if (!pool.ok()) return pool.error();
-    command_.pool = pool.value()->rules.name;
+    command_.pool = pool.value()->spec.name;
     const auto parsed = config::parse_address(request_.address);
     if (!parsed.ok()) return parsed.error();
-    cluster::BackendRules rules;
-    rules.address = parsed.value().text();
-    rules.name = request_.name.empty()
-                     ? config::default_backend_name(parsed.value(),
-                                                    pool.value()->rules.placement.distribution)
-                     : request_.name;
-    rules.zone = request_.zone;
-    rules.weight = request_.number_or("weight", rules.weight);
-    rules.spare = request_.spare;
+    cluster::BackendSpec spec;
+    spec.address = parsed.value().text();
+    spec.name = request_.name.empty()
+                    ? config::default_backend_name(parsed.value(),
+                                                   pool.value()->spec.placement.distribution)
+                    : request_.name;
+    spec.zone = request_.zone;
+    spec.weight = request_.number_or("weight", spec.weight);
+    spec.spare = request_.spare;
     command_.consequences.emplace_back(
-        pool.value()->rules.is_quorum()
+        pool.value()->spec.is_quorum()
             ? "the server must be empty; the backend is ready when its slots have moved to it"
             : "the backend joins the ring when it passes its health checks");
-    std::string problem = add_step(cluster::AddBackend{pool.value()->serial, rules});
-    if (!problem.empty() || !command_.dry_run || pool.value()->rules.is_quorum()) return problem;
+    std::string problem = add_step(cluster::AddBackend{pool.value()->serial, spec});
+    if (!problem.empty() || !command_.dry_run || pool.value()->spec.is_quorum()) return problem;
     // Keys move only when the new backend has joined the ring.
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
     if (line) command_.consequences.push_back(*line);

@@ -15,7 +15,7 @@ OrMessage<const cluster::Pool*> pool_named(const cluster::ClusterMap& map,
   const cluster::Pool* pool = map.find_pool(name);
   if (pool != nullptr) return pool;
   std::string known;
-  for (const auto& [serial, one] : map.pools) known += (known.empty() ? "" : ", ") + one.rules.name;
+  for (const auto& [serial, one] : map.pools) known += (known.empty() ? "" : ", ") + one.spec.name;
   return base::Failure{(name.empty() ? std::string("which pool? Name it with --pool.")
                                      : "there is no pool \"" + name + "\".") +
                        " Known pools: " + (known.empty() ? "none" : known)};
@@ -29,15 +29,15 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
   }
   std::vector<const cluster::Backend*> found;
   for (const auto& [serial, backend] : map.backends) {
-    const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).rules.name == pool_name;
-    const bool named = backend.rules.name == name || backend.rules.address == name;
+    const bool in_pool = pool_name.empty() || map.pools.at(backend.pool).spec.name == pool_name;
+    const bool named = backend.spec.name == name || backend.spec.address == name;
     if (in_pool && named && backend.state != cluster::BackendState::kRemoved) {
       found.push_back(&backend);
     }
   }
   // After `pool adopt`, one backend's address may be the name of another one in its pool.
   if (found.size() == 2 && found[0]->pool == found[1]->pool) {
-    std::erase_if(found, [&](const cluster::Backend* one) { return one->rules.address != name; });
+    std::erase_if(found, [&](const cluster::Backend* one) { return one->spec.address != name; });
   }
   if (found.size() == 1) return found.front();
   if (found.empty()) return base::Failure{"there is no backend \"" + name + "\""};
@@ -46,10 +46,10 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
 }
 
 cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool) {
-  cluster::DefinePool definition{.rules = pool.rules, .backends = {}};
+  cluster::DefinePool definition{.spec = pool.spec, .backends = {}};
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool == pool.serial && backend.state != cluster::BackendState::kRemoved) {
-      definition.backends.push_back(backend.rules);
+      definition.backends.push_back(backend.spec);
     }
   }
   return definition;
@@ -81,11 +81,11 @@ std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
   cluster::ClusterMap after = map;
   if (!cluster::apply(after, after.index + 1, change)) return {};
   for (const auto& [serial, pool] : map.pools) {
-    if (!pool.rules.is_quorum()) {
+    if (!pool.spec.is_quorum()) {
       const auto line = command.dry_run ? describe_moved_keys(map, after, serial) : std::nullopt;
       if (line) command.consequences.push_back(*line);
     } else if (const auto line = describe_copies(map, after, pool)) {
-      command.moves_slots_of = pool.rules.name;
+      command.moves_slots_of = pool.spec.name;
       command.consequences.push_back(*line);
     }
   }
@@ -95,8 +95,8 @@ std::string add_step(OperatorCommand& command, const cluster::ClusterMap& map,
 void remove_afterwards(OperatorCommand& command, const cluster::ClusterMap& map,
                        const cluster::Backend& backend) {
   command.then = nlohmann::json{{"do", "backend remove"},
-                                {"pool", map.pools.at(backend.pool).rules.name},
-                                {"name", backend.rules.name}}
+                                {"pool", map.pools.at(backend.pool).spec.name},
+                                {"name", backend.spec.name}}
                      .dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 

@@ -26,12 +26,12 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
     }
   }
   for (const auto& [serial, other] : map.backends) {
-    const cluster::PoolRules& rules = map.pools.at(other.pool).rules;
+    const cluster::PoolSpec& spec = map.pools.at(other.pool).spec;
     if (served.contains(serial) || other.state == cluster::BackendState::kRemoved ||
-        rules.protocol != swept.protocol) {
+        spec.protocol != swept.protocol) {
       continue;
     }
-    servers.push_back({.server = nullptr, .pool = rules.name, .run_id = other.run_id});
+    servers.push_back({.server = nullptr, .pool = spec.name, .run_id = other.run_id});
   }
   return servers;
 }
@@ -39,7 +39,7 @@ std::vector<ServerInUse> servers_in_use(cluster::PoolId pool, const relay::Servi
 bool OrphanFinder::applies_to(const relay::PoolPlan& pool, const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = map.find_pool(pool.name);
   return agreed != nullptr && !pool.is_quorum() && !pool.follows_servers &&
-         agreed->rules.placement.distribution != ring::Distribution::kRandom;
+         agreed->spec.placement.distribution != ring::Distribution::kRandom;
 }
 
 std::vector<OrphanFinder> OrphanFinder::of_pool(cluster::PoolId pool, const Plan& now,
@@ -90,8 +90,8 @@ OrphanFinder::OrphanFinder(std::shared_ptr<const relay::BackendPlan> backend, co
   // The database number is unknown for a pool that only other proxies serve.
   for (const auto& [serial, other] : map.backends) {
     if (served.contains(serial) || other.state == cluster::BackendState::kRemoved) continue;
-    if (other.rules.address != address_) continue;
-    refusal_ = "pool " + map.pools.at(other.pool).rules.name + " uses this server, too";
+    if (other.spec.address != address_) continue;
+    refusal_ = "pool " + map.pools.at(other.pool).spec.name + " uses this server, too";
   }
   if (now->backends[now_.pool->nodes.front()]->is_placeholder()) {
     refusal_ = "no backend is on the ring, so no key has an owner";
@@ -105,8 +105,8 @@ bool OrphanFinder::is(const relay::BackendPlan& other) const {
 
 OrphanFinder::Share OrphanFinder::share_in(const relay::ServingPlan& plan) const {
   Share share{.pool = plan.pools[server_->pool], .is_own = {}};
-  for (const cluster::BackendId member : share.pool->nodes) {
-    share.is_own.push_back(is(*plan.backends[member]));
+  for (const cluster::BackendId backend : share.pool->nodes) {
+    share.is_own.push_back(is(*plan.backends[backend]));
   }
   for (size_t i = 0; i < share.pool->shards.size(); ++i) {
     for (const cluster::BackendId replica : share.pool->shards[i].replicas) {
@@ -117,8 +117,8 @@ OrphanFinder::Share OrphanFinder::share_in(const relay::ServingPlan& plan) const
 }
 
 bool OrphanFinder::Share::has(std::string_view key) const {
-  const auto member = pool->placement.explain(key).node;
-  return !member || is_own[*member];
+  const auto node = pool->placement.explain(key).node;
+  return !node || is_own[*node];
 }
 
 bool OrphanFinder::is_on_ring() const { return std::ranges::count(now_.is_own, true) != 0; }

@@ -18,8 +18,8 @@ namespace {
 uint32_t usual_points() { return config::PoolSettings().points; }
 
 void make_weights_finer(cluster::DefinePool& pool) {
-  pool.rules.placement.points /= kRampSteps;
-  for (cluster::BackendRules& backend : pool.backends) backend.weight *= kRampSteps;
+  pool.spec.placement.points /= kRampSteps;
+  for (cluster::BackendSpec& backend : pool.backends) backend.weight *= kRampSteps;
 }
 
 /// Does nothing while another backend is on its way, too.
@@ -28,13 +28,13 @@ void make_weights_coarse(cluster::DefinePool& pool) {
                           [](const auto& one) { return one.weight % kRampSteps != 0; })) {
     return;
   }
-  pool.rules.placement.points *= kRampSteps;
-  for (cluster::BackendRules& backend : pool.backends) backend.weight /= kRampSteps;
+  pool.spec.placement.points *= kRampSteps;
+  for (cluster::BackendSpec& backend : pool.backends) backend.weight /= kRampSteps;
 }
 
 std::string refusal_for_ramp(const cluster::Pool& pool, uint32_t weight, uint32_t step) {
-  const ring::PlacementRules& placement = pool.rules.placement;
-  if (pool.rules.is_quorum() || !pool.shards.empty()) {
+  const ring::PlacementSpec& placement = pool.spec.placement;
+  if (pool.spec.is_quorum() || !pool.shards.empty()) {
     return "--over is for pools without copies; a quorum pool moves the data with its keys anyway";
   }
   if (placement.distribution != ring::Distribution::kRing ||
@@ -64,9 +64,9 @@ OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
   const std::string where = address.value().text();
   const std::string name = request.name.empty() ? where : request.name;
   const cluster::Backend* known = map.find_backend(pool.serial, name);
-  const bool is_fine = pool.rules.placement.points != usual_points();
-  if (known != nullptr && (known->rules.address != where || (!is_fine && step < kRampSteps))) {
-    return base::Failure{pool.rules.name + "/" + name + " already exists"};
+  const bool is_fine = pool.spec.placement.points != usual_points();
+  if (known != nullptr && (known->spec.address != where || (!is_fine && step < kRampSteps))) {
+    return base::Failure{pool.spec.name + "/" + name + " already exists"};
   }
   if (known == nullptr && step > 1) return base::Failure{"there is no backend \"" + name + "\""};
 
@@ -74,14 +74,14 @@ OrMessage<OperatorCommand> plan_ramp_step(const OperatorRequest& request,
   if (!is_fine) make_weights_finer(next);
   if (known == nullptr)
     next.backends.push_back({.name = name, .address = where, .zone = request.zone});
-  uint32_t& own = std::ranges::find(next.backends, name, &cluster::BackendRules::name)->weight;
+  uint32_t& own = std::ranges::find(next.backends, name, &cluster::BackendSpec::name)->weight;
   const uint32_t tenths = step == 0 ? kRampSteps : step;
   own = std::max(own, weight * tenths);
   const uint32_t percent = 100 / kRampSteps * own / weight;
   if (tenths == kRampSteps) make_weights_coarse(next);
 
   OperatorCommand command;
-  command.pool = pool.rules.name;
+  command.pool = pool.spec.name;
   if (std::string why = add_step(command, map, next); !why.empty())
     return base::Failure{std::move(why)};
   command.dry_run = request.dry_run || step == 0;

@@ -35,7 +35,7 @@ class ShardPlanner {
                const cluster::Pool& pool)
       : request_(request), map_(map), pool_(pool), after_(map) {
     command_.dry_run = request.dry_run;
-    command_.pool = pool.rules.name;
+    command_.pool = pool.spec.name;
   }
 
   OrMessage<OperatorCommand> add() {
@@ -56,7 +56,7 @@ class ShardPlanner {
   OrMessage<OperatorCommand> finish(const std::string& problem) {
     if (!problem.empty()) return base::Failure{problem};
     if (command_.hides_keys && !request_.dry_run && !request_.moves_keys_away) {
-      return base::Failure{"keys of pool " + pool_.rules.name +
+      return base::Failure{"keys of pool " + pool_.spec.name +
                            " would get other owners without their data, and would not be found; "
                            "--moves-keys-away does it anyway"};
     }
@@ -72,16 +72,16 @@ class ShardPlanner {
   }
 
   void tell(std::string line) { command_.consequences.push_back(std::move(line)); }
-  bool replicates() const { return has_shard_replicas(pool_.rules.consistency); }
+  bool replicates() const { return has_shard_replicas(pool_.spec.consistency); }
   std::string name_of(const Backend& server) const {
-    return pool_.rules.name + "/" + server.rules.name;
+    return pool_.spec.name + "/" + server.spec.name;
   }
 
   std::string how_to_get_replicas() const {
-    return "quorate pool set -p " + pool_.rules.name + " --consistency async";
+    return "quorate pool set -p " + pool_.spec.name + " --consistency async";
   }
   std::string how_it_joins() const {
-    return pool_.rules.protocol == cluster::Protocol::kMemcached
+    return pool_.spec.protocol == cluster::Protocol::kMemcached
                ? "the new server is emptied, and gets only items that are written or read later"
                : "the new server must be empty; it is in sync when it has the data of the primary";
   }
@@ -91,8 +91,8 @@ class ShardPlanner {
     if (!line) return;
     tell(*line + " to other shards, without their data");
     command_.hides_keys = replicates();
-    if (replicates() && pool_.rules.protocol == cluster::Protocol::kRedis) {
-      command_.awaits.fenced_pool = pool_.rules.name;
+    if (replicates() && pool_.spec.protocol == cluster::Protocol::kRedis) {
+      command_.awaits.fenced_pool = pool_.spec.name;
     }
   }
 
@@ -113,22 +113,22 @@ class ShardPlanner {
 
   /// Adds the server at `address` with `rules`, which get its address and, if they lack one, a
   /// name.
-  std::string add_server(const std::string& address, cluster::BackendRules& rules) {
+  std::string add_server(const std::string& address, cluster::BackendSpec& spec) {
     const auto parsed = config::parse_address(address);
     if (!parsed.ok()) return parsed.error();
-    rules.address = parsed.value().text();
-    if (rules.name.empty()) {
-      rules.name = config::default_backend_name(parsed.value(), pool_.rules.placement.distribution);
+    spec.address = parsed.value().text();
+    if (spec.name.empty()) {
+      spec.name = config::default_backend_name(parsed.value(), pool_.spec.placement.distribution);
     }
-    if (rules.shard == rules.name) rules.shard.clear();
-    if (!rules.replicate_from.empty()) {
-      const auto from = config::parse_address(rules.replicate_from);
+    if (spec.shard == spec.name) spec.shard.clear();
+    if (!spec.replicate_from.empty()) {
+      const auto from = config::parse_address(spec.replicate_from);
       if (!from.ok() || from.value().is_unix()) return "--replicate-from takes host:port";
-      rules.replicate_from = from.value().text();
-    } else if (parsed.value().is_unix() && pool_.rules.protocol == cluster::Protocol::kRedis) {
+      spec.replicate_from = from.value().text();
+    } else if (parsed.value().is_unix() && pool_.spec.protocol == cluster::Protocol::kRedis) {
       return "Redis cannot replicate over a unix socket: give --replicate-from host:port";
     }
-    return then_do(cluster::AddBackend{pool_.serial, rules});
+    return then_do(cluster::AddBackend{pool_.serial, spec});
   }
 
   /// Adds all servers of the request to `shard`. An empty `shard` gets the first server's name.
@@ -142,15 +142,15 @@ class ShardPlanner {
       return "--name, --zone and --replicate-from describe one server: add the others with --shard";
     }
     for (const std::string& address : addresses) {
-      cluster::BackendRules rules{.name = command_.steps.empty() ? request_.name : "",
-                                  .zone = request_.zone,
-                                  .weight = weight,
-                                  .spare = request_.spare,
-                                  .shard = shard,
-                                  .replicate_from = request_.replicate_from};
-      if (std::string problem = add_server(address, rules); !problem.empty()) return problem;
-      if (shard.empty()) shard = rules.name;
-      if (replicates()) command_.awaits.in_sync.push_back(rules.address);
+      cluster::BackendSpec spec{.name = command_.steps.empty() ? request_.name : "",
+                                .zone = request_.zone,
+                                .weight = weight,
+                                .spare = request_.spare,
+                                .shard = shard,
+                                .replicate_from = request_.replicate_from};
+      if (std::string problem = add_server(address, spec); !problem.empty()) return problem;
+      if (shard.empty()) shard = spec.name;
+      if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     }
     return {};
   }
@@ -166,7 +166,7 @@ class ShardPlanner {
              " to add the server to it, or another --name for a new shard";
     }
     command_.text =
-        fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.rules.name);
+        fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.spec.name);
     tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.shard_replicas.empty() && replicates()) {
       tell(
@@ -180,18 +180,17 @@ class ShardPlanner {
   std::string add_servers() {
     // A backend of a pool without shards becomes the first server of its shard.
     const Shard* shard = shard_named(pool_, request_.shard);
-    const auto named = backend_named(map_, pool_.rules.name, request_.shard);
+    const auto named = backend_named(map_, pool_.spec.name, request_.shard);
     if (shard == nullptr && !named.ok()) {
-      return "pool " + pool_.rules.name + " has no shard and no backend \"" + request_.shard + "\"";
+      return "pool " + pool_.spec.name + " has no shard and no backend \"" + request_.shard + "\"";
     }
     const Backend& known =
         shard != nullptr ? map_.backends.at(shard->primary.backend) : *named.value();
-    std::string name = shard_name_of(known.rules);
-    if (std::string problem = add_listed(name, known.rules.weight); !problem.empty())
-      return problem;
+    std::string name = shard_name_of(known.spec);
+    if (std::string problem = add_listed(name, known.spec.weight); !problem.empty()) return problem;
     command_.text = fmt::format("add {}{} to shard {} of {}", request_.address,
                                 request_.shard_replicas.empty() ? "" : " and the others",
-                                cluster::shown_shard_name(name), pool_.rules.name);
+                                cluster::shown_shard_name(name), pool_.spec.name);
     tell(replicates() ? how_it_joins() : "the server is not used until: " + how_to_get_replicas());
     return {};
   }
@@ -205,7 +204,7 @@ class ShardPlanner {
     const bool is_ejected = primary.state == BackendState::kEjected;
     const bool has_restarted = !primary.run_id.starts_with(shard.primary.run_id);
     if (replica.serial == primary.serial || !(is_ejected || has_restarted)) return false;
-    if (primary.join_refusal.text.find(" " + replica.rules.address + " ") != std::string::npos)
+    if (primary.join_refusal.text.find(" " + replica.spec.address + " ") != std::string::npos)
       return true;
     const cluster::ShardReplica* role = shard.find_replica(replica.serial);
     return role != nullptr && role->stage == cluster::ReplicaStage::kInSync &&
@@ -233,7 +232,7 @@ class ShardPlanner {
       tell(
           "a replica is promoted as after a failure: writes in flight may be lost or end "
           "-INDETERMINATE. `backend drain` switches over without errors");
-    } else if (pool_.rules.on_eject == cluster::OnEject::kKeep) {
+    } else if (pool_.spec.on_eject == cluster::OnEject::kKeep) {
       tell("its keys get errors until it is back: no replica can be promoted");
     }
     return problem;
@@ -245,7 +244,7 @@ class ShardPlanner {
     if (server.serial == shard.primary.backend) {
       tell("a replica becomes the primary of shard " + cluster::shown_shard_name(shard.name) +
            "; clients see no error");
-      command_.awaits.demoted = server.rules.address;
+      command_.awaits.demoted = server.spec.address;
       if (server.state == BackendState::kDraining) return {};
     }
     return then_do(cluster::DrainBackend{server.serial, request_.force});
@@ -265,7 +264,7 @@ class ShardPlanner {
     }
     if (!can_fail_over(shard)) return give_up(shard, server);
     remove_afterwards(command_, map_, server);
-    command_.awaits.demoted = server.rules.address;
+    command_.awaits.demoted = server.spec.address;
     std::string problem = server.state == BackendState::kEjected ? "" : drain(shard, server);
     command_.text = "remove " + name_of(server) + " when a replica has been promoted";
     return problem;
@@ -288,9 +287,9 @@ class ShardPlanner {
              "; --whole-shard removes the shard";
     }
     command_.text =
-        "give up " + name_of(primary) + ", and promote " + (*failover_target)->rules.name;
+        "give up " + name_of(primary) + ", and promote " + (*failover_target)->spec.name;
     tell("the keys of shard " + cluster::shown_shard_name(shard.name) +
-         " are lost, except for those that " + (*failover_target)->rules.name +
+         " are lost, except for those that " + (*failover_target)->spec.name +
          " has. Stop the old server first, or a proxy that is cut off may "
          "keep using it");
     Shard next = shard;
@@ -313,16 +312,16 @@ class ShardPlanner {
     }
     const bool is_only_copy = old.serial == shard.primary.backend && !can_fail_over(shard);
     // An earlier attempt without --force has added the new server, and has waited in vain.
-    const auto added = backend_named(map_, pool_.rules.name, request_.address);
+    const auto added = backend_named(map_, pool_.spec.name, request_.address);
     const bool was_added =
         added.ok() && added.value() != &old && cluster::shard_of(map_, *added.value()) == &shard;
     if (is_only_copy && request_.force && was_added) return give_up(shard, old);
-    cluster::BackendRules rules{.name = request_.new_name,
-                                .zone = old.rules.zone,
-                                .weight = old.rules.weight,
-                                .shard = shard.name,
-                                .replicate_from = request_.replicate_from};
-    if (std::string problem = add_server(request_.address, rules); !problem.empty()) return problem;
+    cluster::BackendSpec spec{.name = request_.new_name,
+                              .zone = old.spec.zone,
+                              .weight = old.spec.weight,
+                              .shard = shard.name,
+                              .replicate_from = request_.replicate_from};
+    if (std::string problem = add_server(request_.address, spec); !problem.empty()) return problem;
     if (is_only_copy && request_.force) return give_up(shard, old);
     if (is_only_copy && old.state == BackendState::kEjected) {
       return name_of(old) + " is down, and has the only copy of shard " +
@@ -330,20 +329,20 @@ class ShardPlanner {
              ": start it again, or give up its data with --force";
     }
     if (replicates()) tell(how_it_joins());
-    if (replicates()) command_.awaits.in_sync.push_back(rules.address);
+    if (replicates()) command_.awaits.in_sync.push_back(spec.address);
     if (waits_for(shard, old)) {
       if (!request_.force) {
         return name_of(old) + " may have the only copy of shard " +
                cluster::shown_shard_name(shard.name) +
                ": repair it, or give up its data with --force";
       }
-      tell("the keys that only " + old.rules.name + " has are lost");
+      tell("the keys that only " + old.spec.name + " has are lost");
       std::string problem = remove(shard, old);
-      command_.text += ", and add " + rules.address;
+      command_.text += ", and add " + spec.address;
       return problem;
     }
     command_.text = fmt::format("add {} to shard {}, and remove {} when the new server is in sync",
-                                rules.address, cluster::shown_shard_name(shard.name), name_of(old));
+                                spec.address, cluster::shown_shard_name(shard.name), name_of(old));
     tell("no key moves, and clients see no error");
     remove_afterwards(command_, map_, old);
     return {};
@@ -353,7 +352,7 @@ class ShardPlanner {
 
   std::string remove_shard(const Shard& shard) {
     command_.text = fmt::format("remove shard {} from {}, with all its servers",
-                                cluster::shown_shard_name(shard.name), pool_.rules.name);
+                                cluster::shown_shard_name(shard.name), pool_.spec.name);
     std::string problem = then_do(cluster::RemoveShard{pool_.serial, shard.name});
     note_moved_keys();
     return problem;
@@ -362,12 +361,12 @@ class ShardPlanner {
   std::string set_weight(const Shard& shard, const Backend& server) {
     const uint32_t weight = request_.number_or("weight", 0);
     cluster::DefinePool definition = definition_of(map_, pool_);
-    for (cluster::BackendRules& rules : definition.backends) {
-      if (shard_name_of(rules) == shard.name) rules.weight = weight;
+    for (cluster::BackendSpec& spec : definition.backends) {
+      if (shard_name_of(spec) == shard.name) spec.weight = weight;
     }
     command_.text = fmt::format("change the weight of shard {} of {} from {} to {}",
-                                cluster::shown_shard_name(shard.name), pool_.rules.name,
-                                server.rules.weight, weight);
+                                cluster::shown_shard_name(shard.name), pool_.spec.name,
+                                server.spec.weight, weight);
     std::string problem = then_do(definition);
     note_moved_keys();
     return problem;
@@ -397,7 +396,7 @@ OrMessage<const cluster::Pool*> pool_of_new_server(const OperatorRequest& reques
   if (request.pool.empty() && !request.shard.empty()) {
     for (const auto& [serial, pool] : map.pools) {
       if (shard_named(pool, request.shard) != nullptr ||
-          backend_named(map, pool.rules.name, request.shard).ok()) {
+          backend_named(map, pool.spec.name, request.shard).ok()) {
         found.push_back(&pool);
       }
     }

@@ -21,7 +21,7 @@ const NameHistory& history_of(const NameHistories& names, const config::BackendS
 
 /// REQUIRES: `entry` is the origin of `backend`.
 std::string ip_of(const config::BackendSettings& entry, const cluster::Backend& backend) {
-  return backend.rules.name.substr(entry.name.size() + 1);
+  return backend.spec.name.substr(entry.name.size() + 1);
 }
 
 /// Returns the IP addresses that the map has for `entry`.
@@ -31,8 +31,8 @@ std::set<std::string> agreed_ips(const config::PoolSettings& pool,
   std::set<std::string> ips;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.state != cluster::BackendState::kRemoved &&
-        map.pools.at(backend.pool).rules.name == pool.name &&
-        config::origin_of(pool, backend.rules.name) == &entry) {
+        map.pools.at(backend.pool).spec.name == pool.name &&
+        config::origin_of(pool, backend.spec.name) == &entry) {
       ips.insert(ip_of(entry, backend));
     }
   }
@@ -41,13 +41,13 @@ std::set<std::string> agreed_ips(const config::PoolSettings& pool,
 
 bool has_left_dns(const config::PoolSettings& pool, const NameHistories& names,
                   const cluster::Backend& backend) {
-  if (const auto* entry = config::origin_of(pool, backend.rules.name)) {
+  if (const auto* entry = config::origin_of(pool, backend.spec.name)) {
     return backend.state == cluster::BackendState::kRemoved ||
            history_of(names, *entry).is_gone(ip_of(*entry, backend));
   }
   // The name itself was the backend while the pool had resolve = "one".
   const auto entry =
-      std::ranges::find(pool.backends, backend.rules.name, &config::BackendSettings::name);
+      std::ranges::find(pool.backends, backend.spec.name, &config::BackendSettings::name);
   return entry != pool.backends.end() && config::is_expanded(pool, *entry) &&
          !history_of(names, *entry).addresses().empty();
 }
@@ -58,9 +58,9 @@ const config::BackendSettings* entry_without_successor(const config::PoolSetting
                                                        const NameHistories& names,
                                                        const cluster::ClusterMap& map,
                                                        const cluster::Backend& backend) {
-  const config::BackendSettings* entry = config::origin_of(pool, backend.rules.name);
+  const config::BackendSettings* entry = config::origin_of(pool, backend.spec.name);
   if (entry == nullptr) {
-    entry = &*std::ranges::find(pool.backends, backend.rules.name, &config::BackendSettings::name);
+    entry = &*std::ranges::find(pool.backends, backend.spec.name, &config::BackendSettings::name);
   }
   for (const std::string& ip : history_of(names, *entry).addresses()) {
     const auto* other = map.find_backend(backend.pool, config::backend_at(*entry, ip).name);
@@ -81,7 +81,7 @@ std::vector<cluster::Change> due_dns_changes(const config::PoolSettings& pool,
     const std::set<std::string> known = agreed_ips(pool, entry, map);
     for (const std::string& ip : history_of(names, entry).addresses()) {
       if (known.contains(ip)) continue;
-      changes.emplace_back(cluster::AddBackend{agreed, rules_of(config::backend_at(entry, ip))});
+      changes.emplace_back(cluster::AddBackend{agreed, spec_of(config::backend_at(entry, ip))});
     }
   }
   for (const auto& [serial, backend] : map.backends) {
@@ -117,10 +117,10 @@ std::optional<cluster::DefinePool> resolved_pool(const config::PoolSettings& poo
     std::set<std::string> ips = history.addresses();
     ips.merge(agreed_ips(pool, entry, map));
     for (const std::string& ip : ips) {
-      definition.backends.push_back(rules_of(config::backend_at(entry, ip)));
+      definition.backends.push_back(spec_of(config::backend_at(entry, ip)));
     }
   }
-  if (std::ranges::all_of(definition.backends, &cluster::BackendRules::spare)) return std::nullopt;
+  if (std::ranges::all_of(definition.backends, &cluster::BackendSpec::spare)) return std::nullopt;
   return definition;
 }
 
@@ -138,7 +138,7 @@ DnsStep next_dns_step(const config::PoolSettings& pool, const config::ClusterSet
   if (agreed == nullptr) {
     auto definition = resolved_pool(pool, cluster, names, map);
     if (definition && map.cluster) changes.emplace_back(std::move(*definition));
-  } else if (agreed->rules.is_quorum() || !agreed->shards.empty()) {
+  } else if (agreed->spec.is_quorum() || !agreed->shards.empty()) {
     step.problem = "the cluster keeps copies in this pool, so resolve = \"all\" has no effect";
   } else {
     changes = due_dns_changes(pool, names, map, agreed->serial, step.problem);
@@ -164,24 +164,24 @@ std::string dns_refusal(const config::Settings& settings, const NameHistories& n
   };
   constexpr const char* kNoCopies = "it cannot keep copies";
   if (const auto* defined = std::get_if<cluster::DefinePool>(&change)) {
-    const cluster::PoolRules& rules = defined->rules;
-    if (pool_that_resolves(settings, rules.name) == nullptr) return {};
-    if (keeps_copies(rules.consistency)) return refused(rules.name, kNoCopies);
-    const cluster::Pool* agreed = map.find_pool(rules.name);
-    if (agreed != nullptr && agreed->rules.placement != rules.placement) {
-      return refused(rules.name, "a backend cannot be added in steps");
+    const cluster::PoolSpec& spec = defined->spec;
+    if (pool_that_resolves(settings, spec.name) == nullptr) return {};
+    if (keeps_copies(spec.consistency)) return refused(spec.name, kNoCopies);
+    const cluster::Pool* agreed = map.find_pool(spec.name);
+    if (agreed != nullptr && agreed->spec.placement != spec.placement) {
+      return refused(spec.name, "a backend cannot be added in steps");
     }
   } else if (const auto* added = std::get_if<cluster::AddBackend>(&change)) {
-    const std::string& name = map.pools.at(added->pool).rules.name;
-    if (!added->rules.shard.empty() && pool_that_resolves(settings, name) != nullptr) {
+    const std::string& name = map.pools.at(added->pool).spec.name;
+    if (!added->spec.shard.empty() && pool_that_resolves(settings, name) != nullptr) {
       return refused(name, kNoCopies);
     }
   } else if (const auto* removed = std::get_if<cluster::RemoveBackend>(&change)) {
     const auto backend = map.backends.find(removed->backend);
     if (backend == map.backends.end()) return {};
-    const auto* pool = pool_that_resolves(settings, map.pools.at(backend->second.pool).rules.name);
+    const auto* pool = pool_that_resolves(settings, map.pools.at(backend->second.pool).spec.name);
     const auto* entry =
-        pool != nullptr ? config::origin_of(*pool, backend->second.rules.name) : nullptr;
+        pool != nullptr ? config::origin_of(*pool, backend->second.spec.name) : nullptr;
     if (entry != nullptr &&
         history_of(names, *entry).addresses().contains(ip_of(*entry, backend->second))) {
       return refused(pool->name, "this backend would come back; drain it, or take it out of DNS");

@@ -283,7 +283,7 @@ void assess_file(const Situation& situation, const cluster::Member& voter,
   bool keeps_from_starting = false;
   for (const auto& [serial, pool] : situation.map.pools) {
     if (cluster::may_connect(situation.map, voter.id, pool)) continue;
-    lacking.push_back(pool.rules.name);
+    lacking.push_back(pool.spec.name);
     keeps_from_starting =
         keeps_from_starting || std::ranges::any_of(pool.shards, &cluster::Shard::is_new);
   }

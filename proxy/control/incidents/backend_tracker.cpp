@@ -39,7 +39,7 @@ Assignment duty_in_shard(const cluster::Pool& pool, const cluster::Shard& shard,
     return replica->stage == cluster::ReplicaStage::kInSync ? Assignment::kServing
                                                             : Assignment::kResyncing;
   }
-  const bool is_wanted = has_shard_replicas(pool.rules.consistency) &&
+  const bool is_wanted = has_shard_replicas(pool.spec.consistency) &&
                          backend.state != cluster::BackendState::kDraining;
   return is_wanted ? Assignment::kAwaitingAdmission : Assignment::kIdle;
 }
@@ -50,7 +50,7 @@ Assignment duty_of(const cluster::ClusterMap& map, const cluster::Backend& backe
   if (const cluster::Shard* shard = shard_of(map, backend)) {
     return duty_in_shard(pool, *shard, backend);
   }
-  const bool is_admitted = pool.rules.is_quorum() && backend.incarnation;
+  const bool is_admitted = pool.spec.is_quorum() && backend.incarnation;
   if (backend.state == cluster::BackendState::kDraining) {
     return is_admitted && holds_slots(pool, backend.serial) ? Assignment::kServing
                                                             : Assignment::kIdle;
@@ -58,10 +58,10 @@ Assignment duty_of(const cluster::ClusterMap& map, const cluster::Backend& backe
   if (backend.state == cluster::BackendState::kJoining) {
     return is_admitted ? Assignment::kResyncing : Assignment::kAwaitingAdmission;
   }
-  if (backend.rules.spare && backend.stands_in_for == cluster::BackendSerial{})
+  if (backend.spec.spare && backend.stands_in_for == cluster::BackendSerial{})
     return Assignment::kSpare;
-  return pool.rules.is_quorum() && !is_admitted ? Assignment::kAwaitingAdmission
-                                                : Assignment::kServing;
+  return pool.spec.is_quorum() && !is_admitted ? Assignment::kAwaitingAdmission
+                                               : Assignment::kServing;
 }
 
 bool is_refused(const cluster::ClusterMap& map, const cluster::Backend& backend) {
@@ -88,7 +88,7 @@ std::string_view blocker_of_resync(const cluster::ClusterMap& map, const cluster
            !holds_slots(pool, backend.serial);
   };
   const bool waits =
-      pool.rules.is_quorum() && std::ranges::any_of(map.backends, is_missing) &&
+      pool.spec.is_quorum() && std::ranges::any_of(map.backends, is_missing) &&
       std::ranges::count(pool.slots, cluster::SlotPhase::kJoint, &cluster::SlotRun::phase) == 0;
   return waits ? "its resync waits until the missing servers are back or replaced" : "";
 }
@@ -189,7 +189,7 @@ void BackendTracker::on_plan(const cluster::ClusterMap& map, const relay::Servin
     if (is_new) {
       condition.pool_id = pool.id;
       condition.pool = pool.name;
-      condition.address = is_agreed ? agreed->second.rules.address : backend->label;
+      condition.address = is_agreed ? agreed->second.spec.address : backend->label;
       condition.assignment = assignment;
       condition.since_ms = condition.checked_ms = now_ms;
     }

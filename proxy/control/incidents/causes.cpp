@@ -114,12 +114,11 @@ bool lacks_password(const Situation& situation, const BackendCondition& backend)
 bool answers_a_voter(const Situation& situation, const BackendCondition& backend) {
   const auto agreed = situation.map.backends.find(backend.serial);
   if (agreed == situation.map.backends.end()) return false;
-  const cluster::DetectionRules& rules =
-      situation.map.pools.at(agreed->second.pool).rules.detection;
+  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->second.pool).spec.detection;
   return !situation.cluster.connectivity.voters_answered_by(situation.map, agreed->second, {})
               .empty() &&
          elapsed_ms(backend.unusable_since_ms, situation.now_ms) >
-             uint64_t{rules.interval_ms} + rules.deadline_ms;
+             uint64_t{spec.interval_ms} + spec.deadline_ms;
 }
 
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
@@ -267,8 +266,7 @@ bool fails_only_here(const Situation& situation, const BackendCondition& backend
       agreed == situation.map.backends.end() || !is_in_service(situation.map, agreed->second)) {
     return false;
   }
-  const cluster::DetectionRules& rules =
-      situation.map.pools.at(agreed->second.pool).rules.detection;
+  const cluster::DetectionSpec& spec = situation.map.pools.at(agreed->second.pool).spec.detection;
   const uint64_t failing_ms = elapsed_ms(backend.unusable_since_ms, situation.now_ms);
   const auto voters = std::ranges::count_if(situation.map.members, [](const auto& one) {
     return one.second.role == cluster::MemberRole::kVoter;
@@ -282,10 +280,10 @@ bool fails_only_here(const Situation& situation, const BackendCondition& backend
   });
   if (2 * accusers <= voters && answers_a_voter(situation, backend)) return true;
   if (answered == 0 && !table.members.empty()) return false;
-  const uint64_t check_ms = uint64_t{rules.interval_ms} + rules.deadline_ms;
+  const uint64_t check_ms = uint64_t{spec.interval_ms} + spec.deadline_ms;
   // Otherwise, the voters have had the time to eject the backend, and nothing has kept them.
   return refusal_for_ejection(situation, backend) == "" &&
-         failing_ms > kEjectionMs + (uint64_t{rules.count} + 1) * check_ms;
+         failing_ms > kEjectionMs + (uint64_t{spec.count} + 1) * check_ms;
 }
 
 std::string why_not_ejected(const Situation& situation, const BackendCondition& backend) {

@@ -31,15 +31,15 @@ void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
   for (const cluster::Shard& shard : pool.shards) {
     const auto was = primaries.find(shard.name);
     if (was == primaries.end() || was->second == shard.primary.backend) continue;
-    const std::string& address = map.backends.at(shard.primary.backend).rules.address;
+    const std::string& address = map.backends.at(shard.primary.backend).spec.address;
     batch.events.push_back(
         {.time_ms = now_ms,
          .kind = EventKind::kPrimaryChanged,
-         .pool = pool.rules.name,
+         .pool = pool.spec.name,
          .backend = address,
          .epoch = pool.epoch,
          .text = fmt::format("{} is now the primary of shard {} of {}", address,
-                             cluster::shown_shard_name(shard.name), pool.rules.name)});
+                             cluster::shown_shard_name(shard.name), pool.spec.name)});
   }
 }
 
@@ -86,12 +86,12 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
                                      const cluster::Backend& backend, uint64_t now_ms,
                                      EventBatch& batch) const {
   const cluster::Pool& pool = map.pools.at(backend.pool);
-  const std::string& address = backend.rules.address;
+  const std::string& address = backend.spec.address;
   if (!before.run_id.empty() && !backend.run_id.empty() && before.run_id != backend.run_id) {
     batch.lines.push_back(
         {EventLevel::kInfo,
          "backend has restarted",
-         {{"pool", pool.rules.name}, {"backend", address}, {"run_id", backend.run_id}}});
+         {{"pool", pool.spec.name}, {"backend", address}, {"run_id", backend.run_id}}});
   }
   const std::string_view event = event_of(backend.state);
   if (before.state == backend.state || event.empty()) return;
@@ -106,7 +106,7 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
   const bool by_operator = is_ejected && backend.by_operator;
   batch.lines.push_back({is_ejected ? EventLevel::kWarn : EventLevel::kInfo,
                          event,
-                         {{"pool", pool.rules.name},
+                         {{"pool", pool.spec.name},
                           {"backend", address},
                           {"epoch", std::to_string(pool.epoch)},
                           {"seen_by", fmt::format("{}", fmt::join(seen_by, ","))},
@@ -119,11 +119,11 @@ void MapChangeReporter::tell_backend(const cluster::ClusterMap& map, const clust
       {.time_ms = now_ms,
        .kind = EventKind::kEjected,
        .level = EventLevel::kWarn,
-       .pool = pool.rules.name,
+       .pool = pool.spec.name,
        .backend = address,
        .seen_by = std::move(seen_by),
        .epoch = pool.epoch,
-       .text = fmt::format("{} of {} is ejected{}", address, pool.rules.name, cause)});
+       .text = fmt::format("{} of {} is ejected{}", address, pool.spec.name, cause)});
 }
 
 void MapChangeReporter::tell_losses(const cluster::Pool& before, const cluster::Pool& pool,
@@ -141,10 +141,10 @@ void MapChangeReporter::tell_losses(const cluster::Pool& before, const cluster::
         {.time_ms = now_ms,
          .kind = EventKind::kWritesLost,
          .level = is_exact && found.writes == 0 ? EventLevel::kInfo : EventLevel::kError,
-         .pool = pool.rules.name,
+         .pool = pool.spec.name,
          .backend = loss.former_address,
          .member = found.member,
-         .text = fmt::format("failover {} of {} has lost {}", loss.number, pool.rules.name,
+         .text = fmt::format("failover {} of {} has lost {}", loss.number, pool.spec.name,
                              loss_text(pool, loss)),
          .number = loss.number,
          .count = std::max(found.writes, found.keys),

@@ -112,19 +112,19 @@ bool PoolAssessment::is_overdue(cluster::BackendId id) const {
 }
 
 /// Returns true if the shard has a replica that is in sync and answers.
-bool PoolAssessment::can_fail_over(size_t member) const {
+bool PoolAssessment::can_fail_over(size_t node) const {
   const auto is_able = [this](cluster::BackendId id) { return !is_unusable(id); };
-  return pool_.shards[member].has_failover_target &&
-         std::ranges::any_of(pool_.replicas[member], is_able);
+  return pool_.shards[node].has_failover_target &&
+         std::ranges::any_of(pool_.replicas[node], is_able);
 }
 
 /// Returns the backends that keep a node of the ring from serving; none if it serves.
-PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
-  const cluster::BackendId server = pool_.nodes[member];
+PoolAssessment::Ids PoolAssessment::blockers_of(size_t node) const {
+  const cluster::BackendId server = pool_.nodes[node];
   const bool has_keys = pool_.holders.contains(server) || !backends_.contains(server);
   if (!has_keys || std::ranges::count(pool_.without_slots, server) != 0) return {};
   if (!pool_.has_shard_replicas()) return is_unusable(server) ? Ids{server} : Ids{};
-  const relay::ShardPlan& shard = pool_.shards[member];
+  const relay::ShardPlan& shard = pool_.shards[node];
   Ids blockers;
   if (!is_unusable(server)) {
     for (const cluster::BackendId replica : shard.awaited) {
@@ -132,7 +132,7 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
     }
     return blockers;
   }
-  if (can_fail_over(member) && !is_overdue(server)) return {};
+  if (can_fail_over(node) && !is_overdue(server)) return {};
   blockers.insert(server);
   for (const cluster::BackendId replica : shard.replicas) {
     if (is_unusable(replica)) blockers.insert(replica);
@@ -140,21 +140,21 @@ PoolAssessment::Ids PoolAssessment::blockers_of(size_t member) const {
   const bool has_restarted = backends_.contains(server) && backends_.at(server)->has_new_run_id;
   for (const auto& [id, backend] : backends_) {
     // The reason for which no server becomes the primary may lie at any server of the shard.
-    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
+    const cluster::BackendSpec& spec = situation_.map.backends.at(backend->serial).spec;
     const bool may_block =
         !backend->refusal.empty() || (has_restarted && backend->reach == Reachability::kFails);
-    if (may_block && shard_name_of(rules) == shard.name) blockers.insert(id);
+    if (may_block && shard_name_of(spec) == shard.name) blockers.insert(id);
   }
   return blockers;
 }
 
-std::string PoolAssessment::keys_text(const std::set<size_t>& members) {
+std::string PoolAssessment::keys_text(const std::set<size_t>& nodes) {
   Ids servers;
-  for (const size_t member : members) servers.insert(pool_.nodes[member]);
+  for (const size_t node : nodes) servers.insert(pool_.nodes[node]);
   if (std::ranges::includes(servers, pool_.holders)) return kAllKeys;
   const std::vector<double>& shares = shares_.of(pool_);
   double share = 0;
-  for (const size_t member : members) share += shares[member];
+  for (const size_t node : nodes) share += shares[node];
   return share_text(share);
 }
 
@@ -162,11 +162,11 @@ void PoolAssessment::assess_members() {
   std::set<size_t> refusing;
   Ids blockers;
   bool lacks_primary = false;
-  for (size_t member = 0; member < pool_.nodes.size(); ++member) {
-    Ids ids = blockers_of(member);
+  for (size_t node = 0; node < pool_.nodes.size(); ++node) {
+    Ids ids = blockers_of(node);
     if (ids.empty()) continue;
-    refusing.insert(member);
-    lacks_primary = lacks_primary || ids.contains(pool_.nodes[member]);
+    refusing.insert(node);
+    lacks_primary = lacks_primary || ids.contains(pool_.nodes[node]);
     blockers.merge(ids);
   }
   if (!refusing.empty()) {
@@ -228,13 +228,13 @@ void PoolAssessment::advise_of_shard(const std::set<size_t>& refusing, bool lack
 void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   std::set<std::string_view> lacking;
   size_t last = 0;
-  for (size_t member = 0; member < pool_.shards.size(); ++member) {
+  for (size_t node = 0; node < pool_.shards.size(); ++node) {
     const auto is_able = [this](cluster::BackendId id) { return !is_unusable(id); };
-    const auto copies = std::ranges::count_if(pool_.replicas[member], is_able) +
-                        (is_able(pool_.shards[member].primary) ? 1 : 0);
-    if (copies >= 2 || refusing.contains(member)) continue;
-    lacking.insert(pool_.shards[member].name);
-    last = member;
+    const auto copies = std::ranges::count_if(pool_.replicas[node], is_able) +
+                        (is_able(pool_.shards[node].primary) ? 1 : 0);
+    if (copies >= 2 || refusing.contains(node)) continue;
+    lacking.insert(pool_.shards[node].name);
+    last = node;
   }
   if (lacking.empty()) {
     if (refusing.empty()) return;
@@ -244,8 +244,8 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
   Ids ids;
   for (const auto& [id, backend] : backends_) {
     if (backend->assignment == Assignment::kIdle || (backend->in_use && !is_unusable(id))) continue;
-    const cluster::BackendRules& rules = situation_.map.backends.at(backend->serial).rules;
-    if (lacking.contains(shard_name_of(rules))) ids.insert(id);
+    const cluster::BackendSpec& spec = situation_.map.backends.at(backend->serial).spec;
+    if (lacking.contains(shard_name_of(spec))) ids.insert(id);
   }
   Incident& incident =
       add(IncidentKind::kOneCopy, Severity::kDegraded,
@@ -284,20 +284,20 @@ void PoolAssessment::assess_write_errors() {
     const cluster::Pool& agreed = *situation_.map.find_pool(pool_.name);
     uint32_t slots = 0;
     for (const cluster::SlotRun& run : agreed.slots) {
-      const cluster::SlotMembers& members = agreed.member_sets[run.members];
-      const auto writers = std::ranges::count_if(members.all(), [&](const auto& place) {
+      const cluster::SlotReplicas& replica_set = agreed.replica_sets[run.replica_set];
+      const auto writers = std::ranges::count_if(replica_set.all(), [&](const auto& place) {
         const auto id = ids_.find(place.backend);
         return id != ids_.end() && !is_unusable(id->second) && !refusers.contains(id->second);
       });
-      if (writers <= members.count / 2) slots += run.count;
+      if (writers <= replica_set.count / 2) slots += run.count;
     }
     if (slots != 0) keys = slots_text(slots);
   } else {
-    std::set<size_t> members;
-    for (size_t member = 0; member < pool_.nodes.size(); ++member) {
-      if (refusers.contains(pool_.nodes[member])) members.insert(member);
+    std::set<size_t> nodes;
+    for (size_t node = 0; node < pool_.nodes.size(); ++node) {
+      if (refusers.contains(pool_.nodes[node])) nodes.insert(node);
     }
-    if (!members.empty()) keys = keys_text(members);
+    if (!nodes.empty()) keys = keys_text(nodes);
   }
   Finding& finding =
       add(IncidentKind::kWritesRefused, keys.empty() ? Severity::kDegraded : Severity::kDown,
@@ -357,9 +357,9 @@ void PoolAssessment::assess_other_backends() {
   if (agreed != nullptr && pool_.shards.empty() && !pool_.is_quorum() &&
       std::ranges::any_of(out, [this](auto id) {
         return backends_.at(id)->assignment == Assignment::kEjected &&
-               !situation_.map.backends.at(backends_.at(id)->serial).rules.spare;
+               !situation_.map.backends.at(backends_.at(id)->serial).spec.spare;
       })) {
-    what += agreed->rules.on_eject == cluster::OnEject::kSpare
+    what += agreed->spec.on_eject == cluster::OnEject::kSpare
                 ? " (spares have their keys, and began empty)"
                 : " (other backends have their keys, and began without the values)";
   }

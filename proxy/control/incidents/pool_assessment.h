@@ -24,7 +24,7 @@ class PoolAssessment {
 
   bool is_served();
   void assess_members();
-  bool can_fail_over(size_t member) const;
+  bool can_fail_over(size_t node) const;
   void advise_of_shard(const std::set<size_t>& refusing, bool lacks_primary,
                        Incident& incident) const;
   void assess_shard_copies(const std::set<size_t>& refusing);
@@ -41,8 +41,8 @@ class PoolAssessment {
   bool is_unusable(cluster::BackendId id) const;
   bool is_copy(cluster::BackendSerial serial) const;
   bool is_overdue(cluster::BackendId id) const;
-  Ids blockers_of(size_t member) const;
-  std::string keys_text(const std::set<size_t>& members);
+  Ids blockers_of(size_t node) const;
+  std::string keys_text(const std::set<size_t>& nodes);
   Causes causes_of(const Ids& ids) const;
   /// Returns the new finding, which has the summary of its causes and their advice.
   Finding& add(IncidentKind kind, Severity severity, std::string what, const Ids& ids);

@@ -24,24 +24,24 @@ bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
 }
 
 void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
-  const auto able_in = [this](const cluster::SlotMembers& members) {
-    return std::ranges::count_if(members.all(), [this](const auto& place) {
+  const auto able_in = [this](const cluster::SlotReplicas& replica_set) {
+    return std::ranges::count_if(replica_set.all(), [this](const auto& place) {
       const auto id = ids_.find(place.backend);
       return id != ids_.end() && !is_unusable(id->second) &&
              situation_.map.backends.at(place.backend).incarnation;
     });
   };
   // After a recovery, a slot has fewer members than `replicas`.
-  const auto copies_in = [this](const cluster::SlotMembers& members) {
-    return std::ranges::count_if(members.all(),
+  const auto copies_in = [this](const cluster::SlotReplicas& replica_set) {
+    return std::ranges::count_if(replica_set.all(),
                                  [this](const auto& one) { return is_copy(one.backend); });
   };
   // Thousands of runs share a few sets of members.
   std::vector<uint8_t> has_majority;
   std::vector<uint8_t> is_thin;
-  for (const cluster::SlotMembers& members : agreed.member_sets) {
-    has_majority.push_back(able_in(members) > members.count / 2 ? 1 : 0);
-    is_thin.push_back(std::cmp_less(copies_in(members), agreed.rules.replicas) ? 1 : 0);
+  for (const cluster::SlotReplicas& replica_set : agreed.replica_sets) {
+    has_majority.push_back(able_in(replica_set) > replica_set.count / 2 ? 1 : 0);
+    is_thin.push_back(std::cmp_less(copies_in(replica_set), agreed.spec.replicas) ? 1 : 0);
   }
   uint32_t frozen = 0;
   uint32_t lacking = 0;
@@ -50,9 +50,9 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
     const bool is_joint = run.phase == cluster::SlotPhase::kJoint;
     if (is_frozen(agreed, run)) {
       frozen += run.count;
-    } else if (has_majority[run.members] == 0 || (is_joint && has_majority[run.next] == 0)) {
+    } else if (has_majority[run.replica_set] == 0 || (is_joint && has_majority[run.next] == 0)) {
       lacking += run.count;
-    } else if (is_thin[run.members] != 0) {
+    } else if (is_thin[run.replica_set] != 0) {
       thin += run.count;
     }
   }
@@ -69,7 +69,7 @@ void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
   if (frozen + lacking + thin == 0) return;
   Finding& finding = add(
       IncidentKind::kFewerCopies, Severity::kDegraded,
-      fmt::format("has fewer than {} copies of {}", agreed.rules.replicas, slots_text(thin)), ids);
+      fmt::format("has fewer than {} copies of {}", agreed.spec.replicas, slots_text(thin)), ids);
   finding.is_covered = frozen + lacking != 0;
   if (!ids.empty()) return;
   finding.incident.why = "the copies of a former backend have no new server yet";
@@ -100,7 +100,7 @@ void PoolAssessment::refuse_slots(const cluster::Pool& agreed, uint32_t frozen, 
     incident.advice = "start the servers with their data; or see what a recovery would lose";
   } else {
     incident.why += fmt::format("{}a majority of {} copies is needed", ids.empty() ? "" : "; ",
-                                agreed.rules.replicas);
+                                agreed.spec.replicas);
     const auto is_own_fault = [this](auto id) {
       return fails_only_here(situation_, *backends_.at(id));
     };

@@ -83,14 +83,14 @@ void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
                                  const ProgressTable& progress) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
-    return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.rules.name),
+    return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.spec.name),
                        escaped(cluster::shown_shard_name(shard.name)));
   };
   Labelled<const cluster::Losses*> pools;
   Labelled<ShardStats> shards;
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;
-    pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.rules.name)), &pool.losses);
+    pools.emplace_back(fmt::format("pool=\"{}\"", escaped(pool.spec.name)), &pool.losses);
     for (const cluster::Shard& shard : pool.shards) {
       const uint32_t copies = copies_of(map, failing, shard);
       shards.push_back(
@@ -104,7 +104,7 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
     if (shard == nullptr) continue;
     servers.push_back(
         {fmt::format("{},backend=\"{}\"", labels_of(map.pools.at(backend.pool), *shard),
-                     escaped(backend.rules.address)),
+                     escaped(backend.spec.address)),
          {role_in(*shard, serial), progress.lag_of(*shard, serial), &backend.join_refusal}});
   }
   MetricsPage page;

@@ -36,27 +36,26 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
 
 /// Returns the address. Adds the backend's name if the pool has this address twice.
 std::string label_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
-  const cluster::BackendRules& rules = backend.rules;
+  const cluster::BackendSpec& spec = backend.spec;
   const bool twice = std::ranges::any_of(map.backends, [&](const auto& entry) {
     const cluster::Backend& other = entry.second;
     return &other != &backend && other.pool == backend.pool &&
-           other.state != cluster::BackendState::kRemoved && other.rules.address == rules.address;
+           other.state != cluster::BackendState::kRemoved && other.spec.address == spec.address;
   });
-  return twice && rules.name != rules.address ? rules.address + " (" + rules.name + ")"
-                                              : rules.address;
+  return twice && spec.name != spec.address ? spec.address + " (" + spec.name + ")" : spec.address;
 }
 
 relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId pool,
                               const cluster::Backend& agreed) {
-  relay::BackendPlan backend = server_plan(&from, agreed.rules.address, agreed.rules.name);
+  relay::BackendPlan backend = server_plan(&from, agreed.spec.address, agreed.spec.name);
   backend.pool = pool;
   backend.serial = agreed.serial;
-  backend.name = agreed.rules.name;
+  backend.name = agreed.spec.name;
   backend.state = agreed.state;
   const auto named =
-      std::ranges::find(from.backends, agreed.rules.name, &config::BackendSettings::name);
+      std::ranges::find(from.backends, agreed.spec.name, &config::BackendSettings::name);
   const config::BackendSettings* own =
-      named != from.backends.end() ? &*named : config::origin_of(from, agreed.rules.name);
+      named != from.backends.end() ? &*named : config::origin_of(from, agreed.spec.name);
   backend.database = static_cast<uint16_t>(own != nullptr ? own->db : from.backends.front().db);
   return backend;
 }
@@ -133,13 +132,13 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
                         const config::PoolSettings& from, const cluster::ClusterMap& map,
                         const cluster::Pool& agreed) {
   // The map overrides the file. A proxy that used another mode would bypass the copies.
-  pool.consistency = agreed.rules.consistency;
+  pool.consistency = agreed.spec.consistency;
   pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||
-                    agreed.rules.on_eject != cluster::OnEject::kKeep;
-  for (const cluster::PrefixRule& rule : agreed.rules.prefixes) pool.add_prefix(rule);
+                    agreed.spec.on_eject != cluster::OnEject::kKeep;
+  for (const cluster::PrefixRule& rule : agreed.spec.prefixes) pool.add_prefix(rule);
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
-  if (agreed.rules.is_quorum()) {
-    pool.replicas_per_key = agreed.rules.replicas;
+  if (agreed.spec.is_quorum()) {
+    pool.replicas_per_key = agreed.spec.replicas;
     pool.follows_servers = pool.by_slot = pool.reads_from_replicas = false;
     // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
@@ -150,15 +149,15 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     relay::BackendPlan one = backend_of(from, pool.id, backend);
     one.label = label_of(map, backend);
     one.run_id = run_id_of(map, backend);
-    if (agreed.rules.is_quorum()) one.database = 0;
+    if (agreed.spec.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
-    ids[serial] = add(plan, std::move(one), backend.rules.name);
+    ids[serial] = add(plan, std::move(one), backend.spec.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
-  for (const cluster::BackendView& one : view.members) {
+  for (const cluster::BackendView& one : view.nodes) {
     const cluster::BackendId server = ids.at(one.server);
     pool.nodes.push_back(server);
-    if (one.member.on_ring) pool.holders.insert(server);
+    if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
   pool.placement = placement_of(pool.id, map, view);
@@ -167,7 +166,7 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   } else {
     for (const cluster::Shard& shard : agreed.shards) add_shard(pool, map, shard, ids);
   }
-  if (!agreed.rules.is_quorum()) return;
+  if (!agreed.spec.is_quorum()) return;
   auto table = cluster::ReplicaTable::build(map, agreed);
   auto& last = replicas_[pool.id];
   if (last == nullptr || !last->says_the_same_as(*table)) last = std::move(table);
@@ -182,10 +181,10 @@ const ring::Placement& PlanBuilder::placement_of(cluster::PoolId pool,
       placed.epoch == view.epoch) {
     return placed.placement;
   }
-  std::vector<ring::RingNode> members;
-  for (const cluster::BackendView& one : view.members) members.push_back(one.member);
-  ASSERT(!ring::problem_with(view.rules, members));
-  placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.rules, members)};
+  std::vector<ring::RingNode> nodes;
+  for (const cluster::BackendView& one : view.nodes) nodes.push_back(one.node);
+  ASSERT(!ring::problem_with(view.spec, nodes));
+  placed = {map.cluster, map.generation, view.epoch, ring::Placement::build(view.spec, nodes)};
   return placed.placement;
 }
 
@@ -198,9 +197,9 @@ void PlanBuilder::add_placeholder_pool(relay::ServingPlan& plan, relay::PoolPlan
   nobody.state = cluster::BackendState::kEjected;
   pool.nodes = {add(plan, std::move(nobody), "nobody")};
   pool.holders = {pool.nodes.front()};
-  ring::RingNode member;
-  member.name = "nobody";
-  pool.placement = ring::Placement::build(from.placement_rules(), std::vector{member});
+  ring::RingNode node;
+  node.name = "nobody";
+  pool.placement = ring::Placement::build(from.placement_spec(), std::vector{node});
 }
 
 /// Adds a discovered backend. Its serial lies outside the range that the group assigns.
@@ -241,9 +240,9 @@ void PlanBuilder::place_found(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.epoch = placed.epoch;
   if (!pool.by_slot) {
     if (is_new) {
-      ring::RingNode member;
-      member.name = found.primaries.front().address.text();
-      placed.placement = ring::Placement::build({}, std::vector{member});
+      ring::RingNode node;
+      node.name = found.primaries.front().address.text();
+      placed.placement = ring::Placement::build({}, std::vector{node});
     }
     pool.placement = placed.placement;
     return;
@@ -318,7 +317,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
     const bool has_copies =
-        agreed != nullptr && (agreed->rules.is_quorum() || !agreed->shards.empty());
+        agreed != nullptr && (agreed->spec.is_quorum() || !agreed->shards.empty());
     if (pool->follows_servers && !has_copies) {
       // The map does not have this pool, so the rules of the file apply.
       for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
@@ -327,7 +326,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
       } else {
         add_placeholder_pool(*plan, *pool, from);
       }
-    } else if (agreed != nullptr && agreed->rules.protocol == from.protocol) {
+    } else if (agreed != nullptr && agreed->spec.protocol == from.protocol) {
       place(*plan, *pool, from, map, *agreed);
     } else {
       add_placeholder_pool(*plan, *pool, from);

@@ -17,14 +17,14 @@ using relay::Presence;
 const cluster::Pool* agreed_pool_of(const config::PoolSettings& pool,
                                     const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = map.find_pool(pool.name);
-  return agreed != nullptr && agreed->rules.protocol == pool.protocol ? agreed : nullptr;
+  return agreed != nullptr && agreed->spec.protocol == pool.protocol ? agreed : nullptr;
 }
 
 bool is_same_pool(const PoolRegistry::Entry& entry, const config::PoolSettings& pool,
                   const cluster::ClusterMap& map) {
   if (entry.settings.name != pool.name || entry.settings.protocol != pool.protocol) return false;
   const cluster::Pool* agreed = agreed_pool_of(pool, map);
-  const bool has_replicas = agreed != nullptr && agreed->rules.is_quorum();
+  const bool has_replicas = agreed != nullptr && agreed->spec.is_quorum();
   if (map.cluster && entry.serial != cluster::PoolSerial{} &&
       (entry.has_replicas || has_replicas)) {
     return agreed != nullptr && agreed->serial == entry.serial;
@@ -34,9 +34,9 @@ bool is_same_pool(const PoolRegistry::Entry& entry, const config::PoolSettings& 
 }
 
 /// Returns the settings for a pool that no file of this process has had. They have no password.
-config::PoolSettings default_settings_of(const cluster::PoolRules& rules) {
-  config::PoolSettings pool = config::default_pool(rules.protocol, rules.placement.distribution);
-  pool.name = rules.name;
+config::PoolSettings default_settings_of(const cluster::PoolSpec& spec) {
+  config::PoolSettings pool = config::default_pool(spec.protocol, spec.placement.distribution);
+  pool.name = spec.name;
   pool.backends.emplace_back();
   return pool;
 }
@@ -55,7 +55,7 @@ void note_serial(PoolRegistry::Entry& entry, const cluster::ClusterMap& map) {
   const cluster::Pool* agreed = agreed_pool_of(entry.settings, map);
   if (agreed == nullptr) return;
   entry.serial = agreed->serial;
-  entry.has_replicas = agreed->rules.is_quorum();
+  entry.has_replicas = agreed->spec.is_quorum();
 }
 
 }  // namespace
@@ -73,10 +73,10 @@ std::vector<cluster::PoolId> PoolRegistry::update(const config::Settings& settin
   const bool owns_slots =
       settings.cluster.grouped() && settings.cluster.role == config::MemberRole::kVoter;
   for (const auto& [serial, agreed] : map.pools) {
-    if (!owns_slots || !agreed.rules.is_quorum() || !agreed.is_plain_text) continue;
+    if (!owns_slots || !agreed.spec.is_quorum() || !agreed.is_plain_text) continue;
     const auto known =
         std::ranges::find(entries_, serial, [](const auto& entry) { return entry.second.serial; });
-    const auto id = known != entries_.end() ? known->first : add(default_settings_of(agreed.rules));
+    const auto id = known != entries_.end() ? known->first : add(default_settings_of(agreed.spec));
     if (!id || !staying.emplace(*id, Presence::kForPeers).second) continue;
     note_serial(entries_.at(*id), map);
     renew_tls(entries_.at(*id).settings, settings);

@@ -25,7 +25,7 @@ cluster::OnEject on_eject_of(config::OnEject on_eject) {
 }
 
 void add_prefix_differences(const config::Settings& settings, const config::PoolSettings& pool,
-                            const cluster::PoolRules& agreed, std::vector<std::string>& found) {
+                            const cluster::PoolSpec& agreed, std::vector<std::string>& found) {
   const std::string where = "pool " + pool.name + ": ";
   const std::vector<cluster::PrefixRule> own = pool.prefix_rules();
   for (const cluster::PrefixRule& rule : own) {
@@ -46,7 +46,7 @@ void add_prefix_differences(const config::Settings& settings, const config::Pool
 
 }  // namespace
 
-cluster::BackendRules rules_of(const config::BackendSettings& backend) {
+cluster::BackendSpec spec_of(const config::BackendSettings& backend) {
   return {.name = backend.name,
           .address = backend.address.text(),
           .zone = backend.zone,
@@ -60,22 +60,22 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
                             const config::ClusterSettings& cluster) {
   cluster::DefinePool seed;
   seed.only_if_absent = true;
-  cluster::PoolRules& rules = seed.rules;
-  rules.name = pool.name;
-  rules.protocol = pool.protocol;
-  rules.consistency = pool.consistency;
-  rules.replicas = pool.replicas;
-  rules.bounded_loss = pool.bounded_loss;
-  rules.prefixes = pool.prefix_rules();
-  rules.on_eject = on_eject_of(pool.on_eject);
-  rules.min_up = pool.min_up;
-  rules.placement = pool.placement_rules();
-  rules.detection.interval_ms = milliseconds(cluster.probe_interval);
-  rules.detection.deadline_ms = milliseconds(cluster.probe_timeout);
-  rules.detection.count = cluster.probe_failures;
-  rules.detection.readmit_count = pool.readmit_after;
+  cluster::PoolSpec& spec = seed.spec;
+  spec.name = pool.name;
+  spec.protocol = pool.protocol;
+  spec.consistency = pool.consistency;
+  spec.replicas = pool.replicas;
+  spec.bounded_loss = pool.bounded_loss;
+  spec.prefixes = pool.prefix_rules();
+  spec.on_eject = on_eject_of(pool.on_eject);
+  spec.min_up = pool.min_up;
+  spec.placement = pool.placement_spec();
+  spec.detection.interval_ms = milliseconds(cluster.probe_interval);
+  spec.detection.deadline_ms = milliseconds(cluster.probe_timeout);
+  spec.detection.count = cluster.probe_failures;
+  spec.detection.readmit_count = pool.readmit_after;
   for (const config::BackendSettings& backend : pool.backends) {
-    if (!config::is_expanded(pool, backend)) seed.backends.push_back(rules_of(backend));
+    if (!config::is_expanded(pool, backend)) seed.backends.push_back(spec_of(backend));
   }
   return seed;
 }
@@ -98,8 +98,8 @@ std::vector<std::string> withheld_passwords(const config::Settings& settings,
   std::vector<std::string> warnings;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.state == cluster::BackendState::kRemoved) continue;
-    std::string warning = withheld_password(settings, map.pools.at(backend.pool).rules.name,
-                                            backend.rules.name, backend.rules.address);
+    std::string warning = withheld_password(settings, map.pools.at(backend.pool).spec.name,
+                                            backend.spec.name, backend.spec.address);
     if (!warning.empty()) warnings.push_back(std::move(warning));
   }
   return warnings;
@@ -116,7 +116,7 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
     const cluster::Pool* agreed = map.find_pool(pool.name);
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
-    if (agreed == nullptr || agreed->rules.protocol == pool.protocol || was_so) continue;
+    if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;
     return "the cluster has a pool " + pool.name +
            " with another protocol: delete the pool from each file, reload, and run quorate pool "
            "remove -p " +
@@ -154,35 +154,35 @@ std::vector<std::string> differences(const config::Settings& settings,
       found.push_back(where + why);
       continue;
     }
-    add_prefix_differences(settings, pool, agreed->rules, found);
+    add_prefix_differences(settings, pool, agreed->spec, found);
     cluster::DefinePool seed = seed_of(pool, settings.cluster);
-    seed.rules.prefixes = agreed->rules.prefixes;
-    if (agreed->rules.consistency != pool.consistency && !agreed->rules.is_quorum() &&
+    seed.spec.prefixes = agreed->spec.prefixes;
+    if (agreed->spec.consistency != pool.consistency && !agreed->spec.is_quorum() &&
         !pool.is_quorum()) {
       found.push_back(
-          where + "the cluster uses consistency \"" + to_string(agreed->rules.consistency) +
+          where + "the cluster uses consistency \"" + to_string(agreed->spec.consistency) +
           "\", unlike the configuration file; change the file, or run quorate pool set -p " +
           pool.name + " --consistency " + to_string(pool.consistency));
-    } else if (agreed->rules != seed.rules) {
+    } else if (agreed->spec != seed.spec) {
       found.push_back(where + "the cluster's settings differ from the configuration file");
     }
-    for (const cluster::BackendRules& rules : seed.backends) {
-      const cluster::Backend* backend = map.find_backend(agreed->serial, rules.name);
-      if (backend == nullptr && agreed->find_shard(rules.name) != nullptr) {
-        found.push_back(where + "backend " + rules.name +
+    for (const cluster::BackendSpec& spec : seed.backends) {
+      const cluster::Backend* backend = map.find_backend(agreed->serial, spec.name);
+      if (backend == nullptr && agreed->find_shard(spec.name) != nullptr) {
+        found.push_back(where + "backend " + spec.name +
                         " has left the cluster, but its shard keeps that name: in the "
                         "configuration file, begin the list with { address = \"ANOTHER SERVER\", "
                         "shard = \"" +
-                        rules.name + "\" } instead");
+                        spec.name + "\" } instead");
       } else if (backend == nullptr) {
         found.push_back(
-            where + "the configuration file lists backend " + rules.name +
+            where + "the configuration file lists backend " + spec.name +
             ", which the cluster does not have; delete that line, or run quorate backend add" +
-            (rules.shard.empty()
+            (spec.shard.empty()
                  ? ""
-                 : " " + rules.address + " --shard " + cluster::shown_shard_name(rules.shard)));
-      } else if (!(backend->rules == rules)) {
-        found.push_back(where + "backend " + rules.name +
+                 : " " + spec.address + " --shard " + cluster::shown_shard_name(spec.shard)));
+      } else if (!(backend->spec == spec)) {
+        found.push_back(where + "backend " + spec.name +
                         " has other settings in the cluster than in the configuration file");
       }
     }
@@ -190,10 +190,10 @@ std::vector<std::string> differences(const config::Settings& settings,
       if (backend.pool != agreed->serial || backend.state == cluster::BackendState::kRemoved) {
         continue;
       }
-      if (config::origin_of(pool, backend.rules.name) != nullptr) continue;
-      if (std::ranges::find(seed.backends, backend.rules.name, &cluster::BackendRules::name) ==
+      if (config::origin_of(pool, backend.spec.name) != nullptr) continue;
+      if (std::ranges::find(seed.backends, backend.spec.name, &cluster::BackendSpec::name) ==
           seed.backends.end()) {
-        found.push_back(where + "backend " + backend.rules.name +
+        found.push_back(where + "backend " + backend.spec.name +
                         " is in the cluster, but not in the configuration file");
       }
     }

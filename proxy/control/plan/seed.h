@@ -7,7 +7,7 @@
 
 namespace quorate::control {
 
-cluster::BackendRules rules_of(const config::BackendSettings& backend);
+cluster::BackendSpec spec_of(const config::BackendSettings& backend);
 
 /// Returns the pool's seed. The probe settings of `cluster` apply only in a cluster (see health.h).
 /// The seed lacks the entries that stand for the addresses of a DNS name

@@ -18,7 +18,7 @@ constexpr uint32_t kSampledKeys = 100'000;
 std::vector<double> shares_of_slots(const cluster::ReplicaTable& table) {
   std::vector<double> shares(table.backends().size(), 0);
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    for (const cluster::Members::Place& place : table.slot(slot).members.all()) {
+    for (const cluster::ReplicaList::Place& place : table.slot(slot).replica_set.all()) {
       if (place.backend != cluster::kNobody) shares[place.backend] += 1.0 / cluster::kSlots;
     }
   }
@@ -62,9 +62,9 @@ std::string Shares::json(const relay::ServingPlan& plan, const cluster::ClusterM
           pool.shards.empty() ? server.name : cluster::shown_shard_name(pool.shards[i].name);
       std::string address = server.label;
       if (const auto agreed = map.backends.find(server.serial); agreed != map.backends.end()) {
-        address = agreed->second.rules.address;
+        address = agreed->second.spec.address;
         const auto replaced = map.backends.find(agreed->second.stands_in_for);
-        if (replaced != map.backends.end()) name = replaced->second.rules.name;
+        if (replaced != map.backends.end()) name = replaced->second.spec.name;
       }
       places.push_back({{"name", name}, {"address", address}, {"share", shares[i]}});
     }

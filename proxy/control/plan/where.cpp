@@ -68,9 +68,9 @@ class KeyPlace {
   Json holder(const cluster::Backend& server, const std::string& place, const char* role,
               Json if_dead) const {
     const bool fails = server.state == cluster::BackendState::kUp && is_gone(server);
-    return {{"address", server.rules.address},
-            {"name", server.rules.name},
-            {"zone", server.rules.zone},
+    return {{"address", server.spec.address},
+            {"name", server.spec.name},
+            {"zone", server.spec.zone},
             {"state", fails ? "failing" : to_string(server.state)},
             {"place", place},
             {"role", role},
@@ -81,7 +81,7 @@ class KeyPlace {
     const cluster::Backend& server = agreed(pool_.nodes[member]);
     const auto replaced = map_.backends.find(server.stands_in_for);
     const bool is_spare = replaced != map_.backends.end();
-    json["holders"].push_back(holder(server, (is_spare ? replaced->second : server).rules.name,
+    json["holders"].push_back(holder(server, (is_spare ? replaced->second : server).spec.name,
                                      is_spare ? "spare" : "only copy", without_copy(server)));
   }
 
@@ -110,7 +110,7 @@ class KeyPlace {
     for (const cluster::ShardReplica& replica : shard.replicas) {
       const cluster::Backend& server = map_.backends.at(replica.server.backend);
       if (replica.stage == cluster::ReplicaStage::kInSync && !is_gone(server)) {
-        candidates.push_back(server.rules.address);
+        candidates.push_back(server.spec.address);
       }
     }
     if (candidates.empty() || !pool_.has_shard_replicas()) return without_copy(primary);
@@ -127,7 +127,7 @@ class KeyPlace {
     if (server.state == cluster::BackendState::kEjected) {
       return fate("fails", fmt::format("The server is ejected. {}.", kFails));
     }
-    if (map_.pools.at(server.pool).rules.on_eject == cluster::OnEject::kKeep) {
+    if (map_.pools.at(server.pool).spec.on_eject == cluster::OnEject::kKeep) {
       return fate("fails", fmt::format("{} (on_eject = \"keep\").", kFails));
     }
     cluster::ClusterMap after = map_;
@@ -143,21 +143,21 @@ class KeyPlace {
   }
 
   Json place_in(const cluster::PoolView& view, std::string_view fails) const {
-    std::vector<ring::RingNode> members;
+    std::vector<ring::RingNode> nodes;
     uint64_t points = 0;
-    for (const cluster::BackendView& one : view.members) {
-      members.push_back(one.member);
-      points += uint64_t{one.member.weight} * view.rules.points;
+    for (const cluster::BackendView& one : view.nodes) {
+      nodes.push_back(one.node);
+      points += uint64_t{one.node.weight} * view.spec.points;
     }
-    if (view.rules.distribution == ring::Distribution::kRing && points > kMaxPointsToBuild) {
+    if (view.spec.distribution == ring::Distribution::kRing && points > kMaxPointsToBuild) {
       return fate("unknown", "The ring has too many points to work this out in passing.");
     }
-    const ring::Placement placement = ring::Placement::build(view.rules, members);
+    const ring::Placement placement = ring::Placement::build(view.spec, nodes);
     const auto member = placement.explain(key_).node;
-    if (!member || view.members[*member].refuses) {
+    if (!member || view.nodes[*member].refuses) {
       return fate("fails", fmt::format("{}: no other server is free to take the key.", fails));
     }
-    const cluster::BackendView& next = view.members[*member];
+    const cluster::BackendView& next = view.nodes[*member];
     const bool is_spare = next.server != next.serial;
     return fate("moves",
                 fmt::format("The key goes to {}{}, without its value.",
@@ -170,7 +170,7 @@ class KeyPlace {
     const auto add = [&](const relay::BackendPlan& server, const char* role, Json if_dead) {
       cluster::Backend found;
       found.serial = server.serial;
-      found.rules.name = found.rules.address = server.label;
+      found.spec.name = found.spec.address = server.label;
       json["holders"].push_back(holder(found, primary.name, role, std::move(if_dead)));
     };
     add(primary, "primary",
@@ -189,16 +189,16 @@ class KeyPlace {
     json["slot"] = number;
     if (const auto* owner = table.find_session(slot.owner)) json["owner"] = owner->name;
     std::vector<cluster::BackendIndex> listed;
-    for (const cluster::Members* members : {&slot.members, &slot.next}) {
-      for (const cluster::Members::Place& place : members->all()) {
+    for (const cluster::ReplicaList* replica_set : {&slot.replica_set, &slot.next}) {
+      for (const cluster::ReplicaList::Place& place : replica_set->all()) {
         if (place.backend == cluster::kNobody || std::ranges::count(listed, place.backend) > 0) {
           continue;
         }
         listed.push_back(place.backend);
         const cluster::Backend& server = map_.backends.at(table.backends()[place.backend].serial);
-        json["holders"].push_back(holder(server, server.rules.name,
-                                         members == &slot.members ? "copy" : "arriving copy",
-                                         without(slot, place.backend)));
+        json["holders"].push_back(holder(
+            server, server.spec.name, replica_set == &slot.replica_set ? "copy" : "arriving copy",
+            without(slot, place.backend)));
       }
     }
     if (listed.empty()) json["remark"] = "No backend holds the slot of this key now.";
@@ -206,17 +206,17 @@ class KeyPlace {
 
   /// Returns what happens to the key when one replica of its slot dies.
   Json without(const cluster::SlotView& slot, cluster::BackendIndex dead) const {
-    const auto left_of = [&](const cluster::Members& members) {
-      return static_cast<uint32_t>(std::ranges::count_if(members.all(), [&](const auto& place) {
+    const auto left_of = [&](const cluster::ReplicaList& replica_set) {
+      return static_cast<uint32_t>(std::ranges::count_if(replica_set.all(), [&](const auto& place) {
         if (place.backend == cluster::kNobody || place.backend == dead) return false;
         const cluster::ReplicaBackend& server = pool_.replica_table->backends()[place.backend];
         return server.admitted() && !is_gone(map_.backends.at(server.serial));
       }));
     };
-    const uint32_t left = left_of(slot.members);
-    const std::string copies =
-        fmt::format("{} of {} copies {} left", left, slot.members.count, left == 1 ? "is" : "are");
-    if (left < slot.members.majority()) {
+    const uint32_t left = left_of(slot.replica_set);
+    const std::string copies = fmt::format("{} of {} copies {} left", left, slot.replica_set.count,
+                                           left == 1 ? "is" : "are");
+    if (left < slot.replica_set.majority()) {
       return fate("fails", copies + ", which is no majority: commands for the key are refused.");
     }
     if (slot.next.count > 0 && left_of(slot.next) < slot.next.majority()) {

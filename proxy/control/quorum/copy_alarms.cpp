@@ -128,7 +128,7 @@ std::string CopyAlarms::failure_in(const cluster::ClusterMap& map, cluster::Pool
     const auto backend = map.backends.find(serial);
     if (server.failure.empty() || backend == map.backends.end() || backend->second.pool != pool)
       continue;
-    return "copies fail at " + backend->second.rules.address + ": " + server.failure;
+    return "copies fail at " + backend->second.spec.address + ": " + server.failure;
   }
   return {};
 }
@@ -137,14 +137,14 @@ std::map<std::string, std::string> CopyAlarms::locked_keys(const cluster::Cluste
   std::map<std::string, std::string> by_name;
   for (const auto& [serial, locked] : locked_keys_) {
     const auto pool = map.pools.find(serial);
-    if (pool != map.pools.end()) by_name[pool->second.rules.name] = locked.text;
+    if (pool != map.pools.end()) by_name[pool->second.spec.name] = locked.text;
   }
   return by_name;
 }
 
 std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,
                                               const cluster::Pool& pool) const {
-  const std::string prefix = "pool " + pool.rules.name + ": ";
+  const std::string prefix = "pool " + pool.spec.name + ": ";
   std::vector<std::string> lines;
   std::set<std::string_view> versions;
   std::string listed;
@@ -155,13 +155,13 @@ std::vector<std::string> CopyAlarms::warnings(const cluster::ClusterMap& map,
     const Server& server = found->second;
     if (!server.failure.empty()) {
       lines.push_back(prefix);
-      lines.back().append("copies fail at ").append(backend.rules.address);
+      lines.back().append("copies fail at ").append(backend.spec.address);
       lines.back().append(": ").append(server.failure);
     }
     if (server.version.empty()) continue;
     versions.insert(server.version);
     if (!listed.empty()) listed += ", ";
-    listed.append(backend.rules.address).append(" runs ").append(server.version);
+    listed.append(backend.spec.address).append(" runs ").append(server.version);
   }
   if (versions.size() > 1) lines.push_back(prefix + "server versions differ: " + listed);
   return lines;

@@ -55,19 +55,19 @@ CacheFailover::Output CacheFailover::step(const cluster::ClusterMap& map, base::
     const auto backend = map.backends.find(entry.first);
     return !entry.second.command &&
            (backend == map.backends.end() ||
-            !cluster::has_shard_replicas(map.pools.at(backend->second.pool).rules.consistency));
+            !cluster::has_shard_replicas(map.pools.at(backend->second.pool).spec.consistency));
   });
   std::erase_if(watches_, [&](const auto& entry) {
     const auto pool = map.pools.find(entry.first.first);
     return pool == map.pools.end() || pool->second.find_shard(entry.first.second) == nullptr;
   });
   for (const auto& [serial, pool] : map.pools) {
-    if (pool.rules.protocol != cluster::Protocol::kMemcached) continue;
+    if (pool.spec.protocol != cluster::Protocol::kMemcached) continue;
     for (const Shard& shard : pool.shards) {
       Watch& watch = watches_[{serial, shard.name}];
       if (watch.proposed_index == shard.index && now < watch.proposed_at + kTimeToCommit) continue;
       std::optional<Shard> next;
-      if (cluster::has_shard_replicas(pool.rules.consistency)) {
+      if (cluster::has_shard_replicas(pool.spec.consistency)) {
         Context context{map, shard, cluster::servers_of(map, pool, shard), watch, now};
         observe(context);
         next = decide(context);

@@ -20,7 +20,7 @@ bool is_out(const cluster::ClusterMap& map, const Failing& failing,
 
 std::string copies_warning(const cluster::ClusterMap& map, const Failing& failing,
                            const cluster::Shard& shard) {
-  const std::string& primary = map.backends.at(shard.primary.backend).rules.address;
+  const std::string& primary = map.backends.at(shard.primary.backend).spec.address;
   if (!is_out(map, failing, shard.primary)) return "has only one copy, on " + primary;
   return copies_of(map, failing, shard) == 0 || !has_failover_target(map, shard)
              ? "does not serve: it waits for its primary " + primary +
@@ -40,7 +40,7 @@ uint32_t copies_of(const cluster::ClusterMap& map, const Failing& failing,
 }
 
 bool has_only_one_copy(const cluster::Pool& pool, uint32_t copies) {
-  return has_shard_replicas(pool.rules.consistency) && copies == 1;
+  return has_shard_replicas(pool.spec.consistency) && copies == 1;
 }
 
 const char* role_in(const cluster::Shard& shard, cluster::BackendSerial backend) {
@@ -63,21 +63,20 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
                                         const cluster::Pool& pool, uint64_t unix_seconds) {
   std::vector<std::string> lines;
   for (const cluster::Shard& shard : pool.shards) {
-    if (!has_shard_replicas(pool.rules.consistency) || copies_of(map, failing, shard) >= 2)
-      continue;
-    lines.push_back(fmt::format("pool {}: shard {} {}", pool.rules.name,
+    if (!has_shard_replicas(pool.spec.consistency) || copies_of(map, failing, shard) >= 2) continue;
+    lines.push_back(fmt::format("pool {}: shard {} {}", pool.spec.name,
                                 cluster::shown_shard_name(shard.name),
                                 copies_warning(map, failing, shard)));
   }
   for (const auto& [serial, backend] : map.backends) {
     // A removed Redis server still has the cluster's settings until the leader reaches it.
     const bool is_forgotten = backend.state == cluster::BackendState::kRemoved &&
-                              pool.rules.protocol == cluster::Protocol::kMemcached;
+                              pool.spec.protocol == cluster::Protocol::kMemcached;
     if (backend.pool != pool.serial || is_forgotten) continue;
     for (const std::string& text :
          {join_refusal_text(backend.join_refusal, unix_seconds), backend.join_refusal.warning}) {
       if (text.empty()) continue;
-      lines.push_back(fmt::format("pool {}: {}: {}", pool.rules.name, backend.rules.address, text));
+      lines.push_back(fmt::format("pool {}: {}: {}", pool.spec.name, backend.spec.address, text));
     }
   }
   return lines;
@@ -85,13 +84,13 @@ std::vector<std::string> shard_warnings(const cluster::ClusterMap& map, const Fa
 
 std::vector<std::string> shard_readiness(const cluster::ClusterMap& map, const Failing& failing,
                                          const cluster::Pool& pool, uint64_t unix_seconds) {
-  if (!has_shard_replicas(pool.rules.consistency)) return {};
+  if (!has_shard_replicas(pool.spec.consistency)) return {};
   std::vector<std::string> lines = shard_warnings(map, failing, pool, unix_seconds);
   for (std::string& line : lines) line.insert(0, "[!]");
   const auto safe = static_cast<size_t>(std::ranges::count_if(
       pool.shards, [&](const auto& shard) { return copies_of(map, failing, shard) >= 2; }));
   lines.push_back(fmt::format("[{}]pool {}: {} of {} shards have a second copy",
-                              safe == pool.shards.size() ? '+' : '!', pool.rules.name, safe,
+                              safe == pool.shards.size() ? '+' : '!', pool.spec.name, safe,
                               pool.shards.size()));
   return lines;
 }
@@ -111,7 +110,7 @@ std::string loss_text(const cluster::Pool& pool, const cluster::Loss& loss) {
   const cluster::LossFindings& found = loss.findings;
   if (found.stage == cluster::LossStage::kNew) return "not known yet";
   if (found.stage == cluster::LossStage::kHarmless) {
-    return pool.rules.protocol == cluster::Protocol::kMemcached
+    return pool.spec.protocol == cluster::Protocol::kMemcached
                ? "the items that the new primary lacks are misses"
                : "no acknowledged write";
   }
@@ -141,9 +140,9 @@ relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& fai
   for (const auto& [serial, pool] : map.pools) {
     if (pool.shards.empty()) continue;
     const std::vector<cluster::Loss>& records = pool.losses.records;
-    facts.pools[pool.rules.name] = {shard_warnings(map, failing, pool, unix_seconds),
-                                    pool.losses.count,
-                                    records.empty() ? "" : loss_text(pool, records.back())};
+    facts.pools[pool.spec.name] = {shard_warnings(map, failing, pool, unix_seconds),
+                                   pool.losses.count,
+                                   records.empty() ? "" : loss_text(pool, records.back())};
   }
   if (facts.pools.empty()) return facts;
   for (const auto& [serial, backend] : map.backends) {

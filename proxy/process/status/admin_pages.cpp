@@ -113,7 +113,7 @@ bool AdminPages::check_pool(const relay::PoolPlan& pool, const Motions& all_moti
 AdminPages::Motions AdminPages::motions() {
   Motions all;
   for (const auto& [serial, pool] : from_.topology.map().pools) {
-    if (!pool.rules.is_quorum()) continue;
+    if (!pool.spec.is_quorum()) continue;
     all[serial] = reconfiguration_.rebalance_status_of(from_.topology.map(), pool);
   }
   return all;

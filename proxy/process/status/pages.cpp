@@ -33,8 +33,8 @@ int64_t ms_to_eject(const StatusPage& page, const relay::PoolPlan& pool) {
   const cluster::Pool* agreed = page.map.find_pool(pool.name);
   if (pool.follows_servers || agreed == nullptr) return 0;
   if (page.settings.cluster.grouped()) {
-    const auto& rules = agreed->rules.detection;
-    return rules.count == 0 ? 0 : rules.deadline_ms + int64_t{rules.count} * rules.interval_ms;
+    const auto& spec = agreed->spec.detection;
+    return spec.count == 0 ? 0 : spec.deadline_ms + int64_t{spec.count} * spec.interval_ms;
   }
   const auto own = std::ranges::find(page.settings.pools, pool.name, &config::PoolSettings::name);
   if (own == page.settings.pools.end() || own->eject_after == 0) return 0;
@@ -126,7 +126,7 @@ Json group_json(const StatusPage& page) {
 Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   Json json;
   const auto agreed = page.map.backends.find(plan.serial);
-  json["address"] = agreed != page.map.backends.end() ? agreed->second.rules.address : plan.label;
+  json["address"] = agreed != page.map.backends.end() ? agreed->second.spec.address : plan.label;
   json["name"] = plan.name;
   const bool serves = plan.state == cluster::BackendState::kUp;
   json["state"] = !serves                            ? to_string(plan.state)
@@ -136,9 +136,9 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
   page.incidents.describe(plan.id, json);
   if (agreed != page.map.backends.end()) {
     const cluster::Backend& backend = agreed->second;
-    json["weight"] = backend.rules.weight;
-    if (!backend.rules.zone.empty()) json["zone"] = backend.rules.zone;
-    if (backend.rules.spare) json["spare"] = true;
+    json["weight"] = backend.spec.weight;
+    if (!backend.spec.zone.empty()) json["zone"] = backend.spec.zone;
+    if (backend.spec.spare) json["spare"] = true;
     if (control::is_drained(page.map, backend)) json["drained"] = true;
     if (backend.by_operator) json["by_operator"] = true;
     if (const auto motion = page.motions.find(backend.pool); motion != page.motions.end()) {
@@ -163,7 +163,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
     page.shards.describe(backend, json);
     if (!backend.run_id.empty()) json["run_id"] = backend.run_id;
     const auto place = page.map.backends.find(backend.stands_in_for);
-    if (place != page.map.backends.end()) json["stands_in_for"] = place->second.rules.name;
+    if (place != page.map.backends.end()) json["stands_in_for"] = place->second.spec.name;
   }
   uint64_t connections = 0;
   uint64_t requests = 0;
@@ -187,8 +187,8 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
 Json replication_json(const StatusPage& page, const cluster::Pool& pool, cluster::PoolId id) {
   const cluster::RebalanceStatus& motion = page.motions.at(pool.serial);
   Json json;
-  json["consistency"] = to_string(pool.rules.consistency);
-  json["replicas"] = pool.rules.replicas;
+  json["consistency"] = to_string(pool.spec.consistency);
+  json["replicas"] = pool.spec.replicas;
   json["warnings"] = page.copies.warnings(page.map, pool);
   json["slots"] = admin::json_of(admin::SlotCountsReply{.total = cluster::kSlots,
                                                         .in_place = motion.slots.in_place,
@@ -237,12 +237,12 @@ admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
 
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
-Json settings_json(const cluster::PoolRules& rules, const config::Settings& settings) {
-  Json json = {{"consistency", to_string(rules.consistency)},
-               {"replicas", rules.replicas},
-               {"on_eject", to_string(rules.on_eject)},
-               {"min_up", rules.min_up}};
-  const auto own = std::ranges::find(settings.pools, rules.name, &config::PoolSettings::name);
+Json settings_json(const cluster::PoolSpec& spec, const config::Settings& settings) {
+  Json json = {{"consistency", to_string(spec.consistency)},
+               {"replicas", spec.replicas},
+               {"on_eject", to_string(spec.on_eject)},
+               {"min_up", spec.min_up}};
+  const auto own = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
   if (!settings.cluster.grouped() && own != settings.pools.end()) {
     json["probe_interval_ms"] = own->probe_interval / std::chrono::milliseconds(1);
     json["probe_timeout_ms"] = own->probe_timeout / std::chrono::milliseconds(1);
@@ -250,10 +250,10 @@ Json settings_json(const cluster::PoolRules& rules, const config::Settings& sett
     json["readmit_after"] = own->readmit_after;
     return json;
   }
-  json["probe_interval_ms"] = rules.detection.interval_ms;
-  json["probe_timeout_ms"] = rules.detection.deadline_ms;
-  json["probe_failures"] = rules.detection.count;
-  json["readmit_after"] = rules.detection.readmit_count;
+  json["probe_interval_ms"] = spec.detection.interval_ms;
+  json["probe_timeout_ms"] = spec.detection.deadline_ms;
+  json["probe_failures"] = spec.detection.count;
+  json["readmit_after"] = spec.detection.readmit_count;
   return json;
 }
 
@@ -286,7 +286,7 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
   }
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
-    json["settings"] = settings_json(agreed->rules, page.settings);
+    json["settings"] = settings_json(agreed->spec, page.settings);
     if (page.motions.contains(agreed->serial)) {
       json["replication"] = replication_json(page, *agreed, pool.id);
     }
@@ -352,11 +352,11 @@ namespace {
 /// Returns the backends and the owning proxy of each run of slots in a quorum pool.
 std::vector<admin::SlotRunReply> slot_runs(const cluster::ClusterMap& map,
                                            const cluster::Pool& pool) {
-  const auto names_of = [&](const cluster::SlotMembers& members) {
+  const auto names_of = [&](const cluster::SlotReplicas& replica_set) {
     std::vector<std::string> names;
-    for (const auto& place : members.all()) {
+    for (const auto& place : replica_set.all()) {
       if (place.backend == cluster::BackendSerial{}) continue;
-      names.push_back(map.backends.at(place.backend).rules.name);
+      names.push_back(map.backends.at(place.backend).spec.name);
     }
     return names;
   };
@@ -366,9 +366,9 @@ std::vector<admin::SlotRunReply> slot_runs(const cluster::ClusterMap& map,
     runs.push_back({.first = run.first,
                     .count = run.count,
                     .owner = owner != map.sessions.end() ? owner->second.name : "",
-                    .backends = names_of(pool.member_sets[run.members])});
+                    .backends = names_of(pool.replica_sets[run.replica_set])});
     if (run.phase == cluster::SlotPhase::kJoint) {
-      runs.back().moves_to = names_of(pool.member_sets[run.next]);
+      runs.back().moves_to = names_of(pool.replica_sets[run.next]);
     }
   }
   return runs;
@@ -382,26 +382,25 @@ std::string ring_json(const cluster::ClusterMap& map) {
     const cluster::PoolView view = cluster::view_of(map, pool);
     admin::RingReply ring{.name = view.name,
                           .epoch = view.epoch,
-                          .hash = std::string(ring::name_of(view.rules.hash)),
-                          .distribution = std::string(ring::name_of(view.rules.distribution)),
-                          .hash_tag = view.rules.hash_tag,
-                          .points = view.rules.points};
-    for (const auto& rule : pool.rules.prefixes) ring.prefixes.push_back(prefix_reply(rule));
-    for (const cluster::BackendView& one : view.members) {
+                          .hash = std::string(ring::name_of(view.spec.hash)),
+                          .distribution = std::string(ring::name_of(view.spec.distribution)),
+                          .hash_tag = view.spec.hash_tag,
+                          .points = view.spec.points};
+    for (const auto& rule : pool.spec.prefixes) ring.prefixes.push_back(prefix_reply(rule));
+    for (const cluster::BackendView& one : view.nodes) {
       const cluster::Backend& server = map.backends.at(one.server);
-      ring.members.push_back({.name = one.member.name,
-                              .weight = one.member.weight,
-                              .zone = one.member.zone,
-                              .on_ring = one.member.on_ring,
-                              .state = std::string(to_string(one.state)),
-                              .refuses = one.refuses,
-                              .server = server.rules.name,
-                              .address = server.rules.address});
-      if (!pool.shards.empty())
-        ring.members.back().shard = cluster::shown_shard_name(one.member.name);
+      ring.nodes.push_back({.name = one.node.name,
+                            .weight = one.node.weight,
+                            .zone = one.node.zone,
+                            .on_ring = one.node.on_ring,
+                            .state = std::string(to_string(one.state)),
+                            .refuses = one.refuses,
+                            .server = server.spec.name,
+                            .address = server.spec.address});
+      if (!pool.shards.empty()) ring.nodes.back().shard = cluster::shown_shard_name(one.node.name);
     }
-    if (pool.rules.is_quorum()) {
-      ring.replicas = pool.rules.replicas;
+    if (pool.spec.is_quorum()) {
+      ring.replicas = pool.spec.replicas;
       ring.slots = slot_runs(map, pool);
     }
     reply.pools.push_back(std::move(ring));

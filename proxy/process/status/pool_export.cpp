@@ -16,35 +16,35 @@ namespace quorate::process {
 
 namespace {
 
-std::string exported_backend(const cluster::BackendRules& rules, const cluster::Pool& pool) {
-  const auto address = config::parse_address(rules.address);
-  if (!address.ok()) return config::literal(rules.address);
+std::string exported_backend(const cluster::BackendSpec& spec, const cluster::Pool& pool) {
+  const auto address = config::parse_address(spec.address);
+  if (!address.ok()) return config::literal(spec.address);
   config::BackendSettings backend{.address = address.value(),
-                                  .name = rules.name,
-                                  .weight = rules.weight,
-                                  .zone = rules.zone,
-                                  .spare = rules.spare,
-                                  .shard = rules.shard};
-  if (const auto from = config::parse_address(rules.replicate_from); from.ok()) {
+                                  .name = spec.name,
+                                  .weight = spec.weight,
+                                  .zone = spec.zone,
+                                  .spare = spec.spare,
+                                  .shard = spec.shard};
+  if (const auto from = config::parse_address(spec.replicate_from); from.ok()) {
     backend.replicate_from = from.value();
   }
-  return config::to_toml(backend, pool.rules.placement.distribution);
+  return config::to_toml(backend, pool.spec.placement.distribution);
 }
 
 /// Returns the entries of `backends`, in which the addresses of a DNS name are that name again.
-std::vector<cluster::BackendRules> exported_entries(const cluster::ClusterMap& map,
-                                                    const cluster::Pool& pool,
-                                                    const config::PoolSettings& own) {
-  std::vector<cluster::BackendRules> entries = control::definition_of(map, pool).backends;
+std::vector<cluster::BackendSpec> exported_entries(const cluster::ClusterMap& map,
+                                                   const cluster::Pool& pool,
+                                                   const config::PoolSettings& own) {
+  std::vector<cluster::BackendSpec> entries = control::definition_of(map, pool).backends;
   std::erase_if(entries,
                 [&](const auto& one) { return config::origin_of(own, one.name) != nullptr; });
   for (const config::BackendSettings& entry : own.backends) {
     if (config::is_expanded(own, entry) && map.find_backend(pool.serial, entry.name) == nullptr) {
-      entries.push_back(control::rules_of(entry));
+      entries.push_back(control::spec_of(entry));
     }
   }
   // The order of the shards matters to some distributions.
-  std::ranges::stable_sort(entries, {}, [&](const cluster::BackendRules& one) {
+  std::ranges::stable_sort(entries, {}, [&](const cluster::BackendSpec& one) {
     return std::ranges::find(pool.shards, shard_name_of(one), &cluster::Shard::name) -
            pool.shards.begin();
   });
@@ -53,33 +53,33 @@ std::vector<cluster::BackendRules> exported_entries(const cluster::ClusterMap& m
 
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
-  const cluster::PoolRules& rules = pool.rules;
-  const auto listed = std::ranges::find(settings.pools, rules.name, &config::PoolSettings::name);
+  const cluster::PoolSpec& spec = pool.spec;
+  const auto listed = std::ranges::find(settings.pools, spec.name, &config::PoolSettings::name);
   const config::PoolSettings usual =
-      config::default_pool(rules.protocol, rules.placement.distribution);
+      config::default_pool(spec.protocol, spec.placement.distribution);
   const config::PoolSettings& own = listed != settings.pools.end() ? *listed : usual;
   std::string text =
-      fmt::format("\n[pool.{}]\nprotocol = {}\n", rules.name, config::toml_of(rules.protocol));
+      fmt::format("\n[pool.{}]\nprotocol = {}\n", spec.name, config::toml_of(spec.protocol));
   const auto add = [&text](std::string_view key, const auto& value, const auto& unless) {
     if (value != unless) text += fmt::format("{} = {}\n", key, config::toml_of(value));
   };
-  add("consistency", rules.consistency, usual.consistency);
-  add("replicas", rules.replicas, usual.replicas);
-  add("bounded_loss", rules.bounded_loss, false);
-  add("distribution", rules.placement.distribution, ring::Distribution::kRing);
-  add("hash", rules.placement.hash, usual.hash);
-  add("hash_tag", rules.placement.hash_tag, usual.hash_tag);
-  add("points", rules.placement.points, usual.points);
-  add("on_eject", std::string(to_string(rules.on_eject)), "keep");
-  add("min_up", rules.min_up, usual.min_up);
-  add("readmit_after", rules.detection.readmit_count, usual.readmit_after);
+  add("consistency", spec.consistency, usual.consistency);
+  add("replicas", spec.replicas, usual.replicas);
+  add("bounded_loss", spec.bounded_loss, false);
+  add("distribution", spec.placement.distribution, ring::Distribution::kRing);
+  add("hash", spec.placement.hash, usual.hash);
+  add("hash_tag", spec.placement.hash_tag, usual.hash_tag);
+  add("points", spec.placement.points, usual.points);
+  add("on_eject", std::string(to_string(spec.on_eject)), "keep");
+  add("min_up", spec.min_up, usual.min_up);
+  add("readmit_after", spec.detection.readmit_count, usual.readmit_after);
   add("resolve", own.resolve, usual.resolve);
   text += "backends = [\n";
   for (const auto& entry : exported_entries(map, pool, own))
     text += "  " + exported_backend(entry, pool) + ",\n";
   text += "]\n";
-  const cluster::DetectionRules& probes = rules.detection;
-  const cluster::DetectionRules seeded = control::seed_of(own, settings.cluster).rules.detection;
+  const cluster::DetectionSpec& probes = spec.detection;
+  const cluster::DetectionSpec seeded = control::seed_of(own, settings.cluster).spec.detection;
   if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||
       probes.count != seeded.count) {
     text += fmt::format(
@@ -87,9 +87,8 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
         "{}\n",
         probes.interval_ms, probes.deadline_ms, probes.count);
   }
-  for (const cluster::PrefixRule& rule : rules.prefixes) {
-    text +=
-        fmt::format("[[pool.{}.rule]]\nprefix = {}\n", rules.name, config::literal(rule.prefix));
+  for (const cluster::PrefixRule& rule : spec.prefixes) {
+    text += fmt::format("[[pool.{}.rule]]\nprefix = {}\n", spec.name, config::literal(rule.prefix));
     add("pool", rule.pool, "");
     if (rule.pool.empty()) text += "consistency = " + config::toml_of(rule.consistency) + "\n";
   }
@@ -107,7 +106,7 @@ std::optional<std::string> export_pools(const cluster::ClusterMap& map,
       "# and the user, password and db of each backend.\n",
       map.epoch);
   for (const auto& [serial, pool] : map.pools) {
-    if (name.empty() || pool.rules.name == name) text += exported_pool(map, pool, settings);
+    if (name.empty() || pool.spec.name == name) text += exported_pool(map, pool, settings);
   }
   return text;
 }

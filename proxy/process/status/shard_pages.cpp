@@ -21,16 +21,15 @@ uint64_t lag_ms_of(base::Duration time) {
 admin::ShardReply shard_reply(const ShardPages& pages, const cluster::Pool& pool,
                               const cluster::Shard& shard) {
   const auto address_of = [&](cluster::BackendSerial serial) {
-    return pages.map.backends.at(serial).rules.address;
+    return pages.map.backends.at(serial).spec.address;
   };
   const uint32_t copies = control::copies_of(pages.map, pages.failing, shard);
-  admin::ShardReply reply{
-      .name = cluster::shown_shard_name(shard.name),
-      .view = shard.view,
-      .primary = address_of(shard.primary.backend),
-      .copies = copies,
-      .only_one_copy = control::has_only_one_copy(pool, copies),
-      .fencing = shard.is_fencing && has_shard_replicas(pool.rules.consistency)};
+  admin::ShardReply reply{.name = cluster::shown_shard_name(shard.name),
+                          .view = shard.view,
+                          .primary = address_of(shard.primary.backend),
+                          .copies = copies,
+                          .only_one_copy = control::has_only_one_copy(pool, copies),
+                          .fencing = shard.is_fencing && has_shard_replicas(pool.spec.consistency)};
   for (const cluster::ShardReplica& replica : shard.replicas) {
     admin::ReplicaReply one{.address = address_of(replica.server.backend),
                             .stage = to_string(replica.stage)};

@@ -10,7 +10,7 @@ namespace quorate::process::upgrade {
 
 namespace {
 
-constexpr uint32_t kTravellersOfWorker = 32;
+constexpr uint32_t kClientsOfWorker = 32;
 
 }  // namespace
 
@@ -22,28 +22,28 @@ ClientTransfer::ClientTransfer(Channel& channel, const control::Workers& workers
       staying_(workers.size()) {
   channel_.set_listener(*this);
   for (uint32_t worker = 0; worker < workers_.size(); ++worker) {
-    workers_[worker]->give_clients([this, worker, &mailbox](worker::TransferBatch travellers) {
+    workers_[worker]->give_clients([this, worker, &mailbox](worker::TransferBatch clients) {
       mailbox.post(
-          [this, worker, held = std::make_shared<worker::TransferBatch>(std::move(travellers))] {
-            on_travellers(worker, *held);
+          [this, worker, held = std::make_shared<worker::TransferBatch>(std::move(clients))] {
+            on_clients(worker, *held);
           });
     });
-    workers_[worker]->allow_transfers(kTravellersOfWorker);
+    workers_[worker]->allow_transfers(kClientsOfWorker);
   }
 }
 
-void ClientTransfer::on_travellers(uint32_t worker, worker::TransferBatch& travellers) {
-  staying_[worker] = travellers.staying;
+void ClientTransfer::on_clients(uint32_t worker, worker::TransferBatch& clients) {
+  staying_[worker] = clients.staying;
   before_clients_();
-  for (worker::TransferredClient& traveller : travellers.leaving) {
-    channel_.send(std::move(traveller.client), std::move(traveller.socket));
+  for (worker::TransferredClient& transferred : clients.leaving) {
+    channel_.send(std::move(transferred.client), std::move(transferred.socket));
     senders_.push_back(workers_[worker].get());
   }
 }
 
-void ClientTransfer::pass_on(worker::TransferredClient traveller) {
+void ClientTransfer::pass_on(worker::TransferredClient transferred) {
   before_clients_();
-  channel_.send(std::move(traveller.client), std::move(traveller.socket));
+  channel_.send(std::move(transferred.client), std::move(transferred.socket));
   senders_.push_back(nullptr);
 }
 
@@ -68,7 +68,7 @@ uint64_t ClientTransfer::staying() const {
   return sum;
 }
 
-bool ClientTransfer::has_travellers() const {
+bool ClientTransfer::has_clients() const {
   return !senders_.empty() || std::ranges::any_of(staying_, [](auto count) { return !count; });
 }
 

@@ -29,17 +29,17 @@ class ClientTransfer final : private Channel::Listener {
 
   /// Passes on a client that has just come from an even older process. That process has had the
   /// client's memory and descriptor, so its clients bound these.
-  void pass_on(worker::TransferredClient traveller);
+  void pass_on(worker::TransferredClient transferred);
 
   uint64_t moved() const { return moved_; }
   uint64_t staying() const;
   /// Returns true while clients are on their way, or a worker has not reported yet.
-  bool has_travellers() const;
+  bool has_clients() const;
   /// Returns true if every client has arrived or ended.
   bool is_complete() const;
 
  private:
-  void on_travellers(uint32_t worker, worker::TransferBatch& travellers);
+  void on_clients(uint32_t worker, worker::TransferBatch& clients);
   void on_message(Message message, common::Descriptor descriptor) override;
   void on_closed(const std::string& problem) override;
 

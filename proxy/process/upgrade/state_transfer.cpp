@@ -51,9 +51,9 @@ std::optional<std::vector<cluster::DefinePool>> decode_seeds(
 
 /// Returns a pool with resolve = "all" as its file has it: with names, not with their addresses.
 cluster::DefinePool seed_with_names(const config::PoolSettings& pool) {
-  cluster::DefinePool seed{.rules = control::seed_of(pool, {}).rules};
+  cluster::DefinePool seed{.spec = control::seed_of(pool, {}).spec};
   for (const config::BackendSettings& entry : pool.backends) {
-    seed.backends.push_back(control::rules_of(entry));
+    seed.backends.push_back(control::spec_of(entry));
   }
   return seed;
 }
@@ -123,15 +123,15 @@ std::string StateTransfer::inherit_map(const upgrade::Offer& offer) {
   for (const cluster::DefinePool& former : *dns_seeds) {
     const auto same = std::ranges::find_if(settings_.pools, [&](const config::PoolSettings& pool) {
       const cluster::DefinePool seed = seed_with_names(pool);
-      return pool.resolve == config::Resolve::kAll && seed.rules == former.rules &&
+      return pool.resolve == config::Resolve::kAll && seed.spec == former.spec &&
              seed.backends == former.backends;
     });
-    const cluster::Pool* agreed = map.value().find_pool(former.rules.name);
+    const cluster::Pool* agreed = map.value().find_pool(former.spec.name);
     if (agreed == nullptr) continue;
     if (same != settings_.pools.end()) {
       resolver_.keep(*same);
     } else {
-      seeds->push_back({.rules = former.rules});  // no pool of the file is like it, so it goes
+      seeds->push_back({.spec = former.spec});  // no pool of the file is like it, so it goes
     }
   }
   membership_.standalone()->resume(std::move(map).value(), std::move(*seeds));

@@ -16,7 +16,7 @@ namespace {
 /// The answer to the operator waits this long for clients that are finishing a command, and longer
 /// while clients are on their way.
 constexpr base::Duration kWaitForBusyClients = std::chrono::milliseconds(500);
-constexpr base::Duration kWaitForTravellers = std::chrono::seconds(10);
+constexpr base::Duration kWaitForClients = std::chrono::seconds(10);
 /// The old process waits this long for the last requests to its admin port.
 constexpr base::Duration kWaitForAdminRequests = std::chrono::seconds(2);
 /// The time to send the last replies, once drain_timeout is over.
@@ -134,7 +134,7 @@ void Upgrader::on_tick(const control::Tick& tick) {
   if (!client_transfer_ || phase_ != control::Phase::kServing) return;
   const base::Duration waited = tick.now - replaced_at_;
   if (client_transfer_->is_complete() ||
-      waited >= (client_transfer_->has_travellers() ? kWaitForTravellers : kWaitForBusyClients)) {
+      waited >= (client_transfer_->has_clients() ? kWaitForClients : kWaitForBusyClients)) {
     send_answer();
   }
   const bool is_done = client_transfer_->is_complete() && !predecessor_.is_there() &&

@@ -29,7 +29,7 @@ bool same_replicas(const ReplicaSet& a, const ReplicaSet& b) {
 /// Like operator==, but skips the unused entries. Each new table is compared slot by slot.
 bool is_same_view(const cluster::SlotView& a, const cluster::SlotView& b) {
   return a.configuration == b.configuration && a.phase == b.phase && a.owner == b.owner &&
-         std::ranges::equal(a.members.all(), b.members.all()) &&
+         std::ranges::equal(a.replica_set.all(), b.replica_set.all()) &&
          std::ranges::equal(a.next.all(), b.next.all());
 }
 

@@ -45,11 +45,11 @@ uint64_t layout_of(const cluster::ReplicaTable& table) {
     all.push_back(backend.incarnation.low);
   }
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
-    uint64_t members = 0;
-    for (const auto& place : table.slot(slot).members.all()) {
-      members = members * kServers + place.backend + 1;
+    uint64_t replica_set = 0;
+    for (const auto& place : table.slot(slot).replica_set.all()) {
+      replica_set = replica_set * kServers + place.backend + 1;
     }
-    all.push_back(members);
+    all.push_back(replica_set);
   }
   const auto bytes = std::as_bytes(std::span(all));
   return ring::hash_of(ring::HashKind::kXxh3,
@@ -161,12 +161,12 @@ void Listing::begin(const Answers& answers) {
 
 cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
                                                bool& is_asked) const {
-  const cluster::Members& members = table_->slot(slot).members;
+  const cluster::ReplicaList& replica_set = table_->slot(slot).replica_set;
   size_t there = 0;
   size_t behind = 0;  // the replicas that are scanned after `asker`
   bool is_member = false;
   cluster::BackendIndex last = kNone;
-  for (const cluster::Members::Place& place : members.all()) {
+  for (const cluster::ReplicaList::Place& place : replica_set.all()) {
     const bool is_there = place.backend != cluster::kNobody && place.backend != passed_over_ &&
                           table_->backends()[place.backend].admitted();
     if (!is_there) continue;
@@ -175,7 +175,7 @@ cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIn
     is_member |= place.backend == asker;
     last = last == kNone ? place.backend : std::max(last, place.backend);
   }
-  const size_t needed = members.count - members.majority() + 1;
+  const size_t needed = replica_set.count - replica_set.majority() + 1;
   is_asked = is_member && behind < needed;
   return there < needed ? kNone : last;
 }

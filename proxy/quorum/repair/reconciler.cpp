@@ -96,8 +96,8 @@ bool Reconciler::pass_over_torn(Operation& operation) {
   }
   const bool may_be_elsewhere =
       read != set.all() ||
-      std::ranges::any_of(context_.table().slot(operation.key->slot).members.all(),
-                          &cluster::Members::Place::may_return);
+      std::ranges::any_of(context_.table().slot(operation.key->slot).replica_set.all(),
+                          &cluster::ReplicaList::Place::may_return);
   const auto others = static_cast<ReplicaMask>(read & ~ahead);
   if (!set.is_read_quorum(others) && may_be_elsewhere) {
     wait_for_whole_copy(operation, ahead);

@@ -168,7 +168,7 @@ void QuorateCommand::append_replicas(const PoolPlan& pool, std::string_view key,
   answer.add("owner", owner != nullptr ? std::string_view(owner->name) : "");
   answer.add("moving", slot.phase == cluster::SlotPhase::kJoint ? 1 : 0);
   std::vector<const relay::BackendPlan*> backends;
-  for (const auto& place : slot.members.all()) {
+  for (const auto& place : slot.replica_set.all()) {
     if (place.backend == cluster::kNobody) continue;
     const cluster::BackendSerial serial = table.backends()[place.backend].serial;
     for (const auto& backend : relay_.pools.plan().backends) {

@@ -57,15 +57,15 @@ void ReplicaTracking::track(Session& session, uint32_t slot, std::string_view ke
   arm_timer();
 
   // While a slot moves, a write needs a majority of the old replicas, too.
-  const cluster::Members& members = table.slot(table.slot_of(key)).members;
+  const cluster::ReplicaList& replica_set = table.slot(table.slot_of(key)).replica_set;
   Check& check = checks_.emplace();
   check.pool = pool.id;
   check.key = key;
   check.found = found;
-  check.missing = members.majority();
+  check.missing = replica_set.majority();
   std::string request;
   wire::append_command(request, {"GET", std::string(acceptor::kMetaPrefix).append(key)});
-  for (const cluster::Members::Place& place : members.all()) {
+  for (const cluster::ReplicaList::Place& place : replica_set.all()) {
     if (place.backend == cluster::kNobody) continue;
     const auto id = pool.backends.find(table.backends()[place.backend].serial);
     link::Link* link = id != pool.backends.end() ? link_to(relay_.backends[id->second]) : nullptr;

@@ -145,10 +145,10 @@ Link* Backends::find_opening(cluster::BackendId server, uint64_t opening) {
 
 base::Instant Backends::deadline_of(const Pending& pending, const Link& link) const {
   const base::Duration timeout = std::chrono::seconds(limits::kSlowReaderSeconds);
-  const link::PoolLimits& rules = of(link).limits();
-  base::Duration limit = rules.wait_limit();
+  const link::PoolLimits& limits = of(link).limits();
+  base::Duration limit = limits.wait_limit();
   // Without a request_timeout a command waits as long as its connection brings replies.
-  if (rules.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
+  if (limits.request_timeout == base::Duration::zero() && pending.arrival != base::kNever &&
       link.wants_reading) {
     return std::max(pending.arrival, link.times.last_received) + limit;
   }

@@ -31,14 +31,14 @@ void Timeouts::check(Backend& backend) {
 }
 
 void Timeouts::expire_link(Backend& backend, Link& link) {
-  const auto& rules = backend.limits();
+  const auto& limits = backend.limits();
   auto& pendings = link.pendings();
   if (link.state() == LinkState::kConnecting || link.state() == LinkState::kHandshake) {
     // A busy server's kernel still accepts connections, so the handshake gets busy_timeout.
     base::Instant deadline =
         link.state() == LinkState::kConnecting
-            ? link.times.opened + rules.connect_timeout
-            : std::max(link.times.opened, link.times.last_received) + rules.busy_timeout;
+            ? link.times.opened + limits.connect_timeout
+            : std::max(link.times.opened, link.times.last_received) + limits.busy_timeout;
     if (!pendings.empty() && pendings.front().arrival != base::kNever) {
       deadline = std::min(deadline, backends_.deadline_of(pendings.front(), link));
     }
@@ -46,7 +46,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
     return turn_.wake_at(deadline);
   }
   if (clients_.stalls(link)) {
-    if (rules.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
+    if (limits.request_timeout == base::Duration::zero()) return;  // LentLinks has its own limit
     const base::Instant deadline = backends_.deadline_of(pendings.front(), link);
     if (deadline <= turn_.now())
       return losses_.drop(link, LinkLoss::kUnwanted);  // the server has not failed
@@ -66,7 +66,7 @@ void Timeouts::expire_link(Backend& backend, Link& link) {
       live = true;
       break;
     }
-    if (!pending.is_retry && rules.request_timeout == base::Duration::zero() &&
+    if (!pending.is_retry && limits.request_timeout == base::Duration::zero() &&
         primaries_.has_failover_target(backend)) {
       // The group is about to replace a primary that is silent for so long: the reads move on.
       backend.on_timeout();

@@ -26,7 +26,7 @@ void change(cluster::ClusterMap& map, const cluster::Change& what) {
 Replicas::Replicas(uint32_t count) {
   map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::DefinePool pool;
-  pool.rules = {.name = "pool", .consistency = cluster::Consistency::kQuorum, .replicas = count};
+  pool.spec = {.name = "pool", .consistency = cluster::Consistency::kQuorum, .replicas = count};
   for (uint32_t i = 0; i < count; ++i) {
     const std::string name(1, static_cast<char>('A' + i));
     pool.backends.push_back({.name = name, .address = name + ":1"});

@@ -45,16 +45,16 @@ std::string bytes_of(std::string_view hexadecimal) {
 }
 
 int print_owners(const config::TwemproxyPool& pool, std::span<char*> off_the_ring) {
-  auto members = pool.members();
+  auto nodes = pool.nodes();
   for (const std::string_view name : off_the_ring) {
-    const auto found = std::ranges::find(members, name, &ring::RingNode::name);
-    if (found == members.end()) {
+    const auto found = std::ranges::find(nodes, name, &ring::RingNode::name);
+    if (found == nodes.end()) {
       std::cerr << "no server is called " << name << "\n";
       return 2;
     }
     found->on_ring = false;
   }
-  const auto placement = ring::Placement::build(pool.rules(), members);
+  const auto placement = ring::Placement::build(pool.spec(), nodes);
   base::Random random(1);
   for (std::string line; std::getline(std::cin, line);) {
     std::cout << pool.servers[placement.owner(bytes_of(line), random)].address << "\n";

@@ -20,8 +20,8 @@ void Backends::heal() {
 void Backends::count(Seen& seen, bool may_fail, bool may_answer) {
   seen.failures = may_fail ? seen.failures + 1 : 0;
   seen.answers = may_answer ? seen.answers + 1 : 0;
-  if (seen.failures >= rules_.count) seen.failing_at = world_.now();
-  if (seen.answers >= rules_.readmit_count) seen.answering_at = world_.now();
+  if (seen.failures >= spec_.count) seen.failing_at = world_.now();
+  if (seen.answers >= spec_.readmit_count) seen.answering_at = world_.now();
 }
 
 /// A probe whose deadline has passed without an outcome has failed.

@@ -27,7 +27,7 @@ class Backends {
  public:
   using Answer = std::function<void(const group::ProbeResult&)>;
 
-  Backends(World& world, const cluster::DetectionRules& rules) : world_(world), rules_(rules) {}
+  Backends(World& world, const cluster::DetectionSpec& spec) : world_(world), spec_(spec) {}
 
   // ---- Faults, by address.
 
@@ -77,7 +77,7 @@ class Backends {
   void count(Seen& seen, bool may_fail, bool may_answer);
 
   World& world_;
-  cluster::DetectionRules rules_;
+  cluster::DetectionSpec spec_;
   std::map<std::string, State> states_;
   std::set<std::pair<MemberId, std::string>> cuts_;
   std::map<std::pair<MemberId, BackendSerial>, Track> tracks_;

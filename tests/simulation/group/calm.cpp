@@ -29,7 +29,7 @@ void Deployment::calm_backend_dies() {
   if (pool == nullptr) return;
   const cluster::Backend* victim = map.find_backend(pool->serial, "b0");
   if (victim == nullptr || victim->state != cluster::BackendState::kUp) return;
-  const std::string address = victim->rules.address;
+  const std::string address = victim->spec.address;
   const bool hangs = below(2) == 0;
   world_.counted.add(hangs ? Count::kBackendHangs : Count::kBackendKills);
   hangs ? backends_.hang(address) : backends_.kill(address);

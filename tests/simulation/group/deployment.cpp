@@ -198,10 +198,10 @@ void Deployment::found() {
   }
   founded_ = true;
   cluster::DefinePool pool;
-  pool.rules.name = "cache";
-  pool.rules.on_eject = setting_.on_eject;
-  pool.rules.min_up = setting_.min_up;
-  pool.rules.detection = setting_.detection;
+  pool.spec.name = "cache";
+  pool.spec.on_eject = setting_.on_eject;
+  pool.spec.min_up = setting_.min_up;
+  pool.spec.detection = setting_.detection;
   for (uint32_t i = 0; i < setting_.backends + setting_.spares; ++i) {
     const bool spare = i >= setting_.backends;
     const std::string zone =
@@ -214,10 +214,10 @@ void Deployment::found() {
   ask(pool);
   if (setting_.crowd) return;
   cluster::DefinePool kept;
-  kept.rules.name = "store";
-  kept.rules.consistency = cluster::Consistency::kQuorum;
-  kept.rules.replicas = 3;
-  kept.rules.detection = setting_.detection;
+  kept.spec.name = "store";
+  kept.spec.consistency = cluster::Consistency::kQuorum;
+  kept.spec.replicas = 3;
+  kept.spec.detection = setting_.detection;
   for (uint32_t i = 0; i < 3; ++i) {
     kept.backends.push_back(
         {.name = "s" + std::to_string(i), .address = "store-" + std::to_string(i)});
@@ -277,7 +277,7 @@ std::string Deployment::sessions_unsettled(const ClusterMap& map) {
 std::string Deployment::backends_unsettled(const ClusterMap& map) {
   for (const auto& [serial, backend] : map.backends) {
     if (backend.state != cluster::BackendState::kEjected || backend.by_operator) continue;
-    if (backends_.well(backend.rules.address)) return backend.rules.name + " is not used again";
+    if (backends_.well(backend.spec.address)) return backend.spec.name + " is not used again";
   }
   return "";
 }

@@ -69,7 +69,7 @@ std::string Deployment::any_address() {
   const auto& backends = any->group().map().backends;
   auto one = backends.begin();
   std::advance(one, static_cast<ptrdiff_t>(below(backends.size())));
-  return one->second.rules.address;
+  return one->second.spec.address;
 }
 
 void Deployment::backend_fault() {
@@ -112,7 +112,7 @@ void Deployment::backend_fault() {
   const Voter* any = any_voter();
   if (any == nullptr) return;
   for (const auto& [serial, backend] : any->group().map().backends) {
-    if (backend.rules.address != address) continue;
+    if (backend.spec.address != address) continue;
     if (Voter* voter = any_voter()) voter->traffic(serial);
     if (Observer* observer = any_observer()) observer->traffic(serial);
     return;

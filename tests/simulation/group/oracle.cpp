@@ -15,14 +15,14 @@ Duration milliseconds(uint32_t count) { return std::chrono::milliseconds(count);
 
 uint64_t digest_of(const cluster::PoolView& view) {
   uint64_t hash = digest(view.name);
-  for (const cluster::BackendView& member : view.members) {
+  for (const cluster::BackendView& member : view.nodes) {
     hash = digest(cluster::number(member.serial), hash);
     hash = digest(cluster::number(member.server), hash);
     hash = digest(member.address, hash);
-    hash = digest(member.member.name, hash);
+    hash = digest(member.node.name, hash);
     hash = digest(static_cast<uint64_t>(member.state), hash);
-    hash = digest(member.member.weight, hash);
-    hash = digest((member.member.on_ring ? 1u : 0u) + (member.refuses ? 2u : 0u), hash);
+    hash = digest(member.node.weight, hash);
+    hash = digest((member.node.on_ring ? 1u : 0u) + (member.refuses ? 2u : 0u), hash);
     hash = digest(member.incarnation.low, hash);
   }
   return hash;
@@ -32,7 +32,7 @@ uint64_t digest_of(const cluster::PoolView& view) {
 size_t in_service(const ClusterMap& map, cluster::PoolSerial pool) {
   size_t count = 0;
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool || backend.rules.spare) continue;
+    if (backend.pool != pool || backend.spec.spare) continue;
     bool stood_in = false;
     for (const auto& [other, spare] : map.backends) stood_in |= spare.stands_in_for == serial;
     count += backend.state == BackendState::kUp || stood_in ? 1 : 0;
@@ -136,18 +136,18 @@ void Oracle::check_change(const cluster::Change& change, const ClusterMap& befor
 void Oracle::check_ejection(const cluster::EjectBackend& change, const ClusterMap& before,
                             const ClusterMap& after) {
   const cluster::Backend& backend = before.backends.at(change.backend);
-  const cluster::PoolRules& rules = before.pools.at(backend.pool).rules;
+  const cluster::PoolSpec& spec = before.pools.at(backend.pool).spec;
   if (change.cause == cluster::Cause::kOperatorForced) return;
   const size_t left = in_service(after, backend.pool);
-  if (left < rules.min_up && left < in_service(before, backend.pool)) {
+  if (left < spec.min_up && left < in_service(before, backend.pool)) {
     throw Violation{"an ejection leaves fewer than min_up"};
   }
-  if (change.cause != cluster::Cause::kEvidence || backend.rules.spare) return;
-  if (backend.rules.zone.empty()) return;
+  if (change.cause != cluster::Cause::kEvidence || backend.spec.spare) return;
+  if (backend.spec.zone.empty()) return;
   const bool another = std::ranges::any_of(after.backends, [&](const auto& entry) {
     const cluster::Backend& other = entry.second;
-    return other.pool == backend.pool && !other.rules.spare &&
-           other.rules.zone == backend.rules.zone && other.state == BackendState::kUp;
+    return other.pool == backend.pool && !other.spec.spare &&
+           other.spec.zone == backend.spec.zone && other.state == BackendState::kUp;
   });
   if (!another) throw Violation{"a whole zone is ejected by evidence"};
 }
@@ -174,33 +174,33 @@ void Oracle::saw_proposed(MemberId, const raft::Configuration& configuration,
   if (const auto* eject = std::get_if<cluster::EjectBackend>(&change)) {
     if (eject->cause != cluster::Cause::kEvidence) return;
     const cluster::Backend& backend = map.backends.at(eject->backend);
-    const auto enough = [](const Seen& seen, const cluster::DetectionRules& r, Instant now) {
+    const auto enough = [](const Seen& seen, const cluster::DetectionSpec& r, Instant now) {
       const Duration fresh = milliseconds(r.interval_ms + r.deadline_ms + 400);
       return seen.failing_at != Instant{} && now - seen.failing_at <= fresh + fresh / 20;
     };
-    const auto& rules = map.pools.at(backend.pool).rules.detection;
-    if (!quorum_saw(configuration, backend.serial, enough, rules)) {
+    const auto& spec = map.pools.at(backend.pool).spec.detection;
+    if (!quorum_saw(configuration, backend.serial, enough, spec)) {
       throw Violation{"an ejection is proposed without fresh evidence from a majority"};
     }
   } else if (const auto* ready = std::get_if<cluster::ReadyBackend>(&change)) {
     if (ready->cause != cluster::Cause::kEvidence) return;
     const cluster::Backend& backend = map.backends.at(ready->backend);
-    const auto enough = [](const Seen& seen, const cluster::DetectionRules& r, Instant now) {
+    const auto enough = [](const Seen& seen, const cluster::DetectionSpec& r, Instant now) {
       const Duration fresh = milliseconds(r.interval_ms + r.deadline_ms + 400);
       return seen.answering_at != Instant{} && now - seen.answering_at <= fresh + fresh / 20;
     };
-    const auto& rules = map.pools.at(backend.pool).rules.detection;
-    if (!quorum_saw(configuration, backend.serial, enough, rules)) {
+    const auto& spec = map.pools.at(backend.pool).spec.detection;
+    if (!quorum_saw(configuration, backend.serial, enough, spec)) {
       throw Violation{"a readmission is proposed without evidence from a majority"};
     }
   }
 }
 
 bool Oracle::quorum_saw(const raft::Configuration& configuration, BackendSerial backend,
-                        bool (*enough)(const Seen&, const cluster::DetectionRules&, Instant now),
-                        const cluster::DetectionRules& rules) {
+                        bool (*enough)(const Seen&, const cluster::DetectionSpec&, Instant now),
+                        const cluster::DetectionSpec& spec) {
   return raft::joint_majority_has(configuration, [&](MemberId id) {
-    return enough(backends_.seen(id, backend), rules, world_.now());
+    return enough(backends_.seen(id, backend), spec, world_.now());
   });
 }
 
@@ -255,11 +255,11 @@ void Oracle::count(const cluster::Change& change, const ClusterMap& before,
   if (const auto* eject = std::get_if<cluster::EjectBackend>(&change)) {
     const cluster::Backend& backend = after.backends.at(eject->backend);
     counts.add(backend.flaps > 1 ? Count::kEjectedAgain : Count::kEjected);
-    const cluster::PoolRules& rules = after.pools.at(backend.pool).rules;
+    const cluster::PoolSpec& spec = after.pools.at(backend.pool).spec;
     const bool stood_in = after.stand_in_of(backend.serial) != nullptr;
     if (stood_in) counts.add(Count::kStoodIn);
-    if (rules.on_eject == cluster::OnEject::kRehash) counts.add(Count::kRehashed);
-    if (rules.on_eject == cluster::OnEject::kKeep) counts.add(Count::kKept);
+    if (spec.on_eject == cluster::OnEject::kRehash) counts.add(Count::kRehashed);
+    if (spec.on_eject == cluster::OnEject::kKeep) counts.add(Count::kKept);
   } else if (const auto* ready = std::get_if<cluster::ReadyBackend>(&change)) {
     if (ready->cause == cluster::Cause::kEvidence) counts.add(Count::kReadmitted);
   } else if (std::holds_alternative<cluster::RaiseVersion>(change)) {

@@ -52,8 +52,8 @@ class Oracle {
   void check_readmission(const cluster::Backend& backend) const;
   void count(const cluster::Change& change, const ClusterMap& before, const ClusterMap& after);
   bool quorum_saw(const raft::Configuration& configuration, BackendSerial backend,
-                  bool (*enough)(const Seen&, const cluster::DetectionRules&, Instant now),
-                  const cluster::DetectionRules& rules);
+                  bool (*enough)(const Seen&, const cluster::DetectionSpec&, Instant now),
+                  const cluster::DetectionSpec& spec);
 
   World& world_;
   Backends& backends_;

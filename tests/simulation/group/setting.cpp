@@ -49,9 +49,9 @@ void draw_pool(Setting& s, base::Random& random) {
 const std::vector<cluster::Program>& programs() {
   static const std::vector<cluster::Program> all = [] {
     std::vector<cluster::Program> list{cluster::Program::first()};
-    for (auto rules = cluster::kFirstClusterVersion; rules <= cluster::kNewestClusterVersion;
-         ++rules) {
-      list.push_back({rules, "release-" + std::to_string(rules)});
+    for (auto spec = cluster::kFirstClusterVersion; spec <= cluster::kNewestClusterVersion;
+         ++spec) {
+      list.push_back({spec, "release-" + std::to_string(spec)});
     }
     list.push_back({cluster::kNewestClusterVersion, "newest"});
     return list;

@@ -48,7 +48,7 @@ struct Setting {
   Duration disk_latency = us(300);
   uint32_t clock_ppm = 1000;
 
-  cluster::DetectionRules detection;
+  cluster::DetectionSpec detection;
   cluster::OnEject on_eject = cluster::OnEject::kKeep;
   uint32_t min_up = 1;
   uint32_t zones = 0;

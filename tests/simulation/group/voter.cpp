@@ -287,7 +287,7 @@ void Voter::watch_applied() {
 void Voter::order_probe(const group::ProbeOrder& order) {
   const auto backend = group_->map().backends.find(order.backend);
   if (backend == group_->map().backends.end()) return;
-  backends_.probe(id_, *this, backend->second.rules.address, order,
+  backends_.probe(id_, *this, backend->second.spec.address, order,
                   [this](const group::ProbeResult& result) {
                     group_->on_probe(result, local_now());
                     pump();

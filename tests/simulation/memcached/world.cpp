@@ -41,14 +41,14 @@ World::World(uint64_t seed, bool verbose)
   bursts_ = 3 + random_.below(14);
   cluster::Pool& pool = map_.pools[kPool];
   pool.serial = kPool;
-  pool.rules.protocol = cluster::Protocol::kMemcached;
-  pool.rules.consistency = cluster::Consistency::kAsync;
+  pool.spec.protocol = cluster::Protocol::kMemcached;
+  pool.spec.consistency = cluster::Consistency::kAsync;
   pool.shards.push_back({.name = "s", .primary = {serial_of(0)}});
   const bool is_new = random_.below(4) == 0;
   for (size_t i = 0, count = 2 + random_.below(2); i < count; ++i) {
     const size_t largest = random_.below(4) == 0 ? kLargeValue - 1 : kLargeValue;
     servers_.push_back({CacheModel(static_cast<uint32_t>(i + 1), within(1s), largest)});
-    map_.backends[serial_of(i)] = {.serial = serial_of(i), .pool = kPool, .rules = {.shard = "s"}};
+    map_.backends[serial_of(i)] = {.serial = serial_of(i), .pool = kPool, .spec = {.shard = "s"}};
     const cluster::ShardServer process{serial_of(i), servers_[i].model.run_id()};
     if (is_new) continue;
     shard().view = shard().since = 1;

@@ -96,7 +96,7 @@ class World {
 
   void define_pool() {
     cluster::DefinePool define{{.name = "p", .consistency = consistency_of(scenario_)}, {}};
-    if (scenario_.is_quorum) define.rules.replicas = 3;
+    if (scenario_.is_quorum) define.spec.replicas = 3;
     for (const Node server : servers_of(scenario_.is_quorum)) {
       define.backends.push_back({.name = kNodeNames[server],
                                  .address = "127.0.0.1:" + std::to_string(server),

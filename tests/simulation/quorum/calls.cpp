@@ -148,10 +148,10 @@ void World::check_calls() {
     throw Violation{"after the faults, " + words_of(call) + " is not served: " + call.reply};
   }
   check_messages();
-  const test::SerialHistory::Rules rules{.epoch = kWallEpoch,
-                                         .skew = kLargestSkew + 1ms,
-                                         .allows_needless_nil = !profile_.is_flawless};
-  const std::optional<bool> verdict = calls_.is_serializable(rules, kSearchSteps);
+  const test::SerialHistory::Options options{.epoch = kWallEpoch,
+                                             .skew = kLargestSkew + 1ms,
+                                             .allows_needless_nil = !profile_.is_flawless};
+  const std::optional<bool> verdict = calls_.is_serializable(options, kSearchSteps);
   is_undecided_ = !verdict;
   if (verdict == false) throw Violation{"not strictly serializable:" + calls_.describe()};
 }

@@ -45,12 +45,12 @@ void LockAudit::note_members(const cluster::ReplicaTable& table, uint16_t slot) 
   const cluster::SlotView& view = table.slot(slot);
   std::vector<Quorum>& quorums = quorums_[{slot, view.configuration}];
   if (!quorums.empty()) return;
-  for (const cluster::Members* members : {&view.members, &view.next}) {
-    if (members->count == 0) continue;
-    Quorum& quorum = quorums.emplace_back(Quorum{.majority = members->majority()});
-    for (const cluster::Members::Place& place : members->all()) {
+  for (const cluster::ReplicaList* replica_set : {&view.replica_set, &view.next}) {
+    if (replica_set->count == 0) continue;
+    Quorum& quorum = quorums.emplace_back(Quorum{.majority = replica_set->majority()});
+    for (const cluster::ReplicaList::Place& place : replica_set->all()) {
       if (place.backend == cluster::kNobody) continue;
-      quorum.members.insert(table.backends()[place.backend].serial);
+      quorum.replica_set.insert(table.backends()[place.backend].serial);
     }
   }
   for (auto& [name, key] : keys_) {
@@ -85,7 +85,7 @@ void LockAudit::choose(const std::string& name, Key& key, const State& state) {
 bool LockAudit::is_chosen(uint16_t slot, const Accepted& accepted) const {
   const auto has_accepted = [&](cluster::BackendSerial one) { return accepted.by.contains(one); };
   const auto is_met = [&](const Quorum& quorum) {
-    return std::ranges::count_if(quorum.members, has_accepted) >= quorum.majority;
+    return std::ranges::count_if(quorum.replica_set, has_accepted) >= quorum.majority;
   };
   const uint32_t configuration = accepted.state.version.term.configuration();
   const std::vector<Quorum>& quorums = quorums_.at({slot, configuration});

@@ -44,7 +44,7 @@ class LockAudit {
  private:
   using Backends = std::set<cluster::BackendSerial>;
   struct Quorum {
-    Backends members;
+    Backends replica_set;
     uint32_t majority = 0;
   };
   struct Accepted {

@@ -13,22 +13,22 @@ std::string run_id_of(uint32_t backend, uint64_t process) {
   return "r" + std::to_string(backend) + "." + std::to_string(process);
 }
 
-uint16_t World::members_of(const cluster::SlotMembers& members) {
-  auto& sets = pool().member_sets;
-  const auto found = std::ranges::find(sets, members);
-  if (found == sets.end()) sets.push_back(members);
-  return static_cast<uint16_t>(std::ranges::find(sets, members) - sets.begin());
+uint16_t World::members_of(const cluster::SlotReplicas& replica_set) {
+  auto& sets = pool().replica_sets;
+  const auto found = std::ranges::find(sets, replica_set);
+  if (found == sets.end()) sets.push_back(replica_set);
+  return static_cast<uint16_t>(std::ranges::find(sets, replica_set) - sets.begin());
 }
 
 bool World::all_places_filled() {
   return std::ranges::all_of(pool().slots, [this](const cluster::SlotRun& run) {
     const auto is_filled = [this](uint16_t set) {
-      return std::ranges::all_of(pool().member_sets[set].all(), [this](const auto& place) {
+      return std::ranges::all_of(pool().replica_sets[set].all(), [this](const auto& place) {
         return place.backend != cluster::BackendSerial{} &&
                map_.backends.at(place.backend).incarnation;
       });
     };
-    return is_filled(run.members) &&
+    return is_filled(run.replica_set) &&
            (run.next == cluster::SlotRun::kNowhere || is_filled(run.next));
   });
 }
@@ -43,7 +43,7 @@ void World::begin_move() {
   }
   if (runs.empty()) return;
   cluster::SlotRun& run = *runs[random_.below(runs.size())];
-  cluster::SlotMembers to = pool().member_sets[run.members];
+  cluster::SlotReplicas to = pool().replica_sets[run.replica_set];
   std::vector<cluster::BackendSerial> others;
   for (const auto& [serial, backend] : map_.backends) {
     if (is_damaged(number(serial) - 1)) continue;  // a damaged backend must be emptied first
@@ -59,7 +59,7 @@ void World::begin_move() {
   publish();
 }
 
-void World::begin_move(cluster::SlotRun& run, const cluster::SlotMembers& to) {
+void World::begin_move(cluster::SlotRun& run, const cluster::SlotReplicas& to) {
   ++counts_[Count::kMovesBegun];
   note("slot " + std::to_string(run.first) + " begins to move");
   ++run.configuration;
@@ -75,7 +75,7 @@ void World::end_move(uint16_t slot, uint32_t configuration) {
     note("slot " + std::to_string(slot) + " has moved");
     ++run.configuration;
     run.phase = cluster::SlotPhase::kStable;
-    run.members = std::exchange(run.next, cluster::SlotRun::kNowhere);
+    run.replica_set = std::exchange(run.next, cluster::SlotRun::kNowhere);
     return publish();
   }
 }
@@ -95,8 +95,8 @@ void World::lose_memory(uint32_t index) {
   }
   const cluster::BackendSerial serial{index + 1};
   map_.backends.at(serial).incarnation = {};
-  for (cluster::SlotMembers& members : pool().member_sets) {
-    for (cluster::SlotMembers::Place& place : members.places) {
+  for (cluster::SlotReplicas& replica_set : pool().replica_sets) {
+    for (cluster::SlotReplicas::Place& place : replica_set.places) {
       if (place.backend == serial) place = {};
     }
   }
@@ -203,8 +203,8 @@ void World::fill_places() {
   bool has_changed = false;
   for (cluster::SlotRun& run : pool().slots) {
     if (run.owner == cluster::SessionId{}) continue;
-    cluster::SlotMembers to = pool().member_sets[run.members];
-    for (cluster::SlotMembers::Place& place : to.places) {
+    cluster::SlotReplicas to = pool().replica_sets[run.replica_set];
+    for (cluster::SlotReplicas::Place& place : to.places) {
       const bool is_one = &place < to.places.data() + to.count;
       if (!is_one || place.backend != cluster::BackendSerial{}) continue;
       for (const auto& [serial, backend] : map_.backends) {
@@ -213,7 +213,7 @@ void World::fill_places() {
         break;
       }
     }
-    const bool is_whole = to == pool().member_sets[run.members];
+    const bool is_whole = to == pool().replica_sets[run.replica_set];
     if (run.phase == cluster::SlotPhase::kStable && !group_down_ && !is_whole) {
       begin_move(run, to);
       has_changed = true;
@@ -234,13 +234,13 @@ base::Version World::version_at(uint32_t backend, const std::string& key) const 
 /// Returns true if the group lists the backend among the old or new replicas of the key's slot.
 bool World::is_member(uint32_t backend, const std::string& key) const {
   const cluster::SlotView& view = table_->slot(table_->slot_of(key));
-  const auto is_there = [&](const cluster::Members& members) {
-    return std::ranges::any_of(members.all(), [&](const cluster::Members::Place& place) {
+  const auto is_there = [&](const cluster::ReplicaList& replica_set) {
+    return std::ranges::any_of(replica_set.all(), [&](const cluster::ReplicaList::Place& place) {
       return place.backend != cluster::kNobody &&
              cluster::number(table_->backends()[place.backend].serial) == backend + 1;
     });
   };
-  return is_there(view.members) ||
+  return is_there(view.replica_set) ||
          (view.phase == cluster::SlotPhase::kJoint && is_there(view.next));
 }
 
@@ -270,7 +270,7 @@ void World::check_members(bool are_forgotten) {
       return Violation{"after the faults, " + key.name + " " + what};
     };
     if (view.phase != cluster::SlotPhase::kStable) throw wrong("is in a slot that is still moving");
-    for (const cluster::Members::Place& place : view.members.all()) {
+    for (const cluster::ReplicaList::Place& place : view.replica_set.all()) {
       if (place.backend == cluster::kNobody) throw wrong("lacks a replica");
     }
     std::optional<std::string> common;

@@ -21,8 +21,8 @@ using canary::EventOutcome;
 /// - Texts that no reply shows differ only by length.
 class OrderSearch {
  public:
-  OrderSearch(std::vector<Call> calls, const SerialHistory::Rules& rules, uint64_t steps)
-      : calls_(std::move(calls)), facts_(calls_.size()), rules_(rules), steps_left_(steps) {
+  OrderSearch(std::vector<Call> calls, const SerialHistory::Options& options, uint64_t steps)
+      : calls_(std::move(calls)), facts_(calls_.size()), options_(options), steps_left_(steps) {
     ASSERT(calls_.size() <= SerialHistory::kMaxCalls);
     for (size_t i = 0; i < calls_.size(); ++i) study(i);
     for (const size_t i : acknowledged_) must_ |= bit(i);
@@ -71,7 +71,7 @@ class OrderSearch {
     const bool has_succeeded = call.known == EventOutcome::kSucceeded;
     if (is_watch(place) || call.known == EventOutcome::kFailed ||
         (!has_succeeded && !facts.writes) ||
-        (call.is_aborted() && rules_.allows_needless_nil && !call.watches.empty())) {
+        (call.is_aborted() && options_.allows_needless_nil && !call.watches.empty())) {
       return;
     }
     (has_succeeded ? acknowledged_ : unknown_).push_back(place);
@@ -113,7 +113,7 @@ class OrderSearch {
       if (can_be_next(state, i, latest) && found_after(state, i)) return true;
     }
     for (const auto& [key, expiry_ms] : state.server.expiries_ms()) {
-      if (instant_of(expiry_ms) - rules_.skew > latest) continue;
+      if (instant_of(expiry_ms) - options_.skew > latest) continue;
       State next = state;
       next.server.remove(key);
       note_change(next, key);
@@ -138,11 +138,11 @@ class OrderSearch {
     if (((facts_[place].watches | facts_[place].sent_before) & ~state.placed) != 0) return false;
     return std::ranges::all_of(facts_[place].keys, [&](const std::string& key) {
       const int64_t expiry_ms = state.server.expiry_ms_of(key);
-      return expiry_ms == 0 || calls_[place].began <= instant_of(expiry_ms) + rules_.skew;
+      return expiry_ms == 0 || calls_[place].began <= instant_of(expiry_ms) + options_.skew;
     });
   }
   base::Instant instant_of(int64_t wall_ms) const {
-    return base::Instant(std::chrono::milliseconds(wall_ms) - rules_.epoch);
+    return base::Instant(std::chrono::milliseconds(wall_ms) - options_.epoch);
   }
 
   void place_reads(State& state) const {
@@ -164,7 +164,7 @@ class OrderSearch {
       if ((watches & ~state.untouched) == 0) return false;
     } else if (is_watch(place)) {
       state.unchanged |= bit(place);
-      if (!rules_.allows_needless_nil) state.untouched |= bit(place);
+      if (!options_.allows_needless_nil) state.untouched |= bit(place);
     } else {
       if ((watches & ~state.unchanged) != 0) return false;
       const std::string reply = run(state, call);
@@ -217,7 +217,7 @@ class OrderSearch {
 
   std::vector<Call> calls_;
   std::vector<Facts> facts_;
-  SerialHistory::Rules rules_;
+  SerialHistory::Options options_;
   uint64_t steps_left_;
   std::vector<size_t> acknowledged_;  // sorted by their ends
   std::vector<size_t> unknown_;
@@ -229,8 +229,8 @@ class OrderSearch {
 
 }  // namespace
 
-std::optional<bool> SerialHistory::is_serializable(const Rules& rules, uint64_t steps) const {
-  OrderSearch search(calls_, rules, steps);
+std::optional<bool> SerialHistory::is_serializable(const Options& options, uint64_t steps) const {
+  OrderSearch search(calls_, options, steps);
   if (search.finds_order()) return true;
   return search.has_given_up() ? std::nullopt : std::optional(false);
 }

@@ -41,7 +41,7 @@ class SerialHistory {
  public:
   static constexpr size_t kMaxCalls = 64;
 
-  struct Rules {
+  struct Options {
     base::WallTime epoch{};  ///< the wall time at the instant zero
     base::Duration skew{};
     /// An EXEC may reply nil although no command has tried to write its watched keys.
@@ -57,7 +57,7 @@ class SerialHistory {
   const std::vector<Call>& calls() const { return calls_; }
 
   /// Returns nullopt if the search has not decided within `steps`. REQUIRES: at most kMaxCalls.
-  std::optional<bool> is_serializable(const Rules& rules, uint64_t steps) const;
+  std::optional<bool> is_serializable(const Options& options, uint64_t steps) const;
   /// Returns one line for each call; each line begins with a line end.
   std::string describe() const;
 

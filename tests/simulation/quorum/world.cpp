@@ -40,10 +40,10 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
   if (has_transactions(mix) || seed % 4 != 0) map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;
-  pool.rules.name = "p";
-  pool.rules.consistency = cluster::Consistency::kQuorum;
-  pool.rules.replicas = profile_.backends;
-  pool.rules.placement.hash_tag = "{}";
+  pool.spec.name = "p";
+  pool.spec.consistency = cluster::Consistency::kQuorum;
+  pool.spec.replicas = profile_.backends;
+  pool.spec.placement.hash_tag = "{}";
   for (uint32_t i = 0; i < profile_.backends + profile_.spares; ++i) {
     Backend backend{.server = SimulatedServer(runs_scripts), .saved = {}};
     backend.incarnation = {1, i + 1};
@@ -54,16 +54,16 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     cluster::Backend in_map;
     in_map.serial = cluster::BackendSerial{i + 1};
     in_map.pool = pool_serial;
-    in_map.rules.name = "b" + std::to_string(i);
+    in_map.spec.name = "b" + std::to_string(i);
     in_map.run_id = run_id_of(i, 0);
     in_map.incarnation = {1, i + 1};
     map_.backends.emplace(in_map.serial, in_map);
   }
-  cluster::SlotMembers members;
+  cluster::SlotReplicas replica_set;
   for (uint32_t i = 0; i < profile_.backends; ++i) {
-    members.places[members.count++] = {cluster::BackendSerial{i + 1}, 1};
+    replica_set.places[replica_set.count++] = {cluster::BackendSerial{i + 1}, 1};
   }
-  pool.member_sets = {members};
+  pool.replica_sets = {replica_set};
   pool.slots = {{.first = 0, .count = cluster::kSlots}};
   map_.pools.emplace(pool_serial, pool);
   table_ = cluster::ReplicaTable::build(map_, map_.pools.at(pool_serial));

@@ -209,9 +209,9 @@ class World : private kit::EventQueue {
 
   // moves.cpp: moving slots, backends that lose their data
   cluster::Pool& pool() { return map_.pools.at(cluster::PoolSerial{1}); }
-  uint16_t members_of(const cluster::SlotMembers& members);
+  uint16_t members_of(const cluster::SlotReplicas& replica_set);
   void begin_move();
-  void begin_move(cluster::SlotRun& run, const cluster::SlotMembers& to);
+  void begin_move(cluster::SlotRun& run, const cluster::SlotReplicas& to);
   void end_move(uint16_t slot, uint32_t configuration);
   bool all_places_filled();
   void lose_what_another_lacks(uint32_t index);

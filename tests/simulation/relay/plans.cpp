@@ -21,7 +21,7 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
   auto pool = std::make_shared<relay::PoolPlan>(settings);
   plan->epoch = ++version;
   if (pool->epoch == 0) pool->epoch = 1;
-  std::vector<ring::RingNode> members;
+  std::vector<ring::RingNode> nodes;
   const auto member_count = std::ranges::count(backends, true, &BackendSpec::is_member);
   for (const BackendSpec& spec : backends) {
     auto backend = std::make_shared<relay::BackendPlan>();
@@ -40,17 +40,17 @@ std::shared_ptr<const relay::ServingPlan> make_plan(const relay::PoolPlan& setti
     pool->nodes.push_back(backend->id);
     if (spec.on_ring) pool->holders.insert(backend->id);
     // fnv1a_64 of "a", "b", "c", "d" modulo 4 is 0, 1, 2, 3: three backends share four slots.
-    const bool takes_two = member_count == 3 && members.size() == 2;
-    members.push_back({.name = spec.shard.empty() ? backend->label : spec.shard,
-                       .weight = takes_two ? 2u : 1u,
-                       .on_ring = spec.on_ring,
-                       .zone = {}});
+    const bool takes_two = member_count == 3 && nodes.size() == 2;
+    nodes.push_back({.name = spec.shard.empty() ? backend->label : spec.shard,
+                     .weight = takes_two ? 2u : 1u,
+                     .on_ring = spec.on_ring,
+                     .zone = {}});
   }
-  const ring::PlacementRules rules{.hash = ring::HashKind::kFnv1a_64,
-                                   .distribution = ring::Distribution::kModula,
-                                   .hash_tag = "{}"};
-  ASSERT(!ring::problem_with(rules, members));
-  pool->placement = ring::Placement::build(rules, members);
+  const ring::PlacementSpec spec{.hash = ring::HashKind::kFnv1a_64,
+                                 .distribution = ring::Distribution::kModula,
+                                 .hash_tag = "{}"};
+  ASSERT(!ring::problem_with(spec, nodes));
+  pool->placement = ring::Placement::build(spec, nodes);
   plan->pools.push_back(std::move(pool));
   return plan;
 }

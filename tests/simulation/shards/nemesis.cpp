@@ -126,7 +126,7 @@ void World::strike_server(Fault fault, Server& server, Instant until) {
       site_.oracle.protect(nullptr);
       // A replica that is detached twice cannot show any more where its data is from.
       if (!server.is_replica() && &server != &site_.primary()) server.spoil();
-      if (server.is_spoiled() || rules_.consistency == cluster::Consistency::kNone)
+      if (server.is_spoiled() || spec_.consistency == cluster::Consistency::kNone)
         site_.oracle.excuse_all();
       site_.review();
       return server.replicate(site_.servers.back());
@@ -175,7 +175,7 @@ void World::drain(const Server& server, Instant until, bool replaces) {
     scheduler_.at(back, [this, &server] {
       // A server that was not released in time returns with the group's settings as its own.
       may_keep_settings_ = may_keep_settings_ || !has_own_settings(server);
-      site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::rules_of(server)});
+      site_.commit(cluster::AddBackend{pool_in(site_.map).serial, Site::spec_of(server)});
     });
   });
 }
@@ -282,8 +282,7 @@ void World::drain_for_long() {
   scheduler_.run_for(scheduler_.between(2s, 4s));
   const cluster::ManagedServer* known =
       shard_in(site_.map).find_managed(site_.backend_of(server)->serial);
-  if (known == nullptr || !known->released.is_set || !has_shard_replicas(rules_.consistency))
-    return;
+  if (known == nullptr || !known->released.is_set || !has_shard_replicas(spec_.consistency)) return;
   if (scheduler_.one_in(3)) {
     scheduler_.say("an operator empties server %zu", server.number());
     server.flush_all();

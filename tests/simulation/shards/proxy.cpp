@@ -67,7 +67,7 @@ bool Proxy::dial() {
   Server& server = site_.server_of(plan_, named.backend);
   if (link_ != nullptr) return true;
   const bool is_named = named.run_id.empty() || named.run_id == server.run_id() ||
-                        !has_shard_replicas(pool_in(plan_).rules.consistency);
+                        !has_shard_replicas(pool_in(plan_).spec.consistency);
   if (server.process() == 0 || !is_named) return false;
   const auto mark = server.is_loading() ? std::nullopt : server.mark();
   if (!check_.judge(mark, known_fences_[&server]).refusal.empty()) return false;
@@ -153,7 +153,7 @@ void Proxy::begin(std::optional<size_t> element) {
       frozen_until_ > scheduler_.now() || commands_.size() == kMaxCommands || !dial()) {
     return;
   }
-  const bool waits = pool_in(plan_).rules.consistency == cluster::Consistency::kAll;
+  const bool waits = pool_in(plan_).spec.consistency == cluster::Consistency::kAll;
   const Command& command =
       commands_.emplace_back(Command{++numbers_, element, waits, scheduler_.one_in(4), shard.since,
                                      scheduler_.now(), site_.oracle.shown()});

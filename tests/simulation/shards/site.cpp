@@ -27,7 +27,7 @@ void count_change(Scheduler& scheduler, const cluster::Shard& before, const clus
 
 std::string text_of(const Map& map) {
   const cluster::Shard& shard = shard_in(map);
-  std::string text = std::string(to_string(pool_in(map).rules.consistency)) + ", view " +
+  std::string text = std::string(to_string(pool_in(map).spec.consistency)) + ", view " +
                      std::to_string(shard.view) + " since " + std::to_string(shard.since) + ", " +
                      shard.primary.run_id + " is primary";
   for (const cluster::ShardReplica& replica : shard.replicas) {
@@ -37,7 +37,7 @@ std::string text_of(const Map& map) {
   if (shard.is_fencing) text += "; fencing " + std::to_string(shard.fence);
   for (const auto& [serial, backend] : map->backends) {
     if (backend.state == cluster::BackendState::kUp) continue;
-    text += "; " + backend.rules.address + " is " + to_string(backend.state);
+    text += "; " + backend.spec.address + " is " + to_string(backend.state);
   }
   return text;
 }
@@ -54,7 +54,7 @@ Site::Site(Scheduler& of_world, size_t server_count) : scheduler(of_world), orac
   map = std::move(first);
 }
 
-cluster::BackendRules Site::rules_of(const Server& server) {
+cluster::BackendSpec Site::spec_of(const Server& server) {
   const std::string name = std::to_string(server.number());
   return {.name = name, .address = name, .shard = "s"};
 }
@@ -133,7 +133,7 @@ void Site::review() {
            (server.run_id() == named.run_id || (!shard.is_open() && server.process() == 1));
   };
   const bool has_copy =
-      has_shard_replicas(pool_in(map).rules.consistency) &&
+      has_shard_replicas(pool_in(map).spec.consistency) &&
       std::ranges::any_of(shard.replicas, [&](const cluster::ShardReplica& replica) {
         return replica.stage == ReplicaStage::kInSync && is_whole(replica.server);
       });

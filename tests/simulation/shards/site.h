@@ -25,10 +25,10 @@ class Site {
   Site(Scheduler& of_world, size_t server_count);
 
   /// Returns the settings under which a server is a backend of the shard.
-  static cluster::BackendRules rules_of(const Server& server);
+  static cluster::BackendSpec spec_of(const Server& server);
   Server& server_at(const std::string& address) { return *servers[std::stoul(address)]; }
   Server& server_of(const Map& in, cluster::BackendSerial backend) {
-    return server_at(in->backends.at(backend).rules.address);
+    return server_at(in->backends.at(backend).spec.address);
   }
   Server& primary() { return server_of(map, shard_in(map).primary.backend); }
   /// Returns nullptr if the server is not in the pool.

@@ -45,8 +45,8 @@ World::World(Scheduler& scheduler, const Mix& mix)
     for (Proxy& proxy : proxies_) proxy.on_commit();
   };
   set_up_servers();
-  rules_.name = "p";
-  rules_.bounded_loss = scheduler.one_in(4);
+  spec_.name = "p";
+  spec_.bounded_loss = scheduler.one_in(4);
   define_pool(Consistency::kAll);
   for (size_t i = 0; i < 3; ++i) proxies_.emplace_back(site_, i);
   elect();
@@ -87,16 +87,16 @@ void World::set_up_servers() {
 }
 
 void World::define_pool(Consistency mode) {
-  rules_.consistency = mode;
+  spec_.consistency = mode;
   if (mode == Consistency::kNone) {
     site_.oracle.forget_original();
     written_outside_.clear();
   }
-  cluster::DefinePool change{rules_};
-  change.rules.bounded_loss = rules_.bounded_loss && mode == Consistency::kAsync;
+  cluster::DefinePool change{spec_};
+  change.spec.bounded_loss = spec_.bounded_loss && mode == Consistency::kAsync;
   for (size_t i = 0; i < server_count_; ++i) {
     if (!site_.map->pools.empty() && site_.backend_of(*site_.servers[i]) == nullptr) continue;
-    change.backends.push_back(Site::rules_of(*site_.servers[i]));
+    change.backends.push_back(Site::spec_of(*site_.servers[i]));
   }
   if (!site_.commit(change)) scheduler_.violate("the pool cannot be defined");
 }
@@ -188,7 +188,7 @@ void World::run() {
   }
   scheduler_.run_for(std::max<Duration>(faults_end_ - scheduler_.now(), {}) + 100ms);
   has_clients_ = false;
-  if (rules_.consistency == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
+  if (spec_.consistency == Consistency::kNone) scheduler_.count(kEndedWithoutCopies);
   repair();
   prove_service();
 }
@@ -249,7 +249,7 @@ void World::adopt_servers() {
 const char* World::flaw() {
   const cluster::Shard& shard = shard_in(site_.map);
   const Server& primary = site_.primary();
-  if (rules_.consistency == Consistency::kNone) {
+  if (spec_.consistency == Consistency::kNone) {
     if (shard.is_open() && primary.run_id() != shard.primary.run_id) return "no server is primary";
     if (!shard.replicas.empty()) return "a pool without copies has replicas";
   } else if (primary.run_id() != shard.primary.run_id || primary.is_replica() ||
@@ -276,7 +276,7 @@ const char* World::flaw_of(const Server& server) {
   const cluster::Backend* backend = site_.backend_of(server);
   if (backend == nullptr || backend->state != BackendState::kUp) return "a server is not up";
   const failover::ServerState seen = server.poll();
-  if (rules_.consistency == Consistency::kNone) {
+  if (spec_.consistency == Consistency::kNone) {
     if (shard_in(site_.map).find_managed(backend->serial) == nullptr) {
       return has_own_settings(server) || may_keep_settings_
                  ? nullptr
@@ -288,7 +288,7 @@ const char* World::flaw_of(const Server& server) {
   }
   if (&server == &site_.primary()) {
     const uint32_t wanted =
-        pool_in(site_.map).rules.bounded_loss ? 1 : own_limits_[server.number()].min_replicas;
+        pool_in(site_.map).spec.bounded_loss ? 1 : own_limits_[server.number()].min_replicas;
     return server.limits().min_replicas == wanted ? nullptr : "min-replicas-to-write is wrong";
   }
   const cluster::ShardReplica* replica = shard_in(site_.map).find_replica(backend->serial);
@@ -302,7 +302,7 @@ const char* World::flaw_of(const Server& server) {
 void World::prove_service() {
   site_.oracle.judge_primary(site_.primary());
   // Without copies an operator's REPLICAOF stands.
-  if (rules_.consistency == Consistency::kNone) return;
+  if (spec_.consistency == Consistency::kNone) return;
   const Instant began = scheduler_.now();
   for (Proxy& proxy : proxies_) {
     for (size_t tries = 0; proxy.last_written() < began && scheduler_.violation().empty();

@@ -66,7 +66,7 @@ class World {
   const Mix& mix_;
   size_t server_count_;
   Site site_;
-  cluster::PoolRules rules_;
+  cluster::PoolSpec spec_;
   std::vector<Health> health_;
   std::vector<cluster::ServerLimits> own_limits_;
   std::deque<Leader> leaders_;

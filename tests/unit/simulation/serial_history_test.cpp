@@ -41,9 +41,9 @@ class Story {
   }
 
   bool is_legal(bool allows_needless_nil = false) const {
-    const SerialHistory::Rules rules{.skew = std::chrono::milliseconds(5),
-                                     .allows_needless_nil = allows_needless_nil};
-    return history_.is_serializable(rules, 10'000).value();
+    const SerialHistory::Options options{.skew = std::chrono::milliseconds(5),
+                                         .allows_needless_nil = allows_needless_nil};
+    return history_.is_serializable(options, 10'000).value();
   }
   const SerialHistory& history() const { return history_; }
 

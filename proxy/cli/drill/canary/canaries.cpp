@@ -9,21 +9,15 @@
 #include <condition_variable>
 #include <csignal>
 #include <ctime>
-#include <memory>
 #include <mutex>
 #include <optional>
 #include <random>
-#include <string>
 #include <system_error>
 #include <thread>
 #include <utility>
-#include <vector>
 
 #include "proxy/cli/admin_access.h"
-#include "proxy/cli/drill/canary/cluster_route.h"
-#include "proxy/cli/drill/canary/endpoint_url.h"
-#include "proxy/cli/drill/canary/route.h"
-#include "proxy/cli/drill/canary/sentinel_route.h"
+#include "proxy/cli/drill/canary/endpoint_route.h"
 #include "proxy/common/clock.h"
 #include "proxy/drill/canary/commands.h"
 #include "proxy/drill/canary/workload.h"
@@ -31,82 +25,6 @@
 namespace quorate::cli {
 
 namespace {
-
-// Finds out what is behind the URL of an endpoint: one server, Sentinels or a Redis Cluster.
-
-constexpr const char* kWrongPassword = "the user or the password is wrong";
-
-std::vector<HandshakeStep> login_of(const EndpointUrl& url) {
-  std::vector<HandshakeStep> login;
-  const bool is_redis = url.protocol == cluster::Protocol::kRedis;
-  if (!url.password.empty()) {
-    login.push_back({client::login_request(url.protocol, url.user, url.password),
-                     is_redis ? "+OK" : "STORED", kWrongPassword});
-  }
-  if (is_redis && url.database != 0) {
-    login.push_back({redis_command({"SELECT", std::to_string(url.database)}), "+OK",
-                     "the server refuses to select the database"});
-  }
-  return login;
-}
-
-/// Returns the login, and a command that every server or proxy answers.
-std::vector<HandshakeStep> greetings_of(const EndpointUrl& url) {
-  std::vector<HandshakeStep> handshake = login_of(url);
-  if (url.protocol == cluster::Protocol::kRedis) handshake.push_back({redis_command({"PING"})});
-  return handshake;
-}
-
-/// Returns the text of INFO, or an empty string: some proxies close the connection instead.
-std::string server_info(const EndpointUrl& url, base::Duration timeout) {
-  std::vector<HandshakeStep> handshake = greetings_of(url);
-  for (HandshakeStep& greeting : handshake) greeting.reply_begins.clear();  // it may be a Sentinel
-  const Answer answer = route_to_any(url.addresses, url.protocol, std::move(handshake), timeout)
-                            ->ask({}, {redis_command({"INFO", "server"})});
-  return answer && !answer.value().all.empty() ? answer.value().all[0] : std::string();
-}
-
-/// Returns why the server at the end of `route` cannot be used, or an empty string.
-std::string try_a_read(Route& route, cluster::Protocol protocol) {
-  const std::string key = "quorate-drill-probe";
-  const bool is_redis = protocol == cluster::Protocol::kRedis;
-  const Answer answer =
-      route.ask(key, {is_redis ? redis_command({"GET", key}) : "get " + key + "\r\n"});
-  if (!answer) return answer.error();
-  if (!answer.value().problem.empty()) return "a first read has failed: " + answer.value().problem;
-  const std::string& reply = answer.value().all[0];
-  if (reply.starts_with("-NOAUTH") || reply.starts_with("CLIENT_ERROR unauth")) {
-    return "the endpoint wants a password";
-  }
-  const bool is_understood = is_redis ? reply.starts_with('$') || reply.starts_with('-')
-                                      : reply == "END\r\n" || reply.starts_with("SERVER_ERROR");
-  return is_understood ? "" : "the endpoint does not speak the protocol that its URL names";
-}
-
-/// Returns a route that has reached the endpoint, or why that failed.
-base::Result<std::unique_ptr<Route>, std::string> route_to_endpoint(const EndpointUrl& url,
-                                                                    base::Duration timeout) {
-  const bool may_be_anything =
-      url.protocol == cluster::Protocol::kRedis && url.sentinel_name.empty();
-  const std::string info = may_be_anything ? server_info(url, timeout) : "";
-  std::unique_ptr<Route> route;
-  std::string why;
-  // Redis says "redis_mode", and Valkey "server_mode".
-  if (!url.sentinel_name.empty() || info.find("_mode:sentinel") != std::string::npos) {
-    auto sentinels = std::make_unique<SentinelRoute>(url.addresses, login_of(url), timeout);
-    why = sentinels->discover(url.sentinel_name);
-    route = std::move(sentinels);
-  } else if (info.find("_mode:cluster") != std::string::npos) {
-    auto nodes = std::make_unique<ClusterRoute>(url.addresses, greetings_of(url), timeout);
-    why = nodes->discover();
-    route = std::move(nodes);
-  } else {
-    route = route_to_any(url.addresses, url.protocol, greetings_of(url), timeout);
-  }
-  if (why.empty()) why = try_a_read(*route, url.protocol);
-  if (!why.empty()) return base::Failure{why};
-  return route;
-}
 
 /// The bound on commands in flight, and so on connections in use.
 constexpr size_t kMaxCanaryThreads = 256;

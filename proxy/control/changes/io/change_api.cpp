@@ -131,7 +131,7 @@ std::string ChangeApi::refusal_for_removal(const OperatorCommand& command) const
     return "this proxy still serves pool " + name +
            ": delete the pool from the file of each proxy, and run quorate reload first";
   }
-  if (!topology_.map().find_pool(name)->rules.is_quorum()) return {};
+  if (!topology_.map().find_pool(name)->spec.is_quorum()) return {};
   const auto plan = topology_.plan_for_workers();
   const bool has_clients = std::ranges::any_of(plan->pools, [&](const auto& pool) {
     return pool != nullptr && pool->name == name && facts_.pool_clients[pool->id].load() != 0;

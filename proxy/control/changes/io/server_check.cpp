@@ -32,14 +32,14 @@ struct CheckResults {
 };
 
 config::BackendSettings settings_of_server(const config::PoolSettings& pool,
-                                           const cluster::BackendRules& rules) {
-  const auto address = config::parse_address(rules.address);
+                                           const cluster::BackendSpec& spec) {
+  const auto address = config::parse_address(spec.address);
   config::BackendSettings server =
       discovered_backend(pool, address.ok() ? address.value() : config::Address{});
-  server.name = rules.name;
-  server.shard = rules.shard;
+  server.name = spec.name;
+  server.shard = spec.shard;
   server.replicate_from.reset();
-  if (const auto from = config::parse_address(rules.replicate_from); from.ok()) {
+  if (const auto from = config::parse_address(spec.replicate_from); from.ok()) {
     server.replicate_from = from.value();
   }
   return server;
@@ -57,12 +57,12 @@ struct InspectionJob {
   void run() {
     const cluster::Pool& agreed = map->pools.at(backend->pool);
     config::PoolSettings pool = file;
-    pool.consistency = agreed.rules.consistency;
+    pool.consistency = agreed.spec.consistency;
     pool.backends.clear();
     for (const auto& [serial, one] : map->backends) {
-      if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.rules));
+      if (one.pool == agreed.serial) pool.backends.push_back(settings_of_server(file, one.spec));
     }
-    const config::BackendSettings server = settings_of_server(file, backend->rules);
+    const config::BackendSettings server = settings_of_server(file, backend->spec);
     Inspection found = inspect_server(pool, server);
     if (found.ok() && found.shard.seen) compare_with_primary(pool, found);
     if (!found.run_id.empty() && keeps_copies(pool.consistency)) {
@@ -71,7 +71,7 @@ struct InspectionJob {
       if (!twin.empty()) found.problem = std::move(twin);
     }
     if (found.ok() && !found.warning().empty()) {
-      failure = {.text = backend->rules.address + " " + found.warning(), .is_warning = true};
+      failure = {.text = backend->spec.address + " " + found.warning(), .is_warning = true};
     }
     if (found.ok() || (found.problem == redis::kNeedsReplicas && is_being_released(agreed))) return;
     const std::string why = failure_text(found.problem);
@@ -80,13 +80,13 @@ struct InspectionJob {
         (found.problem.starts_with("cannot connect") || why.find("LOADING") != std::string::npos ||
          why.ends_with(client::no_answer_within(pool.limits.connect_timeout)));
     add_advice_on_tls(server.address, pool.limits.connect_timeout, found);
-    failure.text = backend->rules.address + " fails its check: " + failure_text(found.problem);
+    failure.text = backend->spec.address + " fails its check: " + failure_text(found.problem);
   }
 
   /// A server that has just left its shard refuses writes until the leader has released it.
   bool is_being_released(const cluster::Pool& pool) const {
     return std::ranges::any_of(pool.shards, [this](const cluster::Shard& shard) {
-      return std::ranges::count(shard.managed, backend->rules.address,
+      return std::ranges::count(shard.managed, backend->spec.address,
                                 &cluster::ManagedServer::address) > 0;
     });
   }
@@ -95,7 +95,7 @@ struct InspectionJob {
     const cluster::Shard* shard = shard_of(*map, *backend);
     if (shard == nullptr || shard->primary.backend == backend->serial) return;
     Inspection primary = inspect_server(
-        pool, settings_of_server(file, map->backends.at(shard->primary.backend).rules));
+        pool, settings_of_server(file, map->backends.at(shard->primary.backend).spec));
     if (!primary.ok()) return;
     compare_servers_of_shard(std::array{&primary, &found}, &primary);
   }
@@ -129,14 +129,14 @@ void ServerCheck::check(const config::Settings& settings, member::Membership& me
   const auto results = std::make_shared<CheckResults>(CheckResults{is_closed_, std::move(on_done)});
   const auto map = std::make_shared<const cluster::ClusterMap>(std::move(after));
   for (const auto& [serial, backend] : map->backends) {
-    const cluster::BackendRules& rules = backend.rules;
+    const cluster::BackendSpec& spec = backend.spec;
     const auto known = before.backends.find(serial);
-    if (known != before.backends.end() && known->second.rules.address == rules.address) continue;
-    const auto pool = std::ranges::find(settings.pools, map->pools.at(backend.pool).rules.name,
+    if (known != before.backends.end() && known->second.spec.address == spec.address) continue;
+    const auto pool = std::ranges::find(settings.pools, map->pools.at(backend.pool).spec.name,
                                         &config::PoolSettings::name);
     if (pool == settings.pools.end()) continue;
-    if (!settings_of_server(*pool, rules).password.empty()) {
-      ask_members_for_login(membership, *map, {pool->name, rules.name, rules.address}, results);
+    if (!settings_of_server(*pool, spec).password.empty()) {
+      ask_members_for_login(membership, *map, {pool->name, spec.name, spec.address}, results);
     }
     ++results->parts_left;
     auto* job =

@@ -20,8 +20,8 @@ constexpr base::Duration kPauseAfterRefusal = std::chrono::seconds(2);
 
 /// Returns true if the two pools give the map the same settings and the same entries.
 bool define_alike(const config::PoolSettings& a, const config::PoolSettings& b) {
-  return seed_of(a, {}).rules == seed_of(b, {}).rules &&
-         std::ranges::equal(a.backends, b.backends, {}, rules_of, rules_of);
+  return seed_of(a, {}).spec == seed_of(b, {}).spec &&
+         std::ranges::equal(a.backends, b.backends, {}, spec_of, spec_of);
 }
 
 }  // namespace
@@ -116,7 +116,7 @@ std::optional<cluster::Change> Resolver::next_change_of_file() {
     const bool stays = pool != settings_.pools.end() && pool->protocol == it->second.protocol;
     if (stays && pool->resolve == config::Resolve::kAll) continue;
     const cluster::Pool* agreed = map.find_pool(it->first);
-    const bool is_gone = agreed == nullptr || agreed->rules.protocol != it->second.protocol;
+    const bool is_gone = agreed == nullptr || agreed->spec.protocol != it->second.protocol;
     applied_.erase(it);
     if (is_gone) return std::nullopt;
     if (!stays) return cluster::RemovePool{agreed->serial};

@@ -49,7 +49,7 @@ link::FaultTable fault_table_of(const ActiveFaults& faults, const cluster::Clust
     if (fault.zone.empty()) continue;
     for (const auto& [serial, backend] : map.backends) {
       const bool is_removed = backend.state == cluster::BackendState::kRemoved;
-      if (backend.rules.zone == fault.zone && !is_removed) hit(backend.rules.address, fault);
+      if (backend.spec.zone == fault.zone && !is_removed) hit(backend.spec.address, fault);
     }
   }
   link::FaultTable table;

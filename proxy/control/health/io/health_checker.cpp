@@ -97,12 +97,12 @@ void HealthChecker::add_foreign_targets(std::vector<ProbeTarget>& targets) const
     const cluster::Pool& pool = topology_.map().pools.at(agreed.pool);
     if (topology_.backend_of(serial) || agreed.state == cluster::BackendState::kRemoved) continue;
     if (!pool.is_plain_text) continue;
-    auto backend = std::make_shared<relay::BackendPlan>(server_plan(nullptr, agreed.rules.address));
+    auto backend = std::make_shared<relay::BackendPlan>(server_plan(nullptr, agreed.spec.address));
     backend->id = kForeignBackend | cluster::number(serial);
     backend->serial = serial;
-    backend->label = agreed.rules.address;
+    backend->label = agreed.spec.address;
     targets.push_back({.backend = std::move(backend),
-                       .protocol = pool.rules.protocol,
+                       .protocol = pool.spec.protocol,
                        .interval = base::Duration::zero(),
                        .timeout = base::Duration::zero(),
                        .busy_timeout = config::PoolSettings().limits.busy_timeout});
@@ -129,7 +129,7 @@ void HealthChecker::on_probe_order(const group::ProbeOrder& order) {
 std::string HealthChecker::run_id_for_map(const ProbeResult& result) const {
   const auto agreed = topology_.map().backends.find(serial_of(result.backend));
   const bool admitted = agreed == topology_.map().backends.end() ||
-                        topology_.map().pools.at(agreed->second.pool).rules.is_quorum();
+                        topology_.map().pools.at(agreed->second.pool).spec.is_quorum();
   return admitted ? std::string() : result.run_id;
 }
 
@@ -161,10 +161,10 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
     silent_probes_.erase(result.backend);
     return false;
   }
-  const cluster::DetectionRules& rules = map.pools.at(backend->second.pool).rules.detection;
+  const cluster::DetectionSpec& spec = map.pools.at(backend->second.pool).spec.detection;
   const base::Duration flood = settings_.cluster.election_timeout / 2;
   const base::Duration check =
-      std::chrono::milliseconds(uint64_t{rules.interval_ms} + rules.deadline_ms);
+      std::chrono::milliseconds(uint64_t{spec.interval_ms} + spec.deadline_ms);
   // An observer gets the link states one flood later.
   const base::Duration news =
       std::max(check + flood, 6 * flood) + (result.order == 0 ? flood : base::Duration{});

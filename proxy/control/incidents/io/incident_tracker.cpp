@@ -163,8 +163,8 @@ void IncidentTracker::note_drill() {
     auto& addresses = fault.clients < 1 ? injected_.partly : injected_.backends;
     addresses.insert(fault.backends.begin(), fault.backends.end());
     for (const auto& [serial, backend] : map.backends) {
-      if (!fault.zone.empty() && backend.rules.zone == fault.zone) {
-        addresses.insert(backend.rules.address);
+      if (!fault.zone.empty() && backend.spec.zone == fault.zone) {
+        addresses.insert(backend.spec.address);
       }
     }
     if (fault.clients < 1) continue;
@@ -274,8 +274,7 @@ std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
   }
   const cluster::Pool* agreed = from_.topology.map().find_pool(pool.name);
   if (agreed != nullptr) {
-    return agreed->rules.protocol == pool.protocol ? ""
-                                                   : "the cluster has it with another protocol";
+    return agreed->spec.protocol == pool.protocol ? "" : "the cluster has it with another protocol";
   }
   const auto& dns_problems = from_.resolver.problems();
   if (dns_problems.contains(pool.name)) return dns_problems.at(pool.name);

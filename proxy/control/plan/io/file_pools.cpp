@@ -21,7 +21,7 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
   std::vector<cluster::FilePool> pools;
   for (const config::PoolSettings& pool : settings.pools) {
     const cluster::Pool* agreed = map.find_pool(pool.name);
-    if (agreed != nullptr && agreed->rules.protocol != pool.protocol) continue;
+    if (agreed != nullptr && agreed->spec.protocol != pool.protocol) continue;
     pools.push_back({pool.name, config::has_backend_tls(pool)});
   }
   std::ranges::sort(pools, {}, &cluster::FilePool::name);

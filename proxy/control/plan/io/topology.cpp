@@ -25,7 +25,7 @@ void Topology::build_plan(const config::Settings& settings,
 
 bool Topology::has_replicas() const {
   return std::ranges::any_of(map_->pools,
-                             [](const auto& entry) { return entry.second.rules.is_quorum(); });
+                             [](const auto& entry) { return entry.second.spec.is_quorum(); });
 }
 
 const relay::BackendPlan* Topology::find_backend(cluster::BackendId id) const {

@@ -60,8 +60,8 @@ void QuorumController::watch_copies(base::Instant now) {
     for (const CopyAlarms::Loss& loss : news.losses) log_loss(loss);
     for (const cluster::BackendSerial serial : news.failing) {
       const cluster::Backend& backend = topology_.map().backends.at(serial);
-      common::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).rules.name},
-                                       {"backend", backend.rules.address},
+      common::log_warn("copies fail", {{"pool", topology_.map().pools.at(backend.pool).spec.name},
+                                       {"backend", backend.spec.address},
                                        {"why", copy_alarms_.failure_at(serial)}});
     }
     if (news.notes.empty()) return;

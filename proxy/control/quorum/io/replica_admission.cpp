@@ -53,7 +53,7 @@ void ReplicaAdmission::on_tick(member::Membership& membership,
   const auto map = membership.map();
   std::erase_if(seen_, [&](const auto& entry) { return !map->backends.contains(entry.first); });
   for (const auto& [serial, backend] : map->backends) {
-    if (!map->pools.at(backend.pool).rules.is_quorum()) continue;
+    if (!map->pools.at(backend.pool).spec.is_quorum()) continue;
     if (backend.state == cluster::BackendState::kRemoved) continue;
     if (!leads && backend.incarnation) {
       seen_.erase(serial);
@@ -201,18 +201,18 @@ bool ReplicaAdmission::may_empty(const cluster::ClusterMap& map, const cluster::
                                  base::Instant since) const {
   const bool leads =
       membership_->member_status().leads;  // only the leader checks admitted backends
-  const auto is_there = [&](const cluster::SlotMembers::Place& place) {
+  const auto is_there = [&](const cluster::SlotReplicas::Place& place) {
     if (place.backend == cluster::BackendSerial{} || place.backend == backend.serial) return false;
     if (!leads) return map.backends.at(place.backend).state != cluster::BackendState::kEjected;
     const auto found = seen_.find(place.backend);
     return found != seen_.end() && found->second.held_at >= since;
   };
-  const auto& sets = map.pools.at(backend.pool).member_sets;
-  return std::ranges::all_of(sets, [&](const cluster::SlotMembers& members) {
-    const bool had_it = std::ranges::any_of(members.all(), [&](const auto& place) {
+  const auto& sets = map.pools.at(backend.pool).replica_sets;
+  return std::ranges::all_of(sets, [&](const cluster::SlotReplicas& replica_set) {
+    const bool had_it = std::ranges::any_of(replica_set.all(), [&](const auto& place) {
       return place.former == backend.serial || place.backend == backend.serial;
     });
-    return !had_it || std::ranges::count_if(members.all(), is_there) > members.count / 2;
+    return !had_it || std::ranges::count_if(replica_set.all(), is_there) > replica_set.count / 2;
   });
 }
 
@@ -239,9 +239,8 @@ std::string ReplicaAdmission::duplicate_of(const cluster::ClusterMap& map,
     if (serial == backend.serial || other.state == cluster::BackendState::kRemoved) continue;
     if (!other.run_id.starts_with(run_id)) continue;
     const cluster::Pool& pool = map.pools.at(other.pool);
-    const bool has_keys = !pool.rules.is_quorum() || other.incarnation;
-    if (has_keys || serial < backend.serial)
-      return other.rules.name + " of pool " + pool.rules.name;
+    const bool has_keys = !pool.spec.is_quorum() || other.incarnation;
+    if (has_keys || serial < backend.serial) return other.spec.name + " of pool " + pool.spec.name;
   }
   return {};
 }
@@ -265,7 +264,7 @@ void ReplicaAdmission::log_refusal(const cluster::Backend& backend, Seen& seen,
   if (seen.has_failed) return;  // the health checks tell of a server that does not answer
   common::log_warn(
       "backend holds no replicas",
-      {{"backend", backend.rules.name}, {"address", backend.rules.address}, {"why", refusal}});
+      {{"backend", backend.spec.name}, {"address", backend.spec.address}, {"why", refusal}});
 }
 
 failover::ServerReport ReplicaAdmission::report_of(cluster::BackendSerial backend) const {

@@ -30,7 +30,7 @@ void SlotMover::on_tick(member::Membership& membership, uint32_t moving_slots,
   }
   std::erase_if(pools_, [&](const auto& one) { return !map->pools.contains(one.first); });
   for (const auto& [serial, pool] : map->pools) {
-    if (pool.rules.is_quorum()) begin_moves(membership, *map, pool, moving_slots, answers, now);
+    if (pool.spec.is_quorum()) begin_moves(membership, *map, pool, moving_slots, answers, now);
   }
 }
 
@@ -96,7 +96,7 @@ void SlotMover::log_progress(const cluster::ClusterMap& map, const cluster::Pool
   const cluster::SlotCounts slots = reconfiguration_.rebalance_status_of(map, pool).slots;
   state.has_moved = slots.moving + slots.waiting > 0 || state.is_proposing;
   common::log_info(state.has_moved ? "slots move" : "slots have moved",
-                   {{"pool", pool.rules.name},
+                   {{"pool", pool.spec.name},
                     {"in_place", slots.in_place},
                     {"moving", slots.moving},
                     {"waiting", slots.waiting},

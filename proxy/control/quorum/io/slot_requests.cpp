@@ -41,7 +41,7 @@ void SlotRequests::propose_due(member::Membership& membership, base::Instant now
     const auto pool = topology_.map().pools.find(where.first);
     const bool raise = entry.slot_request.kind == Kind::kRaiseConfiguration;
     const bool is_obsolete =
-        pool == topology_.map().pools.end() || !pool->second.rules.is_quorum() ||
+        pool == topology_.map().pools.end() || !pool->second.spec.is_quorum() ||
         (!raise && cluster::run_of(pool->second, where.second).owner == entry.slot_request.owner);
     if (!is_obsolete) {
       cluster::Change change =

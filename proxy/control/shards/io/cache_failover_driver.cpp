@@ -54,7 +54,7 @@ void CacheFailoverDriver::give(const CacheCommand& command) {
                                 common::monotonic_now());
   }
   Line& line = lines_[command.server];
-  const std::string& address = topology_.map().backends.at(command.server).rules.address;
+  const std::string& address = topology_.map().backends.at(command.server).spec.address;
   if (line.address != address) async_client_.end(line.connection);
   if (!async_client_.is_open(line.connection)) dial(*topology_.plan().backends[*id], line);
   line.address = address;

@@ -23,7 +23,7 @@ constexpr base::Duration kLossRetryPause = std::chrono::seconds(1);
 constexpr uint32_t kMaxInterruptions = 5;
 
 std::string lost_file_name(const cluster::Pool& pool, const cluster::Loss& loss) {
-  std::string name = pool.rules.name.substr(0, 64);
+  std::string name = pool.spec.name.substr(0, 64);
   std::ranges::replace_if(
       name, [](char c) { return !base::is_name_character(c); }, '_');
   return fmt::format("{}-{}-{}{}", name, loss.number, loss.findings.unix_seconds, kLostFileSuffix);
@@ -155,7 +155,7 @@ LossTracker::Findings LossTracker::count(const cluster::Pool& pool, const cluste
   if (seen == nullptr || !id || reading_.valid()) return std::nullopt;
   const auto file =
       std::filesystem::path(settings_.cluster.data_dir) / kLostFolder / lost_file_name(pool, loss);
-  const auto own = std::ranges::find(settings_.pools, pool.rules.name, &config::PoolSettings::name);
+  const auto own = std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
   redis::CommandNames names;
   if (own != settings_.pools.end()) names.lines = own->rename_commands;
   std::packaged_task<ReadBack(std::stop_token)> task(

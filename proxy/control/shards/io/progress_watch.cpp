@@ -29,13 +29,13 @@ void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, b
     const auto agreed = topology.map().backends.find(server->serial);
     if (agreed == topology.map().backends.end()) continue;
     const cluster::Pool& pool = topology.map().pools.at(agreed->second.pool);
-    if (pool.shards.empty() || pool.rules.protocol != cluster::Protocol::kRedis ||
+    if (pool.shards.empty() || pool.spec.protocol != cluster::Protocol::kRedis ||
         agreed->second.state == cluster::BackendState::kRemoved) {
       continue;
     }
     watched_.insert(left.extract(server->serial));
     Watched& watched = watched_[server->serial];
-    const std::string& address = agreed->second.rules.address;
+    const std::string& address = agreed->second.spec.address;
     if (watched.address != address) async_client_.end(watched.connection);
     poll(*server, watched, now);
     watched.address = address;

@@ -54,9 +54,9 @@ redis::ReplicationAddress replication_address(const cluster::ClusterMap& map,
                                               cluster::BackendSerial backend) {
   const auto found = map.backends.find(backend);
   if (found == map.backends.end()) return {};
-  const cluster::BackendRules& rules = found->second.rules;
+  const cluster::BackendSpec& spec = found->second.spec;
   const auto address =
-      config::parse_address(rules.replicate_from.empty() ? rules.address : rules.replicate_from);
+      config::parse_address(spec.replicate_from.empty() ? spec.address : spec.replicate_from);
   if (!address.ok()) return {};
   return {address.value().host, address.value().port};
 }
@@ -73,7 +73,7 @@ std::string primary_host(const cluster::Backend& primary, const redis::Replicati
   const std::string ip = numeric(address);
   // Only the servers may know the meaning of replicate_from. A loopback address has a meaning
   // only on this host, and a link-local address only with its interface.
-  const bool is_usable = !ip.empty() && primary.rules.replicate_from.empty() &&
+  const bool is_usable = !ip.empty() && primary.spec.replicate_from.empty() &&
                          !ip.starts_with("fe80:") &&
                          (!is_local(ip) || is_local(numeric(replica)) || is_local(replica.host));
   return is_usable ? ip : address.host;
@@ -164,7 +164,7 @@ void ServerRequests::close() {
 bool ServerRequests::find_server(Server& server, const failover::ServerRequest& request,
                                  const cluster::ClusterMap& map) {
   const auto pool = map.pools.find(request.pool);
-  if (pool != map.pools.end()) server.pool = pool->second.rules.name;
+  if (pool != map.pools.end()) server.pool = pool->second.spec.name;
   server.address = request.address;
   const auto own = std::ranges::find(settings_.pools, server.pool, &config::PoolSettings::name);
   relay::BackendPlan plan =

@@ -13,13 +13,13 @@ namespace {
 
 std::string address_in(const cluster::ClusterMap& map, cluster::BackendSerial serial) {
   const auto backend = map.backends.find(serial);
-  return backend != map.backends.end() ? backend->second.rules.address : "(removed)";
+  return backend != map.backends.end() ? backend->second.spec.address : "(removed)";
 }
 
 void log_roles(const cluster::ClusterMap& map, const cluster::Pool& pool,
                const cluster::Shard& before, const cluster::Shard& shard) {
   const auto log = [&](auto write, std::string_view event, cluster::BackendSerial backend) {
-    write(event, {{"pool", pool.rules.name},
+    write(event, {{"pool", pool.spec.name},
                   {"shard", cluster::shown_shard_name(shard.name)},
                   {"backend", address_in(map, backend)},
                   {"view", shard.view}});
@@ -48,7 +48,7 @@ void log_failover(const cluster::Pool& pool, const cluster::Loss& loss, bool is_
   common::log_warn(!is_first_news ? "loss settled"
                    : is_rejoin    ? "writes outside the shard"
                                   : "failover",
-                   {{"pool", pool.rules.name},
+                   {{"pool", pool.spec.name},
                     {"shard", cluster::shown_shard_name(loss.shard)},
                     {"number", loss.number},
                     {"cause", cause_text(loss.cause)},
@@ -71,7 +71,7 @@ void ShardLog::on_map(const cluster::ClusterMap& map) {
 /// Returns what is known of the pool now. Logs the differences from `before`.
 ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const cluster::Pool& pool,
                                       const KnownPool& before) const {
-  const std::string& name = pool.rules.name;
+  const std::string& name = pool.spec.name;
   KnownPool now;
   for (const cluster::Shard& shard : pool.shards) {
     const auto was = before.shards.find(shard.name);
@@ -96,7 +96,7 @@ ShardLog::KnownPool ShardLog::compare(const cluster::ClusterMap& map, const clus
       continue;
     }
     common::log_warn("server cannot join", {{"pool", name},
-                                            {"backend", backend.rules.address},
+                                            {"backend", backend.spec.address},
                                             {"why", backend.join_refusal.text},
                                             {"failed_joins", backend.join_refusal.failed_joins}});
   }

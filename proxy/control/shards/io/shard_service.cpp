@@ -38,7 +38,7 @@ void ShardService::close() {
 
 failover::ServerReport ShardService::report_of(cluster::BackendSerial server) const {
   const cluster::ClusterMap& map = topology_.map();
-  const cluster::PoolRules& pool = map.pools.at(map.backends.at(server).pool).rules;
+  const cluster::PoolSpec& pool = map.pools.at(map.backends.at(server).pool).spec;
   if (pool.is_quorum()) return admission_.report_of(server);
   return pool.protocol == cluster::Protocol::kRedis ? redis_->report_of(server)
                                                     : memcached_.report_of(server);

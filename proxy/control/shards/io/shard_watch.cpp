@@ -67,7 +67,7 @@ void ShardWatch::note_join_refusals(member::Membership& membership, base::Instan
   for (const auto& [serial, backend] : topology_.map().backends) {
     const cluster::Pool& pool = topology_.map().pools.at(backend.pool);
     const bool has_notes =
-        !pool.shards.empty() || (pool.rules.is_quorum() && topology_.map().cluster_version >= 3);
+        !pool.shards.empty() || (pool.spec.is_quorum() && topology_.map().cluster_version >= 3);
     if (!has_notes) continue;
     const failover::ServerReport report = report_of_(serial);
     // `status` advises `pool adopt` at once, and that command reads the map.

@@ -297,11 +297,11 @@ Targets DrillApi::targets() const {
   Targets known;
   for (const auto& [serial, backend] : topology_.map().backends) {
     if (backend.state == cluster::BackendState::kRemoved) continue;
-    known.backends.insert(backend.rules.address);
-    known.zones.insert(backend.rules.zone);
-    const cluster::PoolRules& pool = topology_.map().pools.at(backend.pool).rules;
+    known.backends.insert(backend.spec.address);
+    known.zones.insert(backend.spec.zone);
+    const cluster::PoolSpec& pool = topology_.map().pools.at(backend.pool).spec;
     if (pool.is_quorum())
-      known.replicas.push_back({backend.rules.address, backend.rules.zone, pool.name});
+      known.replicas.push_back({backend.spec.address, backend.spec.zone, pool.name});
   }
   // The servers of a pool with discovery are only in the plan.
   for (const auto& backend : topology_.plan().backends) {

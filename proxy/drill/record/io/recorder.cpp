@@ -38,7 +38,7 @@ std::map<std::string, uint64_t> failovers_before(const cluster::ClusterMap& map,
   for (const auto& [serial, pool] : map.pools) {
     for (const cluster::Loss& loss : pool.losses.records) {
       const uint64_t noted = loss.findings.unix_seconds;
-      if (noted != 0 && noted < second) last[pool.rules.name] = loss.number;
+      if (noted != 0 && noted < second) last[pool.spec.name] = loss.number;
     }
   }
   return last;

@@ -14,7 +14,7 @@ TEST_CASE("with keep, an ejected backend stays on the ring and refuses") {
   done(map, eject(map, "a"));
   const PoolView view = pool_view(map);
   CHECK(view.epoch > before);
-  CHECK(seen(view, "a").member.on_ring);
+  CHECK(seen(view, "a").node.on_ring);
   CHECK(seen(view, "a").refuses);
 }
 
@@ -22,7 +22,7 @@ TEST_CASE("with rehash, an ejected backend leaves the ring, and comes back to it
   ClusterMap map = map_with_pool(OnEject::kRehash);
   PoolView whole = pool_view(map);
   done(map, eject(map, "a"));
-  CHECK_FALSE(seen(pool_view(map), "a").member.on_ring);
+  CHECK_FALSE(seen(pool_view(map), "a").node.on_ring);
   CHECK_FALSE(seen(pool_view(map), "a").refuses);
   done(map, ready(map, "a"));
   PoolView again = pool_view(map);
@@ -35,7 +35,7 @@ TEST_CASE("with spare, a stand-in takes exactly the place of the ejected one") {
   ClusterMap map = map_with_pool(OnEject::kSpare, "---", 1);
   done(map, eject(map, "a"));
   PoolView view = pool_view(map);
-  CHECK(seen(view, "a").member.on_ring);
+  CHECK(seen(view, "a").node.on_ring);
   CHECK(seen(view, "a").server == named(map, "d"));
   CHECK(seen(view, "a").address == "d:1");
   CHECK_FALSE(seen(view, "a").refuses);
@@ -109,13 +109,13 @@ TEST_CASE("a backend joins, drains, is removed and forgotten; numbers and epochs
   const PoolSerial pool = map.pools.begin()->first;
   const BackendSerial d{
       static_cast<uint32_t>(done(map, AddBackend{pool, {.name = "d", .address = "d:1"}}).id)};
-  CHECK_FALSE(seen(pool_view(map), "d").member.on_ring);
+  CHECK_FALSE(seen(pool_view(map), "d").node.on_ring);
   CHECK(refused(map, AddBackend{pool, {.name = "d", .address = "e:1"}}) == RefusalKind::kConflict);
   done(map, ready(map, "d"));
-  CHECK(seen(pool_view(map), "d").member.on_ring);
+  CHECK(seen(pool_view(map), "d").node.on_ring);
   CHECK(refused(map, RemoveBackend{d}) == RefusalKind::kConflict);
   done(map, DrainBackend{d, false});
-  CHECK_FALSE(seen(pool_view(map), "d").member.on_ring);
+  CHECK_FALSE(seen(pool_view(map), "d").node.on_ring);
   const uint64_t epoch = done(map, RemoveBackend{d}).epoch;
   CHECK(map.backends.at(d).state == BackendState::kRemoved);
   done(map, AddBackend{pool, {.name = "d", .address = "d:1"}});
@@ -128,7 +128,7 @@ TEST_CASE("no two epochs are the same, not even of two pools, or of one that com
   ClusterMap map = map_with_pool(OnEject::kKeep);
   std::set<uint64_t> epochs = {map.pools.begin()->second.epoch};
   for (int i = 0; i < 3; ++i) {
-    DefinePool pool{.rules = {.name = "other"}, .backends = {{.name = "x", .address = "x:1"}}};
+    DefinePool pool{.spec = {.name = "other"}, .backends = {{.name = "x", .address = "x:1"}}};
     const Applied other = done(map, pool);
     CHECK(epochs.insert(other.epoch).second);
     CHECK(epochs.insert(done(map, eject(map, "a")).epoch).second);
@@ -139,8 +139,8 @@ TEST_CASE("no two epochs are the same, not even of two pools, or of one that com
 
 TEST_CASE("a pool is made as described: the same changes nothing, another moves what differs") {
   ClusterMap map = map_with_pool(OnEject::kRehash);
-  DefinePool pool{.rules = map.pools.begin()->second.rules, .backends = {}};
-  for (const auto& [serial, backend] : map.backends) pool.backends.push_back(backend.rules);
+  DefinePool pool{.spec = map.pools.begin()->second.spec, .backends = {}};
+  for (const auto& [serial, backend] : map.backends) pool.backends.push_back(backend.spec);
   const uint64_t epoch = pool_view(map).epoch;
   CHECK(done(map, pool).epoch == epoch);
   done(map, eject(map, "b"));
@@ -156,25 +156,25 @@ TEST_CASE("a pool is made as described: the same changes nothing, another moves 
 
 TEST_CASE("what cannot be is refused with its reason") {
   ClusterMap map = map_with_pool(OnEject::kKeep);
-  DefinePool pool{.rules = {.name = "new"}, .backends = {{.name = "x", .address = "x:1"}}};
+  DefinePool pool{.spec = {.name = "new"}, .backends = {{.name = "x", .address = "x:1"}}};
   const auto invalid = [&](auto change) {
     DefinePool wrong = pool;
     change(wrong);
     CHECK(refused(map, wrong) == RefusalKind::kInvalid);
   };
-  invalid([](DefinePool& p) { p.rules.name = ""; });
-  invalid([](DefinePool& p) { p.rules.name = "a b"; });
-  invalid([](DefinePool& p) { p.rules.replicas = 3; });
-  invalid([](DefinePool& p) { p.rules.consistency = Consistency::kQuorum; });
-  invalid([](DefinePool& p) { p.rules.detection.count = 1; });
-  invalid([](DefinePool& p) { p.rules.detection.interval_ms = 0; });
-  invalid([](DefinePool& p) { p.rules.placement.hash_tag = "x"; });
+  invalid([](DefinePool& p) { p.spec.name = ""; });
+  invalid([](DefinePool& p) { p.spec.name = "a b"; });
+  invalid([](DefinePool& p) { p.spec.replicas = 3; });
+  invalid([](DefinePool& p) { p.spec.consistency = Consistency::kQuorum; });
+  invalid([](DefinePool& p) { p.spec.detection.count = 1; });
+  invalid([](DefinePool& p) { p.spec.detection.interval_ms = 0; });
+  invalid([](DefinePool& p) { p.spec.placement.hash_tag = "x"; });
   invalid([](DefinePool& p) { p.backends.push_back(p.backends.front()); });
   invalid([](DefinePool& p) { p.backends.front().weight = 0; });
   invalid([](DefinePool& p) { p.backends.front().name = std::string(256, 'x'); });
   invalid([](DefinePool& p) {
-    p.rules.on_eject = OnEject::kRehash;
-    p.rules.min_up = 0;
+    p.spec.on_eject = OnEject::kRehash;
+    p.spec.min_up = 0;
   });
   CHECK(refused(map, RemovePool{PoolSerial{77}}) == RefusalKind::kNotFound);
   CHECK(refused(map, EjectBackend{.backend = BackendSerial{77}}) == RefusalKind::kNotFound);
@@ -233,7 +233,7 @@ TEST_CASE(
   const SessionId one{static_cast<uint32_t>(done(map, session(1, true)).id)};
   const SessionId two{static_cast<uint32_t>(done(map, session(2, true)).id)};
   const SessionId bystander{static_cast<uint32_t>(done(map, session(3)).id)};
-  DefinePool pool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
+  DefinePool pool{.spec = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                   .backends = {}};
   const PoolSerial store{static_cast<uint32_t>(done(map, pool).id)};
   std::map<SessionId, uint32_t> owned;

@@ -15,7 +15,7 @@ ClusterMap full_map() {
   done(map, OpenSession{.nonce = {UINT64_MAX, 1}, .member = MemberId{1}, .coordinator = true});
   done(map, TakeLease{.nonce = {4, 4}, .ttl_ms = 5, .what = std::string("a\0b", 3)});
   done(map,
-       DefinePool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3}});
+       DefinePool{.spec = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3}});
   done(map, eject(map, "a"));
   done(map, RaiseSlotConfiguration{PoolSerial{2}, 5, 100});
   return map;
@@ -48,18 +48,18 @@ TEST_CASE("a change is refused until the cluster uses its version, and the versi
 
 TEST_CASE("a pool with libmemcached's unweighted ketama needs cluster version 2") {
   ClusterMap map = full_map();
-  DefinePool pool{.rules = {.name = "pages"}, .backends = {{.name = "m", .address = "m:1"}}};
-  pool.rules.placement.distribution = ring::Distribution::kLibmemcachedKetama;
+  DefinePool pool{.spec = {.name = "pages"}, .backends = {{.name = "m", .address = "m:1"}}};
+  pool.spec.placement.distribution = ring::Distribution::kLibmemcachedKetama;
   CHECK_FALSE(validate(map, pool));
-  pool.rules.placement.distribution = ring::Distribution::kLibmemcachedConsistent;
+  pool.spec.placement.distribution = ring::Distribution::kLibmemcachedConsistent;
   CHECK(validate(map, pool).value().kind == RefusalKind::kClusterVersion);
   done(map, RaiseVersion{2});
   done(map, decode_change(encode(Change(pool))).value());
-  CHECK(decode_map(encode(map)).value().find_pool("pages")->rules == pool.rules);
+  CHECK(decode_map(encode(map)).value().find_pool("pages")->spec == pool.spec);
 }
 
 TEST_CASE("every kind of change survives its bytes, and every cut of them is refused") {
-  const BackendRules rules{.name = "b", .address = "b:1", .zone = "z", .weight = 3, .spare = true};
+  const BackendSpec spec{.name = "b", .address = "b:1", .zone = "z", .weight = 3, .spare = true};
   const std::vector<Change> changes = {
       FoundCluster{{1, UINT64_MAX}},
       AddMember{"n", "a"},
@@ -67,9 +67,9 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       RemoveMember{MemberId{1}},
       OpenSession{{1, 2}, MemberId{3}, "n", "a", true, 9},
       EndSession{SessionId{3}, SessionEnd::kExpired},
-      DefinePool{{.name = "p", .on_eject = OnEject::kSpare}, {rules, rules}, true},
+      DefinePool{{.name = "p", .on_eject = OnEject::kSpare}, {spec, spec}, true},
       RemovePool{PoolSerial{1}},
-      AddBackend{PoolSerial{1}, rules},
+      AddBackend{PoolSerial{1}, spec},
       EjectBackend{BackendSerial{1}, Cause::kOperator, true, {MemberId{1}, MemberId{2}}},
       ReadyBackend{BackendSerial{1}, Cause::kEvidence, {MemberId{1}}},
       DrainBackend{BackendSerial{1}, true},

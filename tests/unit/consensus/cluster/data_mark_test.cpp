@@ -87,8 +87,8 @@ TEST_CASE_FIXTURE(TwoShards, "an adoption gives exchanged servers their own shar
   CHECK(decode_map(encode(map)).value() == map);
   CHECK(refused(map, outdated) == RefusalKind::kConflict);
   done(map, decode_change(encode(Change(adoption()))).value());
-  CHECK(backend("b").rules.address == "c:1");
-  CHECK(backend("c").rules.address == "b:1");
+  CHECK(backend("b").spec.address == "c:1");
+  CHECK(backend("c").spec.address == "b:1");
   CHECK(foreign_servers(map, pool().serial).empty());
 }
 

@@ -34,9 +34,9 @@ inline ClusterMap map_with_pool(OnEject on_eject, const std::string& zones = "--
                                 uint32_t spares = 0, uint32_t min_up = 1) {
   ClusterMap map;
   DefinePool pool;
-  pool.rules.name = "cache";
-  pool.rules.on_eject = on_eject;
-  pool.rules.min_up = min_up;
+  pool.spec.name = "cache";
+  pool.spec.on_eject = on_eject;
+  pool.spec.min_up = min_up;
   for (size_t i = 0; i < zones.size() + spares; ++i) {
     const bool spare = i >= zones.size();
     const std::string name(1, static_cast<char>('a' + i));
@@ -63,11 +63,11 @@ inline ReadyBackend ready(const ClusterMap& map, const std::string& name,
 }
 
 inline const BackendView& seen(const PoolView& view, const std::string& name) {
-  for (const BackendView& member : view.members) {
-    if (member.member.name == name) return member;
+  for (const BackendView& member : view.nodes) {
+    if (member.node.name == name) return member;
   }
   FAIL("no such backend");
-  return view.members.front();
+  return view.nodes.front();
 }
 
 inline PoolView pool_view(const ClusterMap& map) { return view_of(map, map.pools.begin()->second); }

@@ -8,7 +8,7 @@ namespace {
 
 TEST_CASE("another process behind a quorum backend's address has to be admitted again") {
   ClusterMap map;
-  DefinePool pool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
+  DefinePool pool{.spec = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                   .backends = {{.name = "a", .address = "a:1"}}};
   done(map, pool);
   const BackendSerial a = named(map, "a");
@@ -25,7 +25,7 @@ TEST_CASE("another process behind a quorum backend's address has to be admitted 
 
 TEST_CASE("a backend that has thrown keys away has to be admitted again, empty") {
   ClusterMap map;
-  DefinePool pool{.rules = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
+  DefinePool pool{.spec = {.name = "store", .consistency = Consistency::kQuorum, .replicas = 3},
                   .backends = {{.name = "a", .address = "a:1"},
                                {.name = "b", .address = "b:1"},
                                {.name = "c", .address = "c:1"}}};
@@ -39,8 +39,8 @@ TEST_CASE("a backend that has thrown keys away has to be admitted again, empty")
   CHECK(map.backends.at(a).state == BackendState::kJoining);
   CHECK_FALSE(map.backends.at(a).incarnation);
   const Pool& store = map.pools.begin()->second;
-  CHECK(std::ranges::none_of(store.member_sets,
-                             [&](const SlotMembers& members) { return members.contains(a); }));
+  CHECK(std::ranges::none_of(store.replica_sets,
+                             [&](const SlotReplicas& members) { return members.contains(a); }));
   CHECK(refused(map, DismissBackend{a, {1, 1}}) == RefusalKind::kConflict);
   done(map, AdmitBackend{a, {}, {3, 3}});
   CHECK(map.backends.at(a).state == BackendState::kJoining);  // the backend must resync first
@@ -55,13 +55,13 @@ TEST_CASE("who is started again before it was ever admitted has lost nothing") {
     restart(map, name);
     admit(map, name, 1);
   }
-  CHECK(store(map).member_sets.at(0).has_majority());
+  CHECK(store(map).replica_sets.at(0).has_majority());
   CHECK(map.backends.at(named(map, "a")).state == BackendState::kUp);
 }
 
 TEST_CASE("who keeps replicas has a server of its own") {
   ClusterMap map = map_of(3);
-  const DefinePool plain{.rules = {.name = "plain"}, .backends = {{.name = "x", .address = "x:1"}}};
+  const DefinePool plain{.spec = {.name = "plain"}, .backends = {{.name = "x", .address = "x:1"}}};
   done(map, plain);
   const PoolSerial other = map.find_pool("plain")->serial;
   const auto add = [](PoolSerial pool, const char* address) {

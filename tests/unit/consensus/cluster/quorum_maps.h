@@ -10,7 +10,7 @@ namespace quorate::cluster {
 inline const std::string kPoolName = "store";
 
 inline DefinePool pool_of(uint32_t backends) {
-  DefinePool pool{.rules = {.name = kPoolName, .consistency = Consistency::kQuorum, .replicas = 3},
+  DefinePool pool{.spec = {.name = kPoolName, .consistency = Consistency::kQuorum, .replicas = 3},
                   .backends = {}};
   for (uint32_t i = 0; i < backends; ++i) {
     const std::string name(1, static_cast<char>('a' + i));

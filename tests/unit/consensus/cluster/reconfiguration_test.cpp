@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 #include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
@@ -57,8 +57,8 @@ uint32_t move_all(ClusterMap& map, uint32_t moving_slots = 3000) {
 }
 
 DefinePool as_it_is(const ClusterMap& map) {
-  DefinePool pool{.rules = store(map).rules, .backends = {}};
-  for (const auto& [serial, backend] : map.backends) pool.backends.push_back(backend.rules);
+  DefinePool pool{.spec = store(map).spec, .backends = {}};
+  for (const auto& [serial, backend] : map.backends) pool.backends.push_back(backend.spec);
   return pool;
 }
 
@@ -186,12 +186,12 @@ TEST_CASE("slots whose majority is lost go on with what is left, once somebody s
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
     const SlotRun& was = run_of(store(before), slot);
     const SlotRun& is = run_of(store(map), slot);
-    const SlotMembers& members = store(map).member_sets[is.members];
-    const bool thawed = !store(before).member_sets[was.members].has_majority();
+    const SlotReplicas& replica_set = store(map).replica_sets[is.replica_set];
+    const bool thawed = !store(before).replica_sets[was.replica_set].has_majority();
     CHECK(is.configuration == was.configuration + (thawed ? 1 : 0));
-    CHECK(members.count == (thawed ? 1 : 3));
+    CHECK(replica_set.count == (thawed ? 1 : 3));
     // This member never left the slot.
-    if (thawed) CHECK(members.places[0].joined == 1);
+    if (thawed) CHECK(replica_set.places[0].joined == 1);
   }
   admit(map, "a", 8);
   move_all(map);
@@ -205,7 +205,7 @@ ThawSlots::Returned back(const ClusterMap& map, const std::string& name) {
 TEST_CASE("those that come back with what they had stored are the members that they were") {
   ClusterMap map = map_of(3);
   const PoolSerial pool = store(map).serial;
-  const std::vector<SlotMembers> members = store(map).member_sets;
+  const std::vector<SlotReplicas> replica_set = store(map).replica_sets;
   // The slots' current target backends do not matter.
   for (const char* name : {"d", "e"}) {
     done(map, AddBackend{pool, {.name = name, .address = std::string(name) + ":1"}});
@@ -223,22 +223,22 @@ TEST_CASE("those that come back with what they had stored are the members that t
   ClusterMap without = map;
   done(map, ThawSlots{pool, {a, b, c}});
   for (const char* name : {"a", "b", "c"}) admit(map, name, 8);
-  REQUIRE(store(map).member_sets.size() == 1);
-  const SlotMembers& all = store(map).member_sets[0];
-  CHECK(all.places[0] == members[0].places[0]);
-  CHECK(all.places[2] == members[0].places[2]);
+  REQUIRE(store(map).replica_sets.size() == 1);
+  const SlotReplicas& all = store(map).replica_sets[0];
+  CHECK(all.places[0] == replica_set[0].places[0]);
+  CHECK(all.places[2] == replica_set[0].places[2]);
   CHECK(all.count == 5);  // a majority needs all three, since any may have the last write
 
   done(without, DismissBackend{c.backend, {}, true});
   done(without, ThawSlots{pool, {a, b}});
-  REQUIRE(store(without).member_sets.size() == 1);
-  CHECK(store(without).member_sets[0].count == 3);
-  CHECK(store(without).member_sets[0].has_majority());
+  REQUIRE(store(without).replica_sets.size() == 1);
+  CHECK(store(without).replica_sets[0].count == 3);
+  CHECK(store(without).replica_sets[0].has_majority());
   // A backend that has failed again can be given up too.
   done(without, DismissBackend{b.backend, {}, true});
   restart(without, "a");
   done(without, ThawSlots{pool, {back(without, "a")}});
-  CHECK(store(without).member_sets[0].count == 1);
+  CHECK(store(without).replica_sets[0].count == 1);
 }
 
 TEST_CASE("what servers hold that do not count any more may be gone on with, unless given up") {
@@ -255,7 +255,7 @@ TEST_CASE("what servers hold that do not count any more may be gone on with, unl
   CHECK(motion(map).slots.frozen == 0);
   // The backends count as new members, so a missing key does not mean a deleted key.
   for (size_t i = 0; i < names.size(); ++i) {
-    CHECK(store(map).member_sets[0].places[i].joined == run_of(store(map), 0).configuration);
+    CHECK(store(map).replica_sets[0].places[i].joined == run_of(store(map), 0).configuration);
   }
 }
 
@@ -263,7 +263,7 @@ TEST_CASE("of fewer than a majority each is asked") {
   ClusterMap map;
   done(map, session(1, "one"));
   DefinePool definition = pool_of(5);
-  definition.rules.replicas = 5;
+  definition.spec.replicas = 5;
   done(map, definition);
   for (const char* name : {"a", "b", "c", "d", "e"}) admit(map, name, 1);
   const PoolSerial pool = store(map).serial;
@@ -271,7 +271,7 @@ TEST_CASE("of fewer than a majority each is asked") {
     done(map, DismissBackend{named(map, name), {1, 1}, true});
   }
   done(map, ThawSlots{pool});
-  const SlotMembers& left = store(map).member_sets[0];
+  const SlotReplicas& left = store(map).replica_sets[0];
   CHECK(left.count == 3);
   CHECK(left.contains(named(map, "d")));
   CHECK(left.contains(named(map, "e")));
@@ -288,15 +288,15 @@ TEST_CASE("of a slot that moves the new members count, too: they may have the la
   }
   const auto frozen = std::ranges::find_if(move.slots, [&](const BeginMove::Slot& slot) {
     const SlotRun& run = run_of(store(map), slot.slot);
-    return !store(map).member_sets[run.members].has_majority();
+    return !store(map).replica_sets[run.replica_set].has_majority();
   });
   REQUIRE(frozen != move.slots.end());
   done(map, ThawSlots{store(map).serial});
   const SlotRun is = run_of(store(map), frozen->slot);
   REQUIRE(is.phase == SlotPhase::kJoint);
-  CHECK(store(map).member_sets[is.members].count == 1);
-  CHECK(store(map).member_sets[is.next].count == 3);
-  CHECK(store(map).member_sets[is.next].contains(named(map, "d")));
+  CHECK(store(map).replica_sets[is.replica_set].count == 1);
+  CHECK(store(map).replica_sets[is.next].count == 3);
+  CHECK(store(map).replica_sets[is.next].contains(named(map, "d")));
   // The move is never rolled back, even if a new member fails or loses its data.
   const auto goes_back = [&] {
     const auto changes = next(map);
@@ -329,9 +329,9 @@ TEST_CASE("slots of which nothing is left begin anew, on backends that are there
   CHECK(refused(map, ThawSlots{store(map).serial}) == RefusalKind::kConflict);
   admit(map, "b", 8);
   done(map, ThawSlots{store(map).serial});
-  const SlotMembers& members = store(map).member_sets[run_of(store(map), 0).members];
-  CHECK(members.count == 1);
-  CHECK(members.places[0] == SlotMembers::Place{named(map, "b"), 2});
+  const SlotReplicas& replica_set = store(map).replica_sets[run_of(store(map), 0).replica_set];
+  CHECK(replica_set.count == 1);
+  CHECK(replica_set.places[0] == SlotReplicas::Place{named(map, "b"), 2});
   admit(map, "a", 9);
   admit(map, "c", 9);
   CHECK(move_all(map) == kSlots);
@@ -375,9 +375,9 @@ TEST_CASE("slots go back if too few of their new members are left") {
   CHECK(std::get<EndMove>(back.front()).back);
   for (const auto& slot : std::get<EndMove>(back.front()).slots) {
     const SlotRun& run = run_of(store(map), slot.slot);
-    const SlotMembers& members = store(map).member_sets[run.members];
-    CHECK(members.contains(named(map, "c")) + members.contains(named(map, "a")) +
-              members.contains(named(map, "b")) >=
+    const SlotReplicas& replica_set = store(map).replica_sets[run.replica_set];
+    CHECK(replica_set.contains(named(map, "c")) + replica_set.contains(named(map, "a")) +
+              replica_set.contains(named(map, "b")) >=
           2);
   }
   done(map, back.front());
@@ -412,21 +412,21 @@ TEST_CASE("another weight moves slots, and nothing else") {
 TEST_CASE("more replicas, and fewer again") {
   ClusterMap map = map_of(5);
   DefinePool pool = as_it_is(map);
-  pool.rules.replicas = 5;
+  pool.spec.replicas = 5;
   done(map, pool);
   CHECK(motion(map).slots.waiting == kSlots);
   CHECK(move_all(map) == kSlots);
-  for (const SlotMembers& members : store(map).member_sets) CHECK(members.count == 5);
-  pool.rules.replicas = 3;
+  for (const SlotReplicas& replica_set : store(map).replica_sets) CHECK(replica_set.count == 5);
+  pool.spec.replicas = 3;
   done(map, pool);
   CHECK(move_all(map) == kSlots);
-  for (const SlotMembers& members : store(map).member_sets) CHECK(members.count == 3);
+  for (const SlotReplicas& replica_set : store(map).replica_sets) CHECK(replica_set.count == 3);
 }
 
 TEST_CASE("not more replicas than there are backends") {
   ClusterMap map = map_of(4);
   DefinePool pool = as_it_is(map);
-  pool.rules.replicas = 5;
+  pool.spec.replicas = 5;
   CHECK(refused(map, pool) == RefusalKind::kFloor);
 }
 

@@ -4,7 +4,7 @@
 
 #include "consensus/cluster/cluster_codec.h"
 #include "consensus/cluster/replica_table.h"
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 #include "tests/unit/consensus/cluster/quorum_maps.h"
 
 namespace quorate::cluster {
@@ -17,9 +17,9 @@ BeginMove next_move(const ClusterMap& map) {
   BeginMove move{.pool = pool.serial, .slots = {}};
   for (uint16_t slot = 0; slot < kSlots && move.slots.size() < kMaxSlotsInMove; ++slot) {
     const SlotRun& run = run_of(pool, slot);
-    const SlotMembers& members = pool.member_sets[run.members];
+    const SlotReplicas& replica_set = pool.replica_sets[run.replica_set];
     const bool there = std::ranges::all_of(
-        places[slot], [&](BackendSerial serial) { return members.contains(serial); });
+        places[slot], [&](BackendSerial serial) { return replica_set.contains(serial); });
     if (!there && run.phase == SlotPhase::kStable) {
       move.slots.push_back({slot, run.configuration, places[slot]});
     }
@@ -37,9 +37,9 @@ TEST_CASE("a new pool's slots begin where they belong, spread over its backends"
   const ClusterMap map = map_of(5);
   std::map<BackendSerial, uint32_t> held;
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
-    const SlotMembers& members = store(map).member_sets[run_of(store(map), slot).members];
-    CHECK(members.count == 3);
-    for (const auto& place : members.all()) {
+    const SlotReplicas& replica_set = store(map).replica_sets[run_of(store(map), slot).replica_set];
+    CHECK(replica_set.count == 3);
+    for (const auto& place : replica_set.all()) {
       ++held[place.backend];
       CHECK(place.joined == 1);
     }
@@ -73,7 +73,7 @@ TEST_CASE("one that comes later is a member of nothing before slots move to it")
     const SlotRun joint = run_of(store(map), slot);
     CHECK(joint.phase == SlotPhase::kJoint);
     CHECK(joint.configuration == move.slots.front().configuration + 1);
-    for (const auto& place : store(map).member_sets[joint.next].all()) {
+    for (const auto& place : store(map).replica_sets[joint.next].all()) {
       CHECK(place.joined == (place.backend == d ? joint.configuration : 1));
     }
     CHECK(refused(map, move) == RefusalKind::kConflict);  // a second time
@@ -81,7 +81,7 @@ TEST_CASE("one that comes later is a member of nothing before slots move to it")
     const SlotRun stable = run_of(store(map), slot);
     CHECK(stable.phase == SlotPhase::kStable);
     CHECK(stable.configuration == joint.configuration + 1);
-    CHECK(store(map).member_sets[stable.members].contains(d));
+    CHECK(store(map).replica_sets[stable.replica_set].contains(d));
   }
   CHECK(rounds > 1);
   CHECK(run_of(store(map), 0).configuration <= 3);
@@ -94,12 +94,12 @@ TEST_CASE("slots that go back have the members they had, under a newer configura
   const BeginMove move = next_move(map);
   REQUIRE(!move.slots.empty());
   const SlotRun before = run_of(store(map), move.slots.front().slot);
-  const SlotMembers members = store(map).member_sets[before.members];
+  const SlotReplicas replica_set = store(map).replica_sets[before.replica_set];
   done(map, move);
   done(map, end_of(move, true));
   const SlotRun after = run_of(store(map), move.slots.front().slot);
   CHECK(after.configuration == before.configuration + 2);
-  CHECK(store(map).member_sets[after.members] == members);
+  CHECK(store(map).replica_sets[after.replica_set] == replica_set);
 }
 
 TEST_CASE(
@@ -125,10 +125,10 @@ TEST_CASE(
   ClusterMap map = map_of(3);
   const BackendSerial b = named(map, "b");
   done(map, NoteIdentity{b, "run-b", "run-b2"});
-  for (const SlotMembers& members : store(map).member_sets) {
-    CHECK(members.count == 3);
-    CHECK(!members.contains(b));
-    CHECK(members.contains(BackendSerial{}));
+  for (const SlotReplicas& replica_set : store(map).replica_sets) {
+    CHECK(replica_set.count == 3);
+    CHECK(!replica_set.contains(b));
+    CHECK(replica_set.contains(BackendSerial{}));
   }
   CHECK(refused(map, next_move(map)) == RefusalKind::kConflict);  // not admitted yet
   admit(map, "b", 9);
@@ -137,9 +137,9 @@ TEST_CASE(
     done(map, move);
     done(map, end_of(move));
   }
-  for (const SlotMembers& members : store(map).member_sets) {
-    CHECK(members.contains(b));
-    CHECK(!members.contains(BackendSerial{}));
+  for (const SlotReplicas& replica_set : store(map).replica_sets) {
+    CHECK(replica_set.contains(b));
+    CHECK(!replica_set.contains(BackendSerial{}));
   }
 }
 
@@ -150,7 +150,7 @@ TEST_CASE("one that loses its memory while slots move to it is no new member eit
   done(map, move);
   const BackendSerial d = named(map, "d");
   done(map, NoteIdentity{d, "run-d", "run-d2"});
-  CHECK(!store(map).member_sets[run_of(store(map), move.slots.front().slot).next].contains(d));
+  CHECK(!store(map).replica_sets[run_of(store(map), move.slots.front().slot).next].contains(d));
 }
 
 TEST_CASE("a map with slots that move comes back from its bytes") {
@@ -195,12 +195,13 @@ TEST_CASE("a table says of every slot what the map says") {
     CHECK(view.configuration == run.configuration);
     CHECK(view.phase == run.phase);
     CHECK(view.owner == run.owner);
-    CHECK(view.members.majority() == 2);
-    for (const auto& place : view.members.all()) {
-      CHECK(store(map).member_sets[run.members].contains(table->backends()[place.backend].serial));
+    CHECK(view.replica_set.majority() == 2);
+    for (const auto& place : view.replica_set.all()) {
+      CHECK(store(map).replica_sets[run.replica_set].contains(
+          table->backends()[place.backend].serial));
     }
     CHECK(view.next.count == (run.phase == SlotPhase::kJoint ? 3 : 0));
-    first_choices.insert(view.members.places[0].backend);
+    first_choices.insert(view.replica_set.places[0].backend);
   }
   CHECK(first_choices.size() == 5);
   CHECK(table->find_backend(named(map, "c"))->address == "c:1");
@@ -222,7 +223,7 @@ TEST_CASE(
 TEST_CASE("an empty place is nobody, and keys fall on slots by their tag") {
   ClusterMap map;
   DefinePool pool = pool_of(3);
-  pool.rules.placement.hash_tag = "{}";
+  pool.spec.placement.hash_tag = "{}";
   done(map, pool);
   for (const char* name : {"a", "b", "c"}) {
     done(map, NoteIdentity{named(map, name), "", std::string("run-") + name});
@@ -230,7 +231,8 @@ TEST_CASE("an empty place is nobody, and keys fall on slots by their tag") {
   admit(map, "b", 1);
   restart(map, "b");
   const auto table = ReplicaTable::build(map, store(map));
-  CHECK(std::ranges::count(table->slot(7).members.all(), kNobody, &Members::Place::backend) == 1);
+  CHECK(std::ranges::count(table->slot(7).replica_set.all(), kNobody,
+                           &ReplicaList::Place::backend) == 1);
   CHECK(table->slot_of("user:{12}:name") == table->slot_of("{12}"));
   CHECK(table->slot_of("user:{12}:name") == table->slot_of("12"));
   CHECK(table->slot_of("") < kSlots);

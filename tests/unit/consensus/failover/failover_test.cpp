@@ -68,10 +68,10 @@ TEST_CASE_FIXTURE(Applicant, "within the view that the primary began from, the o
 
 TEST_CASE_FIXTURE(Applicant, "a server is refused while another backend has its process") {
   cluster::ClusterMap map;
-  map.pools[cluster::PoolSerial{1}].rules.name = "cache";
+  map.pools[cluster::PoolSerial{1}].spec.name = "cache";
   cluster::Backend& other = map.backends[cluster::BackendSerial{7}];
   other.pool = cluster::PoolSerial{1};
-  other.rules.name = "alias";
+  other.spec.name = "alias";
   other.state = cluster::BackendState::kUp;
   CHECK(refusal_for_twin(map, kBackend, server).empty());
   other.run_id = server.run_id;

@@ -106,7 +106,7 @@ TEST_CASE("traffic that fails brings the next probe forward, but not again and a
 TEST_CASE("a backend that is removed or moved is not probed as the one it was") {
   Watcher watcher;
   const ProbeOrder order = watcher.next();
-  watcher.map.backends.at(BackendSerial{1}).rules.address = "elsewhere:1";
+  watcher.map.backends.at(BackendSerial{1}).spec.address = "elsewhere:1";
   watcher.detector.follow(watcher.map, watcher.now);
   watcher.answer(order, false);
   CHECK(watcher.detector.summaries(watcher.now).empty());

@@ -115,7 +115,7 @@ TEST_CASE(
 
 TEST_CASE("after a second ejection in a row it stays away for a time that doubles") {
   Court court;
-  court.map.pools.begin()->second.rules.detection.backoff_ms = 2000;
+  court.map.pools.begin()->second.spec.detection.backoff_ms = 2000;
   Duration expected[] = {0s, 2s, 4s};
   for (const Duration time_off : expected) {
     for (const MemberId id : {kOne, kTwo}) court.report(id, 2, 0);
@@ -134,9 +134,9 @@ TEST_CASE("after a second ejection in a row it stays away for a time that double
 
 TEST_CASE("who keeps replicas is used again as soon as it answers") {
   Court court;
-  cluster::PoolRules& rules = court.map.pools.begin()->second.rules;
-  rules.detection.backoff_ms = 2000;
-  rules.consistency = cluster::Consistency::kQuorum;
+  cluster::PoolSpec& spec = court.map.pools.begin()->second.spec;
+  spec.detection.backoff_ms = 2000;
+  spec.consistency = cluster::Consistency::kQuorum;
   cluster::Backend& a = court.map.backends.at(court.a());
   a.incarnation = {1, 1};
   a.state = cluster::BackendState::kEjected;

@@ -75,7 +75,7 @@ class Alone {
   }
   void define_pool() {
     const Outcome outcome = ask(cluster::DefinePool{
-        .rules = {.name = "cache", .min_up = 1},
+        .spec = {.name = "cache", .min_up = 1},
         .backends = {{.name = "a", .address = "a:1"}, {.name = "b", .address = "b:1"}}});
     REQUIRE(std::holds_alternative<Done>(outcome));
   }

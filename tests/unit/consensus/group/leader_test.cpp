@@ -89,10 +89,10 @@ class Three {
 
 TEST_CASE("what was concluded while the leader was transferring its role is not done later") {
   Three three;
-  cluster::PoolRules rules{.name = "cache", .min_up = 1};
-  rules.detection = {.interval_ms = 20, .deadline_ms = 20, .count = 2};
+  cluster::PoolSpec spec{.name = "cache", .min_up = 1};
+  spec.detection = {.interval_ms = 20, .deadline_ms = 20, .count = 2};
   three.request(cluster::DefinePool{
-      .rules = rules,
+      .spec = spec,
       .backends = {{.name = "a", .address = "a:1"}, {.name = "b", .address = "b:1"}}});
   three.pass(500ms);
   REQUIRE(three.leader().map().backends.size() == 2);

@@ -12,12 +12,12 @@
 namespace quorate::ring {
 namespace {
 
-using PlacementMembers = std::vector<RingNode>;
+using RingNodes = std::vector<RingNode>;
 
 constexpr size_t kKeys = 20'000;
 
-PlacementMembers equal_members(size_t count) {
-  PlacementMembers nodes;
+RingNodes equal_members(size_t count) {
+  RingNodes nodes;
   for (size_t i = 0; i < count; ++i) {
     nodes.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
                      .weight = 1,
@@ -27,8 +27,8 @@ PlacementMembers equal_members(size_t count) {
   return nodes;
 }
 
-std::vector<std::string> owners_of_keys(const PlacementMembers& nodes) {
-  const auto placement = Placement::build(PlacementRules{}, nodes);
+std::vector<std::string> owners_of_keys(const RingNodes& nodes) {
+  const auto placement = Placement::build(PlacementSpec{}, nodes);
   base::Random random(1);
   std::vector<std::string> owners;
   for (size_t i = 0; i < kKeys; ++i) {
@@ -39,12 +39,12 @@ std::vector<std::string> owners_of_keys(const PlacementMembers& nodes) {
 
 TEST_CASE("a node that leaves moves its own keys and no others, ejected or removed alike") {
   for (const size_t count : {2, 3, 10, 40}) {
-    const PlacementMembers nodes = equal_members(count);
+    const RingNodes nodes = equal_members(count);
     const auto before = owners_of_keys(nodes);
     for (size_t gone = 0; gone < count; gone += 1 + count / 3) {
-      PlacementMembers ejected = nodes;
+      RingNodes ejected = nodes;
       ejected[gone].on_ring = false;
-      PlacementMembers removed = nodes;
+      RingNodes removed = nodes;
       removed.erase(removed.begin() + static_cast<std::ptrdiff_t>(gone));
       const auto after = owners_of_keys(ejected);
       CHECK(after == owners_of_keys(removed));
@@ -58,8 +58,8 @@ TEST_CASE("a node that leaves moves its own keys and no others, ejected or remov
 
 TEST_CASE("a node that joins takes about its share, and keys move to nobody else") {
   for (const size_t count : {1, 3, 10, 40}) {
-    const PlacementMembers grown = equal_members(count + 1);
-    const PlacementMembers nodes(grown.begin(), grown.end() - 1);
+    const RingNodes grown = equal_members(count + 1);
+    const RingNodes nodes(grown.begin(), grown.end() - 1);
     const auto before = owners_of_keys(nodes);
     const auto after = owners_of_keys(grown);
     size_t moved = 0;
@@ -75,7 +75,7 @@ TEST_CASE("a node that joins takes about its share, and keys move to nobody else
 }
 
 TEST_CASE("a weight that changes moves keys to or from that node only") {
-  PlacementMembers nodes = equal_members(10);
+  RingNodes nodes = equal_members(10);
   const auto before = owners_of_keys(nodes);
   nodes[4].weight = 2;
   const auto after = owners_of_keys(nodes);
@@ -86,7 +86,7 @@ TEST_CASE("a weight that changes moves keys to or from that node only") {
 
 TEST_CASE("with 160 points, shares are within a quarter of what the weights say") {
   // The spread of a share is about 1 / sqrt(points): 8 % at 160, so a quarter is three times that.
-  PlacementMembers nodes = equal_members(12);
+  RingNodes nodes = equal_members(12);
   uint32_t total = 0;
   for (size_t i = 0; i < nodes.size(); ++i) {
     nodes[i].weight = static_cast<uint32_t>(1 + i % 4);
@@ -102,7 +102,7 @@ TEST_CASE("with 160 points, shares are within a quarter of what the weights say"
 }
 
 TEST_CASE("more points make shares more even") {
-  const PlacementMembers nodes = equal_members(10);
+  const RingNodes nodes = equal_members(10);
   const auto spread = [&nodes](uint32_t points) {
     const auto placement = Placement::build({.hash_tag = "", .points = points}, nodes);
     base::Random random(1);

@@ -15,12 +15,11 @@ namespace {
 
 /// Returns the largest share of 10,000 keys, in percent, among three equal backends.
 uint32_t largest_share(const PoolSettings& pool) {
-  std::vector<ring::RingNode> members;
+  std::vector<ring::RingNode> nodes;
   for (const BackendSettings& backend : pool.backends) {
-    members.push_back(
-        {.name = backend.name, .weight = backend.weight, .on_ring = true, .zone = ""});
+    nodes.push_back({.name = backend.name, .weight = backend.weight, .on_ring = true, .zone = ""});
   }
-  const auto placement = ring::Placement::build(pool.placement_rules(), members);
+  const auto placement = ring::Placement::build(pool.placement_spec(), nodes);
   base::Random random(1);
   std::array<uint32_t, 3> counts{};
   for (int i = 0; i < 10'000; ++i) {

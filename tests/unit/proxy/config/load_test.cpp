@@ -258,10 +258,10 @@ beta:
   for (size_t i = 0; i < settings.pools.size(); ++i) {
     const PoolSettings& ours = settings.pools[i];
     const TwemproxyPool& theirs = pools.value()[i];
-    const auto rules = theirs.rules();
-    CHECK(ours.hash == rules.hash);
-    CHECK(ours.distribution == rules.distribution);
-    CHECK(ours.hash_tag == rules.hash_tag);
+    const auto spec = theirs.spec();
+    CHECK(ours.hash == spec.hash);
+    CHECK(ours.distribution == spec.distribution);
+    CHECK(ours.hash_tag == spec.hash_tag);
     CHECK(ours.password == theirs.redis_auth);
     REQUIRE(ours.backends.size() == theirs.servers.size());
     for (size_t k = 0; k < ours.backends.size(); ++k) {

@@ -54,11 +54,11 @@ TEST_CASE("a pool's placement rules are its own") {
   pool.distribution = Distribution::kModula;
   pool.hash_tag = "<>";
   pool.points = 7;
-  const ring::PlacementRules rules = pool.placement_rules();
-  CHECK(rules.hash == HashKind::kMurmur);
-  CHECK(rules.distribution == Distribution::kModula);
-  CHECK(rules.hash_tag == "<>");
-  CHECK(rules.points == 7);
+  const ring::PlacementSpec spec = pool.placement_spec();
+  CHECK(spec.hash == HashKind::kMurmur);
+  CHECK(spec.distribution == Distribution::kModula);
+  CHECK(spec.hash_tag == "<>");
+  CHECK(spec.points == 7);
 }
 
 }  // namespace quorate::config

@@ -44,25 +44,25 @@ std::string with(std::string_view settings) {
 }
 
 struct Placed {
-  ring::PlacementRules rules;
-  std::vector<ring::RingNode> members;
+  ring::PlacementSpec spec;
+  std::vector<ring::RingNode> nodes;
 };
 
 /// Returns the placement that the TOML describes.
 Placed placed_by(const toml::table& pool) {
   Placed placed;
-  placed.rules.hash = ring::hash_named(pool["hash"].value<std::string>().value()).value();
-  placed.rules.distribution =
+  placed.spec.hash = ring::hash_named(pool["hash"].value<std::string>().value()).value();
+  placed.spec.distribution =
       ring::distribution_named(pool["distribution"].value<std::string>().value()).value();
-  placed.rules.hash_tag = pool["hash_tag"].value<std::string>().value();
+  placed.spec.hash_tag = pool["hash_tag"].value<std::string>().value();
   for (const auto& each : *pool["backends"].as_array()) {
     const toml::table& backend = *each.as_table();
     const auto address = backend["address"].value<std::string>().value();
-    const auto derived = ring::ring_name(placed.rules.distribution, address);
-    placed.members.push_back({.name = backend["name"].value_or(derived),
-                              .weight = backend["weight"].value<uint32_t>().value(),
-                              .on_ring = true,
-                              .zone = ""});
+    const auto derived = ring::ring_name(placed.spec.distribution, address);
+    placed.nodes.push_back({.name = backend["name"].value_or(derived),
+                            .weight = backend["weight"].value<uint32_t>().value(),
+                            .on_ring = true,
+                            .zone = ""});
   }
   return placed;
 }
@@ -188,8 +188,8 @@ TEST_CASE("the TOML places every key where the YAML does, for each hash and dist
             .append(list);
         const TwemproxyPool pool = read_twemproxy(yaml).value().front();
         const Placed placed = placed_by(pool_of(yaml));
-        const auto theirs = ring::Placement::build(pool.rules(), pool.members());
-        const auto ours = ring::Placement::build(placed.rules, placed.members);
+        const auto theirs = ring::Placement::build(pool.spec(), pool.nodes());
+        const auto ours = ring::Placement::build(placed.spec, placed.nodes);
         for (int i = 0; i < 300; ++i) {
           const std::string key = "k$" + std::to_string(random.next()) + "$";
           REQUIRE(ours.owner(key, random) == theirs.owner(key, random));

@@ -15,13 +15,13 @@ cluster::ClusterMap map_of(std::initializer_list<std::string> pools) {
   REQUIRE(cluster::apply(map, 1, cluster::Change(cluster::FoundCluster{{1, 1}})).ok());
   for (const std::string& name : pools) {
     cluster::DefinePool pool;
-    pool.rules.name = name;
+    pool.spec.name = name;
     for (const char* backend : {"a", "b", "c"}) {
       pool.backends.push_back({.name = backend, .address = name + ":1", .zone = {}});
     }
     if (name == "replicated") {
-      pool.rules.consistency = cluster::Consistency::kQuorum;
-      pool.rules.replicas = 3;
+      pool.spec.consistency = cluster::Consistency::kQuorum;
+      pool.spec.replicas = 3;
     }
     REQUIRE(cluster::apply(map, map.index + 1, cluster::Change(pool)).ok());
   }

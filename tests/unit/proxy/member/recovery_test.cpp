@@ -39,7 +39,7 @@ void fill(storage::Directory& disk, const std::vector<cluster::Change>& changes)
 
 std::vector<cluster::Change> story() {
   cluster::DefinePool pool;
-  pool.rules.name = "p";
+  pool.spec.name = "p";
   pool.backends = {{.name = "x", .address = "h:1", .zone = {}}};
   return {cluster::FoundCluster{{1, 1}},
           cluster::DescribeMember{raft::MemberId{1}, "a", "10.0.0.1:7400"},

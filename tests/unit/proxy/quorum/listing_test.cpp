@@ -44,11 +44,11 @@ class Pool {
     types_[key] = type + "\r\n";
   }
   std::vector<cluster::BackendIndex> members_of(const std::string& key) const {
-    std::vector<cluster::BackendIndex> members;
-    for (const auto& place : table_->slot(table_->slot_of(key)).members.all()) {
-      members.push_back(place.backend);
+    std::vector<cluster::BackendIndex> replica_set;
+    for (const auto& place : table_->slot(table_->slot_of(key)).replica_set.all()) {
+      replica_set.push_back(place.backend);
     }
-    return members;
+    return replica_set;
   }
 
   /// Returns the RESP3 reply to one command.

@@ -24,10 +24,10 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
   map_.cluster = kCluster;
   cluster::Pool pool;
   pool.serial = kPool;
-  pool.rules.name = "p";
-  pool.rules.consistency = cluster::Consistency::kQuorum;
-  pool.rules.replicas = replicas;
-  pool.rules.placement.hash_tag = "{}";
+  pool.spec.name = "p";
+  pool.spec.consistency = cluster::Consistency::kQuorum;
+  pool.spec.replicas = replicas;
+  pool.spec.placement.hash_tag = "{}";
   pool.slots = {{.first = 0, .count = cluster::kSlots}};
   for (uint32_t i = 0; i < backends; ++i) {
     backends_[i].incarnation = {1, i + 1};
@@ -36,15 +36,15 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
     cluster::Backend in_map;
     in_map.serial = serial_of(i);
     in_map.pool = kPool;
-    in_map.rules.name = "b" + std::to_string(i);
+    in_map.spec.name = "b" + std::to_string(i);
     in_map.run_id = "r" + std::to_string(i);
     in_map.incarnation = backends_[i].incarnation;
     map_.backends.emplace(in_map.serial, in_map);
   }
-  std::vector<uint32_t> members(replicas);
-  for (uint32_t i = 0; i < replicas; ++i) members[i] = i;
+  std::vector<uint32_t> replica_set(replicas);
+  for (uint32_t i = 0; i < replicas; ++i) replica_set[i] = i;
   map_.pools.emplace(kPool, pool);
-  members_of(members);
+  members_of(replica_set);
   publish();
   slot_ = table_->slot_of("{k}");
   auto& runs = map_.pools.at(kPool).slots;
@@ -338,20 +338,20 @@ cluster::SlotRun& Scene::run() {
 
 uint16_t Scene::members_of(const std::vector<uint32_t>& backends) {
   cluster::Pool& pool = map_.pools.at(kPool);
-  cluster::SlotMembers members;
-  const bool is_first = pool.member_sets.empty();
+  cluster::SlotReplicas replica_set;
+  const bool is_first = pool.replica_sets.empty();
   const uint32_t joined = is_first ? 1 : run().configuration;
   for (const uint32_t backend : backends) {
     uint32_t since = joined;
     if (!is_first) {
-      for (const auto& place : pool.member_sets[run().members].all()) {
+      for (const auto& place : pool.replica_sets[run().replica_set].all()) {
         if (place.backend == serial_of(backend)) since = place.joined;
       }
     }
-    members.places[members.count++] = {serial_of(backend), since};
+    replica_set.places[replica_set.count++] = {serial_of(backend), since};
   }
-  pool.member_sets.push_back(members);
-  return static_cast<uint16_t>(pool.member_sets.size() - 1);
+  pool.replica_sets.push_back(replica_set);
+  return static_cast<uint16_t>(pool.replica_sets.size() - 1);
 }
 
 void Scene::publish() {
@@ -403,15 +403,15 @@ void Scene::begin_move(const std::vector<uint32_t>& backends) {
 void Scene::end_move() {
   ++run().configuration;
   run().phase = cluster::SlotPhase::kStable;
-  run().members = std::exchange(run().next, cluster::SlotRun::kNowhere);
+  run().replica_set = std::exchange(run().next, cluster::SlotRun::kNowhere);
   publish();
 }
 
 void Scene::lose_memory(uint32_t backend) {
   backends_[backend].model.flush();
   map_.backends.at(serial_of(backend)).incarnation = {};
-  for (cluster::SlotMembers& members : map_.pools.at(kPool).member_sets) {
-    for (cluster::SlotMembers::Place& place : members.places) {
+  for (cluster::SlotReplicas& replica_set : map_.pools.at(kPool).replica_sets) {
+    for (cluster::SlotReplicas::Place& place : replica_set.places) {
       if (place.backend == serial_of(backend)) place = {};
     }
   }

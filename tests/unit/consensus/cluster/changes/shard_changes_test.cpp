@@ -7,7 +7,7 @@ namespace {
 
 /// Returns the definition of "cache" with the shards a and b, whose replicas are a2 and b2.
 DefinePool two_shards(Consistency consistency) {
-  DefinePool pool{.rules = {.name = "cache", .consistency = consistency}};
+  DefinePool pool{.spec = {.name = "cache", .consistency = consistency}};
   for (const std::string name : {"a", "b"}) {
     pool.backends.push_back({.name = name, .address = name + ":1", .zone = "x"});
     pool.backends.push_back(
@@ -43,11 +43,11 @@ ClusterMap map_with_shards() {
 }
 
 std::vector<ring::RingNode> ring_of(const ClusterMap& map) {
-  std::vector<ring::RingNode> members;
-  for (const BackendView& one : pool_view(map).members) {
-    members.push_back({one.member.name, one.member.weight, one.member.on_ring, ""});
+  std::vector<ring::RingNode> nodes;
+  for (const BackendView& one : pool_view(map).nodes) {
+    nodes.push_back({one.node.name, one.node.weight, one.node.on_ring, ""});
   }
-  return members;
+  return nodes;
 }
 
 TEST_CASE("everything about shards needs cluster version 3, and survives its bytes") {
@@ -165,9 +165,9 @@ TEST_CASE("a new shard joins the ring with its primary, and leaves it with all i
   CHECK(
       refused(map, AddBackend{pool, {.name = "c3", .address = "c:3", .weight = 2, .shard = "c"}}) ==
       RefusalKind::kInvalid);
-  CHECK_FALSE(seen(pool_view(map), "c").member.on_ring);
+  CHECK_FALSE(seen(pool_view(map), "c").node.on_ring);
   done(map, ready(map, "c"));
-  CHECK(seen(pool_view(map), "c").member.on_ring);
+  CHECK(seen(pool_view(map), "c").node.on_ring);
   done(map, RemoveShard{pool, "a"});
   done(map, RemoveShard{pool, "b"});
   CHECK(map.backends.size() == 2);

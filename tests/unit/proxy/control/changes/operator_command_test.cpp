@@ -12,8 +12,8 @@ cluster::ClusterMap two_pools() {
   REQUIRE(cluster::apply(map, 1, cluster::Change(cluster::FoundCluster{{1, 1}})).ok());
   for (const char* name : {"p", "q"}) {
     cluster::DefinePool pool;
-    pool.rules.name = name;
-    pool.rules.on_eject = cluster::OnEject::kRehash;
+    pool.spec.name = name;
+    pool.spec.on_eject = cluster::OnEject::kRehash;
     for (const char* backend : {"a", "b", "c"}) {
       pool.backends.push_back({.name = backend, .address = std::string(name) + ":1", .zone = {}});
     }
@@ -67,12 +67,12 @@ TEST_CASE("a pool's settings are changed by name, and what is not named stays") 
   CHECK(command.value().text ==
         "pool q: change probe_interval_ms from 200 to 50, min_up from 1 to 2, on_eject from rehash "
         "to keep");
-  cluster::PoolRules wanted = map.find_pool("q")->rules;
+  cluster::PoolSpec wanted = map.find_pool("q")->spec;
   wanted.detection.interval_ms = 50;
   wanted.min_up = 2;
   wanted.on_eject = cluster::OnEject::kKeep;
   const auto& change = change_of<cluster::DefinePool>(command.value());
-  CHECK(change.rules == wanted);
+  CHECK(change.spec == wanted);
   CHECK(change.backends.size() == 3);
 
   const auto nothing = parse_operator_command(R"({"do":"pool set","pool":"q","min_up":1})", map);
@@ -88,7 +88,7 @@ TEST_CASE("a pool's settings are changed by name, and what is not named stays") 
 TEST_CASE("what a pool lost is told before it goes on without") {
   cluster::ClusterMap map = two_pools();
   cluster::DefinePool definition;
-  definition.rules = {.name = "r", .consistency = cluster::Consistency::kQuorum, .replicas = 3};
+  definition.spec = {.name = "r", .consistency = cluster::Consistency::kQuorum, .replicas = 3};
   for (const char* name : {"x", "y", "z"}) {
     definition.backends.push_back({.name = name, .address = std::string(name) + ":1", .zone = {}});
   }
@@ -134,8 +134,8 @@ TEST_CASE("a new backend has the name that its ring gives it, unless it is told 
   const auto plain = parse_operator_command(
       R"({"do":"backend add","pool":"p","address":"10.0.0.7:6379","weight":3})", two_pools());
   REQUIRE(plain.ok());
-  CHECK(change_of<cluster::AddBackend>(plain.value()).rules.name == "10.0.0.7:6379");
-  CHECK(change_of<cluster::AddBackend>(plain.value()).rules.weight == 3);
+  CHECK(change_of<cluster::AddBackend>(plain.value()).spec.name == "10.0.0.7:6379");
+  CHECK(change_of<cluster::AddBackend>(plain.value()).spec.weight == 3);
   CHECK(refusal(R"({"do":"backend add","address":"10.0.0.7:6379"})").starts_with("which pool?"));
   CHECK(!refusal(R"({"do":"backend add","pool":"p","address":"10.0.0.7"})").empty());
   CHECK(!refusal(R"({"do":"backend add","pool":"p","address":"h:1","name":"a"})").empty());
@@ -182,9 +182,9 @@ cluster::ClusterMap quorum_pool() {
   };
   apply(cluster::FoundCluster{{1, 1}});
   cluster::DefinePool pool;
-  pool.rules.name = "s";
-  pool.rules.consistency = cluster::Consistency::kQuorum;
-  pool.rules.replicas = 3;
+  pool.spec.name = "s";
+  pool.spec.consistency = cluster::Consistency::kQuorum;
+  pool.spec.replicas = 3;
   for (const char* backend : {"a", "b", "c", "d"}) {
     pool.backends.push_back({.name = backend, .address = std::string(backend) + ":1", .zone = {}});
   }
@@ -218,9 +218,9 @@ TEST_CASE("one that is replaced goes as the other comes, which is what it was") 
   const auto command = parse_operator_command(
       R"({"do":"backend replace","name":"a","address":"10.0.0.9:6379"})", map);
   REQUIRE(command.ok());
-  const auto& rules = change_of<cluster::AddBackend>(command.value()).rules;
-  CHECK(rules.address == "10.0.0.9:6379");
-  CHECK(rules.weight == 1);
+  const auto& spec = change_of<cluster::AddBackend>(command.value()).spec;
+  CHECK(spec.address == "10.0.0.9:6379");
+  CHECK(spec.weight == 1);
   CHECK(change_of<cluster::DrainBackend>(command.value(), 1).backend ==
         map.find_backend(map.find_pool("s")->serial, "a")->serial);
   CHECK(command.value().moves_slots_of == "s");

@@ -41,7 +41,7 @@ struct DnsWorld {
       }
     }
     Ips addresses;
-    for (const auto& [serial, backend] : map.backends) addresses.insert(backend.rules.address);
+    for (const auto& [serial, backend] : map.backends) addresses.insert(backend.spec.address);
     return addresses;
   }
   Ips after_answer(std::vector<std::string> ips, int times = 1) {

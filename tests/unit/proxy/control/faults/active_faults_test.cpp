@@ -103,8 +103,8 @@ TEST_CASE("a cut parts only proxies of different sides") {
 
 TEST_CASE("a zone's fault hits its servers, and silences its proxy without refusals") {
   DrilledProxy proxy;
-  proxy.map.backends[cluster::BackendSerial{1}].rules = {.address = "[::1]:1", .zone = "east"};
-  proxy.map.backends[cluster::BackendSerial{2}].rules = {.address = "unix:/s", .zone = "west"};
+  proxy.map.backends[cluster::BackendSerial{1}].spec = {.address = "[::1]:1", .zone = "east"};
+  proxy.map.backends[cluster::BackendSerial{2}].spec = {.address = "unix:/s", .zone = "west"};
   proxy.lease({.kind = FaultKind::kSlow, .delay = 1s, .zone = "east"});
   proxy.lease({.zone = "west"});
   proxy.hear();

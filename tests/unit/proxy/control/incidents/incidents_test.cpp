@@ -15,10 +15,10 @@ using testing::IncidentScene;
 
 /// Makes the pool of a new scene a quorum pool, with admitted servers and an owner of its slots.
 void make_quorum_pool(IncidentScene& scene, int count) {
-  cluster::DefinePool pool{scene.map.pools.begin()->second.rules, {}};
-  for (const auto& [serial, backend] : scene.map.backends) pool.backends.push_back(backend.rules);
-  pool.rules.consistency = cluster::Consistency::kQuorum;
-  pool.rules.replicas = 3;
+  cluster::DefinePool pool{scene.map.pools.begin()->second.spec, {}};
+  for (const auto& [serial, backend] : scene.map.backends) pool.backends.push_back(backend.spec);
+  pool.spec.consistency = cluster::Consistency::kQuorum;
+  pool.spec.replicas = 3;
   scene.map = {};
   scene.apply(cluster::FoundCluster{{1, 1}});
   scene.apply(pool);
@@ -36,11 +36,11 @@ void make_quorum_pool(IncidentScene& scene, int count) {
 /// Gives each pair of a new scene's backends a shard, whose replica is in sync.
 void pair_up(IncidentScene& scene, cluster::Consistency consistency) {
   cluster::Pool& pool = scene.map.pools.begin()->second;
-  pool.rules.consistency = consistency;
+  pool.spec.consistency = consistency;
   pool.epoch = ++scene.map.epoch;
   for (int number = 1; number < static_cast<int>(scene.map.backends.size()); number += 2) {
     const std::string name = IncidentScene::address(number);
-    scene.map.backends.at(IncidentScene::serial(number + 1)).rules.shard = name;
+    scene.map.backends.at(IncidentScene::serial(number + 1)).spec.shard = name;
     pool.shards.push_back(
         {.name = name,
          .view = 1,

@@ -75,7 +75,7 @@ TEST_CASE("rules need version 3, and the map refuses rules that are out of order
   CHECK(cluster::version_needed_by(seed) == 3);
   seed.only_if_absent = false;
   CHECK(!cluster::refusal_for(seeded_by(settings), seed));
-  std::swap(seed.rules.prefixes[0], seed.rules.prefixes[1]);
+  std::swap(seed.spec.prefixes[0], seed.spec.prefixes[1]);
   CHECK(cluster::refusal_for(seeded_by(settings), seed));
 }
 

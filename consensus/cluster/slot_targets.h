@@ -1,7 +1,7 @@
 // Computes each slot's target backends and preferred owner.
 //
 // The targets are the first backends on the ring from the slot's position on, preferring distinct
-// zones. The map records the slot's current members, and a reconfiguration moves the slot to its
+// zones. The map records the slot's current replicas, and a reconfiguration moves the slot to its
 // targets. The functions are pure and meant for the control path.
 #pragma once
 
@@ -15,7 +15,7 @@ namespace quorate::cluster {
 
 /// Returns the upper 12 bits of a key's hash, so that a slot is an arc of the ring.
 constexpr uint16_t slot_of_hash(uint64_t hash) { return static_cast<uint16_t>(hash >> 52); }
-/// Returns the ring position at which the search for a slot's members starts.
+/// Returns the ring position at which the search for a slot's replicas starts.
 constexpr uint64_t position_of_slot(uint16_t slot) { return uint64_t{slot} << 52; }
 
 /// Returns each slot's target backends by ascending serial. Spare, draining and removed backends

@@ -1,4 +1,4 @@
-#include "consensus/cluster/slot_members.h"
+#include "consensus/cluster/slot_targets.h"
 
 #include <algorithm>
 #include <string>
@@ -9,26 +9,26 @@
 namespace quorate::cluster {
 
 std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, const Pool& pool) {
-  std::vector<ring::RingNode> members;
+  std::vector<ring::RingNode> nodes;
   std::vector<BackendSerial> serials;
   for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != pool.serial || backend.rules.spare) continue;
+    if (backend.pool != pool.serial || backend.spec.spare) continue;
     if (backend.state == BackendState::kDraining || backend.state == BackendState::kRemoved) {
       continue;
     }
-    members.push_back({.name = backend.rules.name,
-                       .weight = backend.rules.weight,
-                       .on_ring = true,
-                       .zone = backend.rules.zone});
+    nodes.push_back({.name = backend.spec.name,
+                     .weight = backend.spec.weight,
+                     .on_ring = true,
+                     .zone = backend.spec.zone});
     serials.push_back(serial);
   }
   std::vector<std::vector<BackendSerial>> places(kSlots);
-  const ring::Placement placement = ring::Placement::build(pool.rules.placement, members);
+  const ring::Placement placement = ring::Placement::build(pool.spec.placement, nodes);
   if (placement.empty()) return places;
   for (uint16_t slot = 0; slot < kSlots; ++slot) {
-    for (const uint32_t member :
-         placement.preference_list(position_of_slot(slot), pool.rules.replicas)) {
-      places[slot].push_back(serials[member]);
+    for (const uint32_t node :
+         placement.preference_list(position_of_slot(slot), pool.spec.replicas)) {
+      places[slot].push_back(serials[node]);
     }
     std::ranges::sort(places[slot]);
   }
