@@ -30,6 +30,8 @@ namespace quorate::cli {
 
 namespace {
 
+using Json = nlohmann::ordered_json;
+
 /// Parses options, and keeps the first error.
 struct OptionParser {
   template <typename T, typename Into>
@@ -222,7 +224,6 @@ class DrillCall {
   }
 
   AdminPorts::Json plan_json(const std::vector<std::string>& lines, bool is_refused) const {
-    using Json = AdminPorts::Json;
     const auto limit = [](const auto& value) { return value ? Json(*value) : Json(); };
     const auto millis = [](const std::optional<base::Duration>& time) {
       return time ? Json(*time / std::chrono::milliseconds(1)) : Json();

@@ -22,7 +22,7 @@ namespace {
 
 /// A member that the leader has not heard for so many seconds is taken as unreachable.
 constexpr double kUnreachableSeconds = 2;
-constexpr size_t kSampledKeys = 50'000;
+constexpr size_t kKeysPerShare = 50'000;
 
 template <class Reply>
 DrillResult<Reply> reply_at(const std::string& admin, const char* path, base::Duration timeout) {
@@ -114,8 +114,8 @@ std::map<std::vector<uint32_t>, double> shares_of(const PoolRing& ring) {
   }
   if (!ring.slots.empty() || ring.placement.empty()) return shares;
   base::Random random(1);
-  for (size_t key = 0; key < kSampledKeys; ++key) {
-    shares[{ring.placement.owner("key:" + std::to_string(key), random)}] += 1.0 / kSampledKeys;
+  for (size_t key = 0; key < kKeysPerShare; ++key) {
+    shares[{ring.placement.owner("key:" + std::to_string(key), random)}] += 1.0 / kKeysPerShare;
   }
   return shares;
 }
