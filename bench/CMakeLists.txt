@@ -4,9 +4,9 @@
 #   quorum_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
 add_executable(placement_bench micro/placement_bench.cpp)
-target_link_libraries(placement_bench PRIVATE quorate_consensus)
+target_link_libraries(placement_bench PRIVATE quorate_base)
 if(QUORATE_LTO)
-  target_link_options(placement_bench PRIVATE -flto=auto)
+  target_compile_options(placement_bench PRIVATE -flto)
 endif()
 
 add_executable(memcached_load memcached_load.cpp)

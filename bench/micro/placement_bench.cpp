@@ -63,7 +63,7 @@ Keys make_keys() {
   return keys;
 }
 
-std::vector<ring::RingNode> make_members(size_t count) {
+std::vector<ring::RingNode> make_nodes(size_t count) {
   std::vector<ring::RingNode> nodes;
   for (size_t i = 0; i < count; ++i) {
     nodes.push_back({.name = "10.0.0." + std::to_string(i) + ":6379",
@@ -104,7 +104,7 @@ void print_ring(size_t nodes) {
     const auto at = std::ranges::lower_bound(points, places[i], {}, &ring::RingPoint::token);
     return (at == points.end() ? points.begin() : at)->node;
   });
-  std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", members, points.size(), indexed, waiting,
+  std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", nodes, points.size(), indexed, waiting,
               binary);
 }
 
@@ -114,7 +114,7 @@ void print_owner(const Keys& keys, HashKind hash, Distribution distribution,
               std::string(ring::name_of(hash)).c_str(), tag.c_str());
   for (const size_t nodes : {3, 10, 100, 1000}) {
     const auto placement = ring::Placement::build(
-        {.hash = hash, .distribution = distribution, .hash_tag = tag}, make_members(nodes));
+        {.hash = hash, .distribution = distribution, .hash_tag = tag}, make_nodes(nodes));
     base::Random random(3);
     std::printf(" %7.2f", best_nanoseconds(
                               kKeys, [&](size_t k) { return placement.owner(keys[k], random); }));
