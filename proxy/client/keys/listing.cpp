@@ -47,11 +47,12 @@ base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingCl
 }
 
 std::optional<std::string> dump_keys(client::BlockingClient& server,
-                                     const std::function<bool(std::string key)>& visit) {
+                                     const std::function<bool(std::string key)>& visit,
+                                     bool may_miss_keys) {
   // "hash" lists every item. "all", for older servers, may miss items that move between the LRUs.
   server.send("lru_crawler metadump hash\r\n");
   std::string line = server.receive();
-  if (line.starts_with("BADCLASS")) {
+  if (may_miss_keys && line.starts_with("BADCLASS")) {
     server.send("lru_crawler metadump all\r\n");
     line = server.receive();
   }

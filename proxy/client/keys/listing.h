@@ -26,8 +26,10 @@ base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingCl
 
 /// Returns a refusal, or nullopt after it has passed every key to `visit`. If `visit` returns
 /// false, the dump stops, and the connection must not be used again. `visit` must not use the
-/// server's items: a crawler whose output is not taken holds their locks.
+/// server's items: a crawler whose output is not taken holds their locks. An old server
+/// cannot list every key, so it refuses unless `may_miss_keys`.
 std::optional<std::string> dump_keys(client::BlockingClient& server,
-                                     const std::function<bool(std::string key)>& visit);
+                                     const std::function<bool(std::string key)>& visit,
+                                     bool may_miss_keys = false);
 
 }  // namespace quorate::keys

@@ -111,8 +111,8 @@ class ShardPlanner {
 
   // ---- Adding.
 
-  /// Adds the server at `address` with `rules`, which get its address and, if they lack one, a
-  /// name.
+  /// Adds the server at `address` with `spec`. The spec gets the address, and a name if it has
+  /// none.
   std::string add_server(const std::string& address, cluster::BackendSpec& spec) {
     const auto parsed = config::parse_address(address);
     if (!parsed.ok()) return parsed.error();

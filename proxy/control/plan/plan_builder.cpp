@@ -319,7 +319,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     const bool has_copies =
         agreed != nullptr && (agreed->spec.is_quorum() || !agreed->shards.empty());
     if (pool->follows_servers && !has_copies) {
-      // The map does not have this pool, so the rules of the file apply.
+      // The map does not have this pool, so the prefix rules of the file apply.
       for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
       if (servers != found.end()) {
         place_found(*plan, *pool, from, servers->second);

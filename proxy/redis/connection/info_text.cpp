@@ -105,7 +105,7 @@ std::string merged_fields(std::string_view one, std::string_view other) {
     const size_t equals = a.find('=');
     if (!merged.empty()) merged.push_back(',');
     const auto number_of = [](std::string_view text) {
-      return base::parse_integer<int64_t>(text).value_or(-1);  // no valid figure is negative
+      return base::parse_integer<int64_t>(text).value_or(-1);  // no valid value is negative
     };
     const std::string_view label = equals == std::string_view::npos ? a : a.substr(0, equals + 1);
     const int64_t first = number_of(a.substr(label.size()));

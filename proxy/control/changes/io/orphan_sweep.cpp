@@ -191,7 +191,7 @@ class ServerSweep {
     };
     BlockingClient server = connect();
     for (auto tries = order_.timeout / kBusyPause + 2;; std::this_thread::sleep_for(kBusyPause)) {
-      const auto refusal = keys::dump_keys(server, visit);
+      const auto refusal = keys::dump_keys(server, visit, /*may_miss_keys=*/true);
       if (!refusal || !goes_on()) return;
       if (!refusal->starts_with("BUSY") || --tries == 0) {
         return fail(server, "lru_crawler metadump", *refusal);

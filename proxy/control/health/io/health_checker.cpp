@@ -125,7 +125,7 @@ void HealthChecker::on_probe_order(const group::ProbeOrder& order) {
   prober_.ask(id, order.probe, (order.deadline - common::monotonic_now()) * 4 / 5);
 }
 
-/// Returns the run_id to report, or "" in a quorum pool, where Admission reports it.
+/// Returns the run_id to report, or "" in a quorum pool, where ReplicaAdmission reports it.
 std::string HealthChecker::run_id_for_map(const ProbeResult& result) const {
   const auto agreed = topology_.map().backends.find(serial_of(result.backend));
   const bool admitted = agreed == topology_.map().backends.end() ||
