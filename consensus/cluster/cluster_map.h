@@ -103,7 +103,7 @@ enum class OnEject : uint8_t {
   kSpare,   ///< a spare takes the backend's exact place; like kKeep while no spare is free
 };
 
-/// The health check rules. They are in the map so that all voters use the same rules.
+/// The settings of health checks. They are in the map so that all voters use the same ones.
 struct DetectionSpec {
   uint32_t interval_ms = 200;  ///< between two probes of one voter
   uint32_t deadline_ms = 250;  ///< the timeout of one probe
@@ -298,7 +298,7 @@ bool holds_slots(const Pool& pool, BackendSerial backend);
 /// Returns true if a majority that the slots need has lost its data. Frozen slots cannot be read,
 /// written or moved until ThawSlots.
 bool is_frozen(const Pool& pool, const SlotRun& run);
-/// Returns the run that contains `slot`. REQUIRES: pool.rules.is_quorum(), slot < kSlots.
+/// Returns the run that contains `slot`. REQUIRES: pool.spec.is_quorum(), slot < kSlots.
 const SlotRun& run_of(const Pool& pool, uint16_t slot);
 
 /// Returns the shard of `backend`, or nullptr if its pool has no shards or the backend is removed.

@@ -22,7 +22,7 @@ class Detector {
  public:
   explicit Detector(uint64_t seed) : random_(seed) {}
 
-  /// Takes the backends and their rules from `map`. Keeps the results of the remaining backends.
+  /// Takes the backends and their specs from `map`. Keeps the results of the remaining backends.
   void follow(const cluster::ClusterMap& map, Instant now);
   /// Stops all probing.
   void rest();

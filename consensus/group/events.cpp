@@ -12,7 +12,7 @@ bool is_one_of(const cluster::Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
-/// Returns true if the change alters what the cluster consists of, or what it promises.
+/// Returns true if the change alters what the cluster consists of, or what it guarantees.
 bool is_structural(const cluster::Change& change) {
   return is_one_of<cluster::FoundCluster, cluster::AddMember, cluster::RemoveMember,
                    cluster::DefinePool, cluster::RemovePool, cluster::AddBackend,

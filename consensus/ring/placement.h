@@ -5,7 +5,7 @@
 //
 // A Placement is immutable: each change of the pool builds a new one, and workers read it without a
 // lock. A node is only an index into the list given to build(), with no address or state. Equal
-// rules and nodes (for kRing, in any order) give the same placement in every process.
+// spec and nodes (for kRing, in any order) give the same placement in every process.
 #pragma once
 
 #include <cstddef>
@@ -73,7 +73,7 @@ struct RingNode {
   bool operator==(const RingNode&) const = default;
 };
 
-/// Returns an error text for the operator if the rules cannot place these nodes.
+/// Returns an error text for the operator if the spec cannot place these nodes.
 std::optional<std::string> problem_with(const PlacementSpec& spec, std::span<const RingNode> nodes);
 
 /// The steps from a key to its owner.
@@ -90,11 +90,11 @@ class Placement {
   /// Makes an empty placement.
   Placement() = default;
 
-  /// REQUIRES: !problem_with(rules, nodes). The ring may be empty.
+  /// REQUIRES: !problem_with(spec, nodes). The ring may be empty.
   static Placement build(const PlacementSpec& spec, std::span<const RingNode> nodes);
 
   /// Returns a Redis Cluster's placement, in which slot i belongs to node owners[i]. The Redis
-  /// Cluster itself reports the owners, so the proxies need no shared rules.
+  /// Cluster itself reports the owners, so the proxies need no shared spec.
   /// REQUIRES: owners.size() == kRedisClusterSlots.
   static Placement of_redis_cluster(std::span<const uint32_t> owners);
 

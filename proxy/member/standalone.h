@@ -1,4 +1,4 @@
-// Alone: a group with one member, in memory. The map is built from the configuration at every
+// Standalone: a group of one member, in memory. The map is built from the configuration at every
 // start, but not in an upgrade. Requests are decided at once, without an election or a log.
 #pragma once
 

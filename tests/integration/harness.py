@@ -541,7 +541,6 @@ class _Sentences(unittest.TextTestResult):
     def _say(self, how, test):
         self.stream.writeln(f"{how:5} {sentence(test)} ({time.monotonic() - self.began:.1f} s)")
         self.stream.flush()
-        open("/tmp/w/cases.log", "a").write(f"{sys.argv[0]} {test.id()} {how} {time.monotonic() - self.began:.1f}\n")  # TEMPORARY
 
     def addSuccess(self, test):
         self._say("ok", test)

@@ -2,7 +2,7 @@
 // changes, advising against it. Only cluster_change.cpp calls the steps, and always check() first.
 //
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
-// slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot members.
+// slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot replicas.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
 // pool_validation.cpp: the validation of settings.
 #pragma once
@@ -158,14 +158,14 @@ uint64_t change_ring(ClusterMap& map, PoolSerial serial, Edit edit) {
 
 // ---- Settings (pool_validation.cpp).
 
-/// Returns an error text if the rules are invalid.
+/// Returns an error text if the spec is invalid.
 std::optional<std::string> problem_with(const PoolSpec& spec);
 /// Returns an error text if `placement` cannot place the backends.
 std::optional<std::string> problem_with(const ring::PlacementSpec& placement,
                                         const std::vector<BackendSpec>& backends);
-/// Returns an error text if the pool's rules cannot place its backends.
+/// Returns an error text if the pool's spec cannot place its backends.
 std::optional<std::string> placement_problem(const ClusterMap& map, const Pool& pool);
-/// Returns the rules of the pool's backends, except for removed backends.
+/// Returns the specs of the pool's backends, except for removed backends.
 std::vector<BackendSpec> specs_of_backends(const ClusterMap& map, PoolSerial pool);
 
 // ---- Shards (shard_changes.cpp).

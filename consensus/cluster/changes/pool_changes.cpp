@@ -211,7 +211,7 @@ BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& s
   return serial;
 }
 
-/// Updates a backend's rules. A new address means a new server, so the health history is reset.
+/// Updates a backend's spec. A new address means a new server, so the health history is reset.
 void redefine(Backend& backend, const BackendSpec& spec) {
   if (backend.spec.address != spec.address) {
     backend.run_id.clear();

@@ -40,7 +40,7 @@ struct OperatorCommand {
   std::string removed_pool;  ///< the pool that the command removes, or empty
 };
 
-/// Returns the plan, or an error message for the operator. `returned` is Admission::returned().
+/// Returns the plan, or an error for the operator. `returned` is ReplicaAdmission::returned().
 base::Result<OperatorCommand, std::string> plan_operator_command(
     const OperatorRequest& request, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned);

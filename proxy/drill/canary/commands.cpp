@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "backends/wire/hiredis/hiredis_reader.h"
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 

@@ -179,7 +179,7 @@ struct PoolPlan {
 struct ServingPlan {
   uint64_t epoch{};
   cluster::ClusterVersion cluster_version =
-      cluster::kFirstClusterVersion;  ///< the rules that the cluster uses
+      cluster::kFirstClusterVersion;  ///< the version that the cluster uses
   /// this process's session in the group, or 0
   cluster::SessionId session{};
   DrillPlan drill;

@@ -36,7 +36,7 @@ World::World(uint64_t seed, Mix mix, bool verbose, bool runs_scripts)
     : EventQueue({}, verbose), random_(seed), profile_(draw_profile(random_, mix)) {
   const auto pool_serial = cluster::PoolSerial{1};
   map_.cluster = {1, 2};
-  // Under the first rules, owners write no marks.
+  // In the first cluster version, owners write no marks.
   if (has_transactions(mix) || seed % 4 != 0) map_.cluster_version = cluster::kNewestClusterVersion;
   cluster::Pool pool;
   pool.serial = pool_serial;

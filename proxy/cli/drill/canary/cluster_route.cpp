@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backends/redis/redirection.h"
-#include "backends/wire/hiredis/hiredis_reader.h"
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "consensus/ring/placement.h"
 #include "proxy/common/clock.h"
 

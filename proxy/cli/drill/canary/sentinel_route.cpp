@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "backends/wire/hiredis/hiredis_reader.h"
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "consensus/base/text.h"
 
 namespace quorate::canaries {

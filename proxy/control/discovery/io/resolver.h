@@ -2,7 +2,7 @@
 //
 // Lookups run on libuv's thread pool, one at a time for each name. Every voter looks the names up,
 // but only the leader proposes changes, one at a time, so all proxies place a key alike. A proxy
-// without a cluster also applies its file to these pools, as Alone::define() does for the others.
+// without a cluster also applies its file to these pools, as Standalone::define() does for others.
 //
 // Runs on the control loop. Called by Process.
 #pragma once

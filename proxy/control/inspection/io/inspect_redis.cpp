@@ -3,7 +3,7 @@
 #include <string_view>
 
 #include "backends/redis/requirements.h"
-#include "backends/wire/hiredis/hiredis_reader.h"
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 

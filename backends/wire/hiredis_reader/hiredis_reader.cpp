@@ -1,4 +1,4 @@
-#include "backends/wire/hiredis/hiredis_reader.h"
+#include "backends/wire/hiredis_reader/hiredis_reader.h"
 
 #include <hiredis/hiredis.h>
 
