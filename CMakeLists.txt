@@ -162,8 +162,9 @@ if(QUORATE_LTO)
   endforeach()
   # The other parts serve no request. They are built for a short build and a small program.
   foreach(part ${OTHER_PARTS})
-    target_compile_options(${part} PRIVATE -O1 -ffunction-sections)
+    target_compile_options(${part} PRIVATE -Os -ffunction-sections)
   endforeach()
+  target_compile_options(quorate_consensus PRIVATE -O1)  # the simulations need its inlining
   # These files of them do serve requests of quorum pools.
   set_source_files_properties(consensus/cluster/replica_table.cpp
     proxy/control/quorum/io/forwarding.cpp proxy/member/peers/peer_link.cpp

@@ -10,7 +10,7 @@ import socket
 import threading
 
 import harness
-from harness import connect, effort, wait_until
+from harness import connect, effort, slow, wait_until
 from resp import Error, Resp, encode
 
 SEED = int(os.environ.get("QUORATE_SEED", random.SystemRandom().randrange(10 ** 6)))
@@ -149,6 +149,7 @@ class Abuse(harness.Test):
         self.assertEqual(problems, [])
         behave(turn)
 
+    @slow
     def test_redis_clients(self):
         proxy, _ = self.redis_pool(3, request_timeout="5s", side_connections=2, eject_after=0,
                                    pinned_connections=4, max_client_output="4MiB", max_split="1MiB",
@@ -166,6 +167,7 @@ class Abuse(harness.Test):
         wait_until(lambda: proxy.metric("quorate_clients") == 1, "all others to be gone")
         wait_until(lambda: proxy.metric("quorate_backend_in_flight") == 0, "all to be answered")
 
+    @slow
     def test_redis_clients_while_backends_die(self):
         proxy, servers = self.redis_pool(3, request_timeout="1s", side_connections=2, eject_after=2,
                                          probe_interval="50ms", probe_timeout="50ms",

@@ -7,7 +7,7 @@ import os
 import time
 
 import harness
-from harness import QUORATE, connect, run
+from harness import QUORATE, connect, run, slow
 
 
 class AdminPortTest(harness.Test):
@@ -49,6 +49,7 @@ class AdminPortTest(harness.Test):
         stranger = run(*show, env=dict(self.env, XDG_RUNTIME_DIR=self.path("elsewhere"))).stdout
         self.assertEqual(("has lost 1 write" in stranger, "cart:7" in stranger), (True, False))
 
+    @slow
     def test_a_flood_of_costly_pages_leaves_half_of_the_control_thread(self):
         server = self.redis()
         backends = [{"address": server.address, "name": f"server-{i}"} for i in range(300)]

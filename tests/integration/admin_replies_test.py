@@ -4,7 +4,7 @@ import json
 
 import harness
 from fakes import Speaks
-from harness import QUORATE, Test, run
+from harness import QUORATE, Test, run, slow
 
 
 class AdminReplies(Test):
@@ -13,6 +13,7 @@ class AdminReplies(Test):
         self.addCleanup(fake.close)
         return fake.address
 
+    @slow
     def test_a_wrong_reply_ends_a_command_with_an_error(self):
         for body in b'{"ok":true}', b"<html>", b'{"pools":[1],"cluster":2,"members":[3]}':
             admin = self.answering(body)

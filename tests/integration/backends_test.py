@@ -11,7 +11,7 @@ import socket
 
 import harness
 from fakes import FakeRedis, Silent, Speaks
-from harness import HOST, connect, free_port, wait_until
+from harness import HOST, connect, free_port, slow, wait_until
 from resp import Error, Resp, encode
 
 QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_interval": "50ms",
@@ -102,6 +102,7 @@ class Backends(harness.Test):
 
     # -- frozen and slow -------------------------------------------------------------------------
 
+    @slow
     def test_frozen_backends_time_out_and_thaw(self):
         proxy, servers = self.redis_pool(2, eject_after=0, request_timeout="1s", **QUICK)
         (mine,), (other,) = self.keys_by_owner(proxy, servers, 1)
@@ -128,6 +129,7 @@ class Backends(harness.Test):
         servers[0].thaw()
         wait_until(lambda: client.ask(f"get {mine}").startswith(b"VALUE"), "memcached to thaw")
 
+    @slow
     def test_what_a_slow_server_answers_late_answers_nothing_else(self):
         server = self.redis()
         proxy = self.quorate({"p": {"backends": [server.address], "request_timeout": "1s",
@@ -206,6 +208,7 @@ class Backends(harness.Test):
         self.assertEqual(len(proxy.events("backend ejected")), 1)
         self.assertEqual(len(proxy.events("backend in use")), 1)
 
+    @slow
     def test_a_script_without_end_is_killed_though_its_server_was_ejected(self):
         proxy, servers = self.redis_pool(3, eject_after=2, request_timeout="1h", busy_timeout="1s",
                                          **QUICK)
@@ -266,6 +269,7 @@ class Backends(harness.Test):
                 return client.ask("SET", mine, "v") == b"OK"
         wait_until(serves_a_new_client, "it to be used again")
 
+    @slow
     def test_the_keys_of_an_ejected_one_move_where_the_pool_says_so(self):
         proxy, servers = self.redis_pool(3, eject_after=2, on_eject="rehash",
                                          **{**QUICK, "probe_interval": "500ms", "probe_timeout": "500ms"})

@@ -14,7 +14,7 @@ import time
 
 import harness
 from fakes import Speaks
-from harness import QUORATE, connect, run, wait_until
+from harness import QUORATE, connect, run, slow, wait_until
 from backups import BINARY, LATER, BackupTest, fill, must, picture
 
 
@@ -38,6 +38,7 @@ class Backups(BackupTest):
 
 
 class Redis(Backups):
+    @slow
     def test_every_key_goes_through_pools_of_every_mode_and_through_redis_cli(self):
         shard = lambda: [[server.address for server in self.shard_servers()[0]]]
         self.other_pools = {"none": {"backends": self.addresses(2)},
@@ -59,6 +60,7 @@ class Redis(Backups):
             self.pipe(address)
             self.same(picture(self.client(address)), wanted)
 
+    @slow
     def test_a_backup_of_a_quorum_pool_goes_on_while_a_server_restarts(self):
         servers = [self.redis() for _ in range(3)]
         proxy = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers]})[0].proxy
@@ -149,6 +151,7 @@ class Redis(Backups):
         self.client(proxy.status()["pools"][0]["backends"][0]["address"]).ask("CONFIG", "SET", "maxmemory", 1)
         self.refused(self.cli(proxy, "restore", "--replace", self.file), 'key "k": OOM', "only a part")
 
+    @slow
     def test_a_small_file_or_a_server_that_announces_too_much_ends_the_command_with_a_reason(self):
         proxy = self.quorate({"p": {"backends": [self.redis().address]},
                               "m": {"protocol": "memcached", "backends": [self.memcached().address]}})
@@ -171,6 +174,7 @@ class Redis(Backups):
         self.addCleanup(liar.close)
         self.refused(with_little_memory("import", "redis", liar.address, "-p", "p", "--once"), "a quarter of the memory")
 
+    @slow
     def test_a_backup_that_fails_leaves_no_file_and_keeps_the_last_one(self):
         servers = [self.redis(), self.redis(), self.redis()]
         settings = {"backends": [server.address for server in servers[:2]], "probe_interval": "200ms"}
@@ -214,6 +218,7 @@ class Redis(Backups):
         with open(self.file) as file:
             self.assertEqual(file.read(), "the last one")
 
+    @slow
     def test_each_key_is_whole_while_clients_write_and_memory_is_bounded(self):
         proxy, _ = self.redis_pool(2)
         client = self.client(proxy.address())
@@ -332,6 +337,7 @@ class Memcached(Backups):
                 replies += connection.recv(1 << 20)
         return replies[:-4].removeprefix(b"STORED\r\n")
 
+    @slow
     def test_items_keep_their_flags_and_expiry_in_a_pool_of_another_size_and_mode(self):
         servers = [self.memcached() for _ in range(4)]
         self.other_pools = {"copies": {"protocol": "memcached", "consistency": "async",

@@ -8,7 +8,7 @@ import threading
 import time
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from resp import Error, Resp, encode
 
 try:
@@ -18,6 +18,7 @@ except ImportError:
 
 
 class OneBackend(harness.Test):
+    @slow
     def test_the_replies_are_those_of_the_server_itself(self):
         proxy, (server,) = self.redis_pool(1)
         commands = [
@@ -65,6 +66,7 @@ class OneBackend(harness.Test):
                     self.assertTrue(client.ask("BLPOP", *keys, 0).startswith(b"WRONGTYPE"))
                     other.ask("DEL", "{a}2")
 
+    @slow
     def test_wait_counts_for_the_writes_of_the_client(self):
         proxy, (server,) = self.redis_pool(1)
         replica = self.redis()
@@ -106,6 +108,7 @@ class OneBackend(harness.Test):
                 wait_until(lambda: b"blocked_clients:0\r\n" in other.ask("INFO", "clients"),
                            "no blocked client")
 
+    @slow
     def test_a_thousand_blocked_clients_and_each_gets_one(self):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
@@ -148,6 +151,7 @@ class ManyBackends(harness.Test):
     def client(self):
         return redis.Redis(self.host, self.port, socket_timeout=60 * harness.TIME_FACTOR)
 
+    @slow
     def test_every_element_is_popped_exactly_once(self):
         count, consumers = effort(600), 12
         popped = collections.Counter()
@@ -260,6 +264,7 @@ class ManyBackends(harness.Test):
             self.client().rpush(self.queues[1], "x")
             self.assertEqual(second.read(), [self.queues[1].encode(), b"x"])
 
+    @slow
     def test_a_frozen_backend_ends_what_waits_there_when_it_is_ejected(self):
         with Resp(self.proxy.address()) as client:
             client.send("BLPOP", self.queues[0], "0")
@@ -268,6 +273,7 @@ class ManyBackends(harness.Test):
             self.assertTrue(client.at_end())
             self.servers[0].thaw()
 
+    @slow
     def test_nobody_waits_for_ever_on_a_backend_that_is_not_used_any_more(self):
         def change(old, new):
             with open(self.proxy.config) as file:

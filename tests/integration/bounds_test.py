@@ -6,7 +6,7 @@ streaming_test.py for values of 512 MiB.
 import resource
 
 import harness
-from harness import SANITIZED, connect, effort, wait_until
+from harness import SANITIZED, connect, effort, slow, wait_until
 from resp import Resp, encode
 from streaming_test import MiB, PIECE, peak
 
@@ -36,6 +36,7 @@ class Bounds(harness.Test):
     def say(self, what, before, proxy):
         print(f"      {what}: {before >> 20} MiB before, {peak(proxy) >> 20} at most")
 
+    @slow
     def test_a_thousand_clients_blocked_over_keys_of_three_backends(self):
         proxy, servers = self.redis_pool(3, workers=2)
         queues = [keys[0] for keys in self.keys_by_owner(proxy, servers, 1)]
@@ -69,6 +70,7 @@ class Bounds(harness.Test):
         self.say("a slow reader of 100 MiB", before, proxy)
         self.assertLess(peak(proxy) - before, 24 * MiB)
 
+    @slow
     def test_a_slow_reader_of_a_list_of_a_hundred_megabytes(self):
         proxy, _ = self.redis_pool(1, workers=1, request_timeout="60s")
         slow, fast = self.client(proxy), self.client(proxy)
@@ -87,6 +89,7 @@ class Bounds(harness.Test):
         self.say("a slow reader of a list of 100 MB", before, proxy)
         self.assertLess(peak(proxy) - before, 24 * MiB)
 
+    @slow
     def test_many_that_ask_for_a_hundred_megabytes_and_never_read(self):
         proxy, _ = self.redis_pool(1, workers=1, request_timeout="1h")
         fast = self.client(proxy)
@@ -99,6 +102,7 @@ class Bounds(harness.Test):
         self.say("16 that never read 100 MiB", before, proxy)
         self.assertLess(peak(proxy) - before, 64 * MiB)
 
+    @slow
     def test_a_multi_get_that_never_ends(self):
         proxy, _ = self.memcached_pool(3, workers=1, max_split="1MiB")
         before = peak(proxy)
@@ -114,6 +118,7 @@ class Bounds(harness.Test):
         self.say("a line of 100 MiB", before, proxy)
         self.assertLess(peak(proxy) - before, 16 * MiB)
 
+    @slow
     def test_one_that_asks_for_ever_and_never_reads(self):
         """The client is closed at max_client_output, whether the replies come from one backend,
         from the proxy itself or from several backends."""

@@ -5,7 +5,7 @@ import hashlib
 import json
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from hoarders import Neighbour
 from quorum_test import QuorumTest
 from resp import Error, Resp, encode
@@ -57,6 +57,7 @@ class BusyScripts(ShardsTest, QuorumTest):
     def status(self, member):
         return member.cli("status").stdout
 
+    @slow
     def test_quorum_a_script_that_has_written_takes_one_server_and_status_says_what_to_do(self):
         members, servers = self.quorum(options=SERVER, **POOL)
         self.wait_for_transactions(members)
@@ -76,6 +77,7 @@ class BusyScripts(ShardsTest, QuorumTest):
         self.assertTrue(taken.child.runs())
         taken.kill()
 
+    @slow
     def test_quorum_a_killed_script_runs_nowhere_else_until_it_is_allowed(self):
         members, servers = self.quorum(options=("--busy-reply-threshold", "20"), proxies="a")
         script = "if ARGV[1] == 'loop' then while true do end end return 1"
@@ -90,6 +92,7 @@ class BusyScripts(ShardsTest, QuorumTest):
         wait_until(lambda: client.ask("EVAL", script, 1, "k", "end") == 1, "the script to run")
         wait_until(lambda: "All is well" in self.status(members[0]), "the incident to end")
 
+    @slow
     def test_shards_the_promoted_replica_is_spared_and_the_kill_reaches_the_former_primary(self):
         calls = {"async": ([("EVAL_RO", LOOP, 1, "k")], "SCRIPT"),
                  "all": ([("MULTI",), ("FCALL", "spin", 1, "k"), ("EXEC",)], "FUNCTION")}

@@ -2,7 +2,7 @@
 problem with any other pool."""
 
 import harness
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from resp import Resp
 
 
@@ -15,6 +15,7 @@ class CheckOnline(harness.Test):
         self.assertEqual(done.returncode, int(set(states.values()) != {"ok"}), done.stderr)
         return states
 
+    @slow
     def test_a_cluster_is_accepted_if_it_has_its_slots(self):
         node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
                           "--cluster-announce-ip", HOST).address
@@ -45,6 +46,7 @@ class CheckOnline(harness.Test):
         self.assertIn("No such master", check("data", "other")[sentinel])
         self.assertIn("is a sentinel", self.check({"address": sentinel, "password": "watch"})[sentinel])
 
+    @slow
     def test_a_memcached_with_an_auth_file_is_accepted(self):
         address = self.memcached("-Y", self.write("users", "app:secret\n")).address
         for password, state in [("secret", "^ok$"), ("wrong", "^CLIENT_ERROR")]:

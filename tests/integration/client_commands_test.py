@@ -4,7 +4,7 @@ commands itself, so the tests send them to the server too, and compare."""
 import os
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp
 
@@ -227,6 +227,7 @@ class Clients(Case):
             client.close()
         return found
 
+    @slow
     def test_list_and_kill_take_the_filters_of_the_server(self):
         for name, program in programs():
             addresses = self.both(program)
@@ -304,6 +305,7 @@ class Clients(Case):
 
 
 class Quorum(QuorumTest):
+    @slow
     def test_a_quorum_pool_tells_its_servers_and_takes_the_newer_subcommands(self):
         servers = [self.redis(program=harness.valkey()) for _ in range(3)]
         member, = self.found("a", {"backends": [one.address for one in servers],

@@ -5,7 +5,7 @@ import time
 
 import harness
 from cluster import ClusterTest
-from harness import wait_until
+from harness import slow, wait_until
 from resp import Resp
 
 
@@ -28,6 +28,7 @@ class Commands(ClusterTest):
     def json_of(self, member, *words):
         return json.loads(self.ok(member.cli(*words, "-o", "json")))
 
+    @slow
     def test_every_proxy_shows_the_same_ring(self):
         victim = self.servers[0].address
         self.ok(self.observer.cli("backend", "eject", victim, "--yes"))
@@ -63,6 +64,7 @@ class Commands(ClusterTest):
         self.assertEqual({row["to"] for row in moved},
                          {one.address for one in self.servers[:2]})
 
+    @slow
     def test_a_backend_is_added_drained_and_removed_through_an_observer(self):
         new = self.redis()
         self.ok(self.observer.cli("backend", "add", "--yes", new.address))
@@ -79,6 +81,7 @@ class Commands(ClusterTest):
         for i in range(100):
             self.assertEqual(client.ask("SET", f"k{i}", "w"), b"OK")
 
+    @slow
     def test_member_list_is_the_leaders_whoever_is_asked(self):
         leader = self.leader(self.voters)
         for one in self.members:
@@ -101,6 +104,7 @@ class Commands(ClusterTest):
         self.assertEqual(self.observer.member_status()["term"], leader.member_status()["term"])
         self.assertIn(self.observer.member_status()["voter"], [one.peer for one in self.voters])
 
+    @slow
     def test_how_failures_are_judged_is_changed_for_all(self):
         words = ["pool", "set", "--probe-interval", "50ms", "--probe-failures", "3", "--min-up", "2"]
         plan = self.ok(self.observer.cli(*words, "--dry-run"))
@@ -143,6 +147,7 @@ class Commands(ClusterTest):
         self.assertEqual(refused.returncode, 1)
         self.assertFalse(json.loads(refused.stdout or '{"ok": false}')["ok"])
 
+    @slow
     def test_a_restarted_server_is_told_apart(self):
         server = self.servers[0]
 

@@ -7,7 +7,7 @@ import time
 import harness
 from cluster import ClusterTest
 from cluster_load import Load
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from resp import Error, Resp
 
 
@@ -15,6 +15,7 @@ class Backends(ClusterTest):
     def clients(self, members):
         return [Resp(one.proxy.address()) for one in members]
 
+    @slow
     def test_a_killed_backend_is_routed_around_by_all_members_at_the_same_epoch(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"backends": [one.address for one in servers],
@@ -63,6 +64,7 @@ class Backends(ClusterTest):
             servers[0].thaw()
         self.assertEqual({one.epoch() for one in members}, {epoch})
 
+    @slow
     def test_keep_answers_errors_for_its_keys_until_it_is_back(self):
         servers = [self.redis() for _ in range(2)]
         members = self.found("abc", {"backends": [one.address for one in servers]})
@@ -88,6 +90,7 @@ class Backends(ClusterTest):
         wait_until(lambda: all(one.state(servers[0].address) == "up" for one in members),
                    "it to be used again")
 
+    @slow
     def test_a_spare_takes_exactly_the_keys_of_the_ejected_one(self):
         servers = [self.redis() for _ in range(3)]
         spare = self.redis()
@@ -125,6 +128,7 @@ class Backends(ClusterTest):
         done = member.cli("ring", "where", *keys, "-o", "json")
         return {one["key"]: one["address"] for one in json.loads(self.ok(done))}
 
+    @slow
     def test_no_more_are_ejected_than_min_up_allows(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"backends": [one.address for one in servers],
@@ -138,6 +142,7 @@ class Backends(ClusterTest):
         self.assertNotEqual(members[0].state(servers[1].address), "ejected")
 
 
+@slow
 class Leaders(ClusterTest):
     def new_leader(self, members, old):
         """Returns the seconds until a member other than `old` leads."""
@@ -221,6 +226,7 @@ class Leaders(ClusterTest):
 
 
 class Observers(ClusterTest):
+    @slow
     def test_an_observer_serves_on_without_the_group_and_subscribes_again(self):
         servers = [self.redis() for _ in range(2)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}
@@ -254,6 +260,7 @@ class Observers(ClusterTest):
         self.ok(observer.cli("backend", "ready", servers[1].address))
         wait_until(lambda: observer.state(servers[1].address) == "up", "it to know")
 
+    @slow
     def test_whoever_starts_without_the_group_serves_what_was_agreed_last(self):
         servers = [self.redis() for _ in range(2)]
         pool = {"backends": [one.address for one in servers], "on_eject": "rehash"}
@@ -309,6 +316,7 @@ class Observers(ClusterTest):
         voter.proxy.thaw()
         self.leader(members)
 
+    @slow
     def test_the_session_of_a_dead_observer_ends(self):
         pool = {"backends": [self.redis().address]}
         members = self.found("abc", pool)
@@ -320,6 +328,7 @@ class Observers(ClusterTest):
         print(f"      noticed after {(time.monotonic() - began) * 1000:.0f} ms")
 
 
+    @slow
     def test_an_observer_needs_no_session_and_may_have_one_that_ends_late(self):
         pool = {"backends": [self.redis().address]}
         members = self.found("abc", pool)

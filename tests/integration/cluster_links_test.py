@@ -6,7 +6,7 @@ import random
 import harness
 from cluster import ClusterTest
 from cluster_load import Load
-from harness import TIME_FACTOR, effort, wait_until
+from harness import TIME_FACTOR, effort, slow, wait_until
 from links import Links
 
 
@@ -60,9 +60,11 @@ class Cuts(ClusterTest):
             load.end()
         self.check(members, load)
 
+    @slow
     def test_a_leader_that_is_cut_off_steps_down_and_follows_the_next_one(self):
         self.lose_leader(self.links.isolate)
 
+    @slow
     def test_a_leader_that_hears_nobody_steps_down(self):
         def deafen(leader, rest):
             for one in rest:
@@ -75,6 +77,7 @@ class Cuts(ClusterTest):
                 self.links.cut(leader, one)
         self.lose_leader(mute)
 
+    @slow
     def test_a_leader_that_reaches_a_majority_goes_on_leading(self):
         members = self.found_on_links("abc")
         leader = self.leader(members)
@@ -97,6 +100,7 @@ class Cuts(ClusterTest):
             load.end()
         self.check(members, load)
 
+    @slow
     def test_two_of_five_that_are_cut_off_decide_nothing(self):
         members = self.found_on_links("abcde")
         leader = self.leader(members)
@@ -119,6 +123,7 @@ class Cuts(ClusterTest):
             load.end()
         self.check(members, load)
 
+    @slow
     def test_nothing_is_lost_while_links_come_and_go(self):
         chance = random.Random(3)
         members = self.found_on_links("abc")

@@ -5,7 +5,7 @@ import resource
 
 import harness
 from cluster import ClusterTest
-from harness import HOST, free_port, run, wait_until
+from harness import HOST, free_port, run, slow, wait_until
 from resp import Resp
 
 
@@ -56,6 +56,7 @@ class Founding(ClusterTest):
         self.assertIn("min_up", refused.stderr)
         self.assertEqual(member.cli("backend", "eject", "nobody", "--yes").returncode, 1)
 
+    @slow
     def test_exit_codes_tell_unreachable_from_no_leader(self):
         server = self.redis()
         members = self.found("abc", {"backends": [server.address]})
@@ -108,6 +109,7 @@ class Founding(ClusterTest):
 
 
 class Growing(ClusterTest):
+    @slow
     def test_one_grows_to_three_to_five_and_then_two_may_die(self):
         server = self.redis()
         pool = {"backends": [server.address]}
@@ -159,6 +161,7 @@ class Growing(ClusterTest):
 
 
 class Replacing(ClusterTest):
+    @slow
     def test_a_member_that_lost_its_disk_is_refused_until_it_is_removed_and_joins_anew(self):
         pool = {"backends": [self.redis().address]}
         members = self.found("abc", pool)
@@ -186,6 +189,7 @@ class Replacing(ClusterTest):
         self.assertGreater(rest[0].members()["c"]["id"], 3)
         dead.proxy.wait_until_ready()
 
+    @slow
     def test_a_lost_disk_is_noticed_by_a_member_that_has_heard_of_nobody_since_its_start(self):
         server = self.redis()
         members = self.found("abc", {"backends": [server.address]})
@@ -226,6 +230,7 @@ class Replacing(ClusterTest):
             self.assertIn("will not create a new cluster", text)
             self.assertEqual(one.epoch(), 0)
 
+    @slow
     def test_one_member_goes_on_alone_after_the_majority_is_lost(self):
         server = self.redis()
         pool = {"backends": [server.address]}

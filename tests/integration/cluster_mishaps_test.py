@@ -7,7 +7,7 @@ import shutil
 import time
 
 import harness
-from harness import HOST, free_port, run, wait_until
+from harness import HOST, free_port, run, slow, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -39,6 +39,7 @@ class Mishaps(ShardsTest):
     def wait_for_stop(self, member, text):
         wait_until(lambda: text in member.member_status().get("stopped", ""), f"{member.name} to stop")
 
+    @slow
     def test_the_proxies_stay_ready_if_most_disks_are_full_and_a_server_dies(self):
         server = self.redis()
         members = self.found("abc", {"backends": [server.address]})
@@ -61,6 +62,7 @@ class Mishaps(ShardsTest):
             time.sleep(0.1)
             self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
 
+    @slow
     def test_a_leader_with_a_full_disk_observes_and_then_votes_again(self):
         self.other_pools = {"q": {"backends": [self.redis().address for _ in range(3)],
                                   "replicas": 3, "consistency": "quorum"}}
@@ -84,6 +86,7 @@ class Mishaps(ShardsTest):
         rest[0].kill()
         self.commit(victim)
 
+    @slow
     def test_a_member_with_a_full_disk_learns_of_a_failover(self):
         servers = self.shard_servers()[0]
         victim = self.leader(self.found_with_shards([servers], names="abc"))
@@ -96,6 +99,7 @@ class Mishaps(ShardsTest):
                 return client.ask("SET", "k", "v") == b"OK"
         wait_until(writes, "a write at the new primary")
 
+    @slow
     def test_an_observer_tells_the_cause_although_it_never_dials_the_member(self):
         members = self.found("abc", self.pool)
         leader = self.leader(members)
@@ -109,6 +113,7 @@ class Mishaps(ShardsTest):
         status = self.wait_for_status(observer, f"make room in the data_dir of {victim.name}")
         self.assertNotIn("start it again", status)
 
+    @slow
     def test_a_member_with_a_stalled_disk_observes_and_then_votes_again(self):
         self.preload("stalled_disk")
         members = self.found("abc", self.pool)
@@ -127,6 +132,7 @@ class Mishaps(ShardsTest):
         other.kill()
         self.commit(victim)
 
+    @slow
     def test_a_disk_stalls_in_an_upgrade_and_is_unmounted_and_replaced_by_a_copy(self):
         self.preload("stalled_disk")
         os.mkdir(self.path("disk"))
@@ -152,6 +158,7 @@ class Mishaps(ShardsTest):
             a.kill()
             self.commit(c)
 
+    @slow
     def test_a_stalled_disk_that_prevents_an_election_is_named(self):
         self.preload("stalled_disk")
         members = self.found("abc", self.pool)
@@ -164,6 +171,7 @@ class Mishaps(ShardsTest):
             self.wait_for_status(other, "is stalled")
         self.commit(other)
 
+    @slow
     def test_no_hint_gives_up_a_shard_whose_failover_waits_for_stalled_disks(self):
         self.preload("stalled_disk")
         servers = self.shard_servers()[0]
@@ -175,6 +183,7 @@ class Mishaps(ShardsTest):
             self.assertNotIn("--force", status)
         self.wait_for_status(a, "has only one copy")
 
+    @slow
     def test_a_member_starts_with_a_full_disk(self):
         if run("unshare", "-m", "true").returncode != 0:
             self.skipTest("a small file system needs the rights of root")
@@ -217,6 +226,7 @@ class Mishaps(ShardsTest):
         shutil.copytree(self.path("snapshot"), victim.data_dir)
         return leader, other, victim
 
+    @slow
     def test_a_member_that_was_set_back_never_votes_and_its_hint_works(self):
         leader, other, victim = self.set_back()
         victim.start()
@@ -234,6 +244,7 @@ class Mishaps(ShardsTest):
         again = self.join(victim.name, [leader, other], self.pool)
         self.wait_for_voters([leader, other, again], "abc")
 
+    @slow
     def test_a_new_leader_also_shows_that_a_member_was_set_back(self):
         leader, other, victim = self.set_back()
         leader.kill()
@@ -241,6 +252,7 @@ class Mishaps(ShardsTest):
         self.leader([leader.start(), other.start()])
         self.wait_for_stop(victim.start(), "set back")
 
+    @slow
     def test_the_members_remember_across_a_restart_what_another_has_stored(self):
         members = self.found("abc", self.pool)
         leader = self.leader(members)
@@ -307,6 +319,7 @@ class Mishaps(ShardsTest):
         voter.start()
         wait_until(lambda: observer.member_status()["has_leader"], "the observer to subscribe")
 
+    @slow
     def test_a_leader_that_was_set_back_within_one_run_elects_nobody(self):
         members = self.found("abc", self.pool)
         victim = self.leader(members)
@@ -325,6 +338,7 @@ class Mishaps(ShardsTest):
         self.wait_for_stop(victim.start(), "set back")
         self.assertEqual(victim.proxy.events("leader"), [])
 
+    @slow
     def test_a_newcomer_at_the_address_of_a_removed_member_was_not_set_back(self):
         members = self.found("abc", self.pool)
         self.wait_for_voters(members, "abc")
@@ -366,6 +380,7 @@ class Mishaps(ShardsTest):
         member.kill()
         member.peer = member.cluster["listen"] = f"{HOST}:{free_port()}"
 
+    @slow
     def test_all_members_get_new_addresses_and_then_one_does(self):
         founders = self.found("abc", self.pool)
         members = [*founders, self.join("d", founders, self.pool)]

@@ -11,7 +11,7 @@ import discovery_test
 import harness
 from backups import BackupTest, must, picture
 from guides import DOCS, Guide
-from harness import HOST, QUORATE, Server, free_port, run, wait_until
+from harness import HOST, QUORATE, Server, free_port, run, slow, wait_until
 from shard_faults import ask
 
 PAGES = os.path.join(DOCS, "coming-from")
@@ -65,10 +65,12 @@ class ComingFrom(BackupTest):
             for text in blocks(name):
                 self.ok(run(QUORATE, "check", self.write("page.toml", text)))
 
+    @slow
     def test_one_redis_moves_into_a_quorum_pool_and_back(self):
         self.servers(self.redis, "10.0.0.1:6379", "10.0.1.1:6379", "10.0.1.2:6379", "10.0.1.3:6379")
         self.imports(self.start(blocks("redis.md")[1]), "redis.md")
 
+    @slow
     def test_a_redis_cluster_moves_into_a_pool_and_back_and_has_a_backup(self):
         self.cluster()
         self.real = {"10.0.0.1:6379": self.nodes[0].address, "10.0.0.2:6379": self.nodes[1].address}
@@ -78,6 +80,7 @@ class ComingFrom(BackupTest):
         self.imports(proxy, "redis-cluster.md")
         self.assertIn("saved 98 keys", self.ok(self.cli(proxy, "backup", "-p", "old", self.path("backup"))))
 
+    @slow
     def test_sentinel_is_kept_and_then_replaced_and_the_servers_are_given_back(self):
         primary = self.shard_server()
         replica = self.shard_server("--replicaof", HOST, str(primary.port))

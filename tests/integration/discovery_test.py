@@ -7,7 +7,7 @@ import threading
 import redis
 
 import harness
-from harness import HOST, effort, free_port, wait_until
+from harness import HOST, effort, free_port, slow, wait_until
 from resp import Error, Resp
 
 SLOTS = 16384
@@ -124,6 +124,7 @@ class RedisNodes(harness.Test):
 
 
 class Cluster(RedisNodes):
+    @slow
     def test_an_ordinary_client_uses_a_cluster_as_one_server(self):
         self.cluster()
         _, client = self.proxied()
@@ -159,6 +160,7 @@ class Cluster(RedisNodes):
         self.assertEqual(client.ask("SET", "large", value), b"OK")
         self.assertEqual(client.ask("GET", "large"), value)
 
+    @slow
     def test_a_slot_moves_and_no_client_hears_of_it(self):
         self.cluster()
         proxy, client = self.proxied()
@@ -193,6 +195,7 @@ class Cluster(RedisNodes):
         wait_until(lambda: self.served_by(client, keys[1]) == self.nodes[target].address,
                    "the plan to have the slot")
 
+    @slow
     def test_a_pop_on_several_slots_follows_a_slot_that_moves(self):
         self.cluster()
         _, client = self.proxied()
@@ -211,6 +214,7 @@ class Cluster(RedisNodes):
         self.clients[target].ask("RPUSH", keys[0], "y")
         self.assertEqual(client.read(), [keys[0], b"y"])
 
+    @slow
     def test_a_new_node_is_asked_for_the_first_slot_that_moves_there(self):
         self.cluster()
         _, client = self.proxied(discovery_interval="200ms")
@@ -233,6 +237,7 @@ class Cluster(RedisNodes):
         told = client.ask("QUORATE", "ROUTE", key)
         return told[told.index(b"address") + 1].decode()
 
+    @slow
     def test_commands_keep_their_order_while_slots_move(self):
         self.cluster()
         proxy, _ = self.proxied(request_timeout="20s")
@@ -262,6 +267,7 @@ class Cluster(RedisNodes):
             thread.join()
         self.assertEqual(problems, [])
 
+    @slow
     def test_a_node_that_fails_is_replaced_by_its_replica(self):
         self.cluster(replicas=1, node_timeout=1500)
         _, client = self.proxied(request_timeout="1s")
@@ -274,6 +280,7 @@ class Cluster(RedisNodes):
         self.assertEqual(client.ask("GET", keys[0]), b"after")
         self.assertEqual(self.served_by(client, keys[0]), self.nodes[3].address)
 
+    @slow
     def test_replicas_answer_reads_if_they_may(self):
         self.cluster(replicas=1)
         _, client = self.proxied(reads="replica")
@@ -301,6 +308,7 @@ class Cluster(RedisNodes):
                 return int(line.split(b"=")[1].split(b",")[0])
         return 0
 
+    @slow
     def test_messages_come_once_and_shard_channels_are_where_their_slot_is(self):
         self.cluster()
         proxy, client = self.proxied()
@@ -327,6 +335,7 @@ class Cluster(RedisNodes):
 
 
 class Sentinel(harness.Test):
+    @slow
     def test_the_primary_is_followed_and_replicas_read(self):
         options = ["--repl-diskless-sync-delay", "0", "--replica-announce-ip", HOST]
         primary = self.redis(*options)

@@ -6,7 +6,7 @@ import os
 import redis
 
 from cluster import ClusterTest
-from harness import HOST, QUORATE, Server, free_port, main, run, wait_until
+from harness import HOST, QUORATE, Server, free_port, main, run, slow, wait_until
 
 NAME = "cache.invalid"
 
@@ -44,6 +44,7 @@ class Dns(ClusterTest):
         done = run(QUORATE, "ring", "where", *range(200), "--admin", proxy.admin, "-o", "json")
         return {one["key"]: one["address"] for one in json.loads(self.ok(done))}
 
+    @slow
     def test_addresses_come_and_go_and_a_failed_lookup_removes_nothing(self):
         self.start_servers()
         proxy = self.quorate({"p": self.pool})
@@ -98,6 +99,7 @@ class Dns(ClusterTest):
         reload(one)
         self.wait_for([proxy], [NAME])
 
+    @slow
     def test_a_cluster_follows_what_its_leader_sees_also_after_a_change_of_leader(self):
         self.start_servers()
         members = self.found("abc", self.pool)

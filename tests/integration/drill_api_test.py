@@ -12,7 +12,7 @@ import drills
 import harness
 from cluster import SECRET, ClusterTest
 from drills import Drill, faults, post_drill, running
-from harness import HOST, TIME_FACTOR, Test, free_port, wait_until
+from harness import HOST, TIME_FACTOR, Test, free_port, slow, wait_until
 from peer import DRILL_MESSAGE, Peer, counted
 from resp import Resp
 
@@ -241,6 +241,7 @@ class OneDrillAtATime(Drilled):
 
 
 class OldClusterVersion(ClusterTest):
+    @slow
     def test_a_cluster_with_an_old_version_refuses_drills_and_learns_zones_later(self):
         pool = {"backends": [self.redis().address]}
         member, = self.found("a", pool, max_cluster_version=2, zone="here")
@@ -257,6 +258,7 @@ class OldClusterVersion(ClusterTest):
             self.assertEqual(drill.number, 1)
 
 
+@slow
 class FaultsBetweenProxies(Drilled):
     settings = {"consistency": "quorum"}  # the proxies forward commands to each other
     probe_failures = None
@@ -309,6 +311,7 @@ class FaultsBetweenProxies(Drilled):
         self.assertEqual(running(inside)["number"], drill.number)
 
 
+@slow
 class ADrillAlwaysEnds(Drilled):
     zones = "abcd"
 

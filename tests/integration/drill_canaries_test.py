@@ -6,7 +6,7 @@ import re
 import harness
 from discovery_test import RedisNodes
 from drill_commands import LENIENT, QUICK, DrillCommandTest, Running, admins
-from harness import HOST, TIME_FACTOR, free_port, wait_until
+from harness import HOST, TIME_FACTOR, free_port, slow, wait_until
 from planted import DROP, STALE, TWICE, PlantedMemcached, PlantedRedis
 from resp import Resp
 from shard_losses_test import LossesTest
@@ -51,6 +51,7 @@ class CanaryTest(DrillCommandTest):
         self.assertEqual(alarms, {})
 
 
+@slow
 class PlantedFaults(CanaryTest):
     def drill_with(self, plants, code):
         """Drills one pool for each plant. A plant's name is the pool's, and begins with the protocol.
@@ -103,6 +104,7 @@ class PlantedFaults(CanaryTest):
 
 
 class Stopped(CanaryTest):
+    @slow
     def test_a_drill_that_is_stopped_still_checks_and_deletes_its_keys(self):
         proxy, servers = self.redis_pool(2)
         drill = self.begin("backend", servers[0].address, "--for", "5m", *LENIENT, *admins(proxy))
@@ -114,6 +116,7 @@ class Stopped(CanaryTest):
             self.assertEqual(client.ask("DBSIZE"), 0)
 
 
+@slow
 class RealKills(CanaryTest, ShardsTest):
     def test_a_quorum_pool_loses_a_server_and_a_proxy_but_no_write(self):
         servers = [self.redis() for _ in range(3)]
@@ -146,6 +149,7 @@ class RealKills(CanaryTest, ShardsTest):
 
 
 class AsyncLosses(CanaryTest, LossesTest):
+    @slow
     def test_the_writes_that_an_async_failover_loses_are_counted_and_named(self):
         self.found_pair()
         self.wait_for_copies(self.members[0], [[self.primary, self.replica]])
@@ -166,6 +170,7 @@ class AsyncLosses(CanaryTest, LossesTest):
 
 
 class OtherEndpoints(CanaryTest, RedisNodes):
+    @slow
     def test_a_redis_cluster_is_followed_through_a_failover(self):
         self.cluster(replicas=1, node_timeout=int(1500 * TIME_FACTOR))
         drill = self.open_drill("--endpoint", f"redis://{self.nodes[0].address}", "--max-lost", "1000000")
@@ -177,6 +182,7 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         self.assertEqual((found["unchecked"], found["unexpected"]), (0, 0))
         self.assertGreater(found["longest_pause_us"], 1_000_000)
 
+    @slow
     def test_keys_are_found_in_a_slot_that_is_moving(self):
         self.cluster()
         drill = self.open_drill("--endpoint", f"redis://{self.nodes[1].address}")
@@ -208,6 +214,7 @@ class OtherEndpoints(CanaryTest, RedisNodes):
         self.assertIn("password", wrong.stderr)
         self.assertNotIn("guess", wrong.stdout + wrong.stderr)
 
+    @slow
     def test_a_memcached_that_restarts_proves_no_loss_but_does_not_pass(self):
         server = self.memcached()
         drill = self.open_drill("--endpoint", f"memcached://{server.address}")

@@ -2,7 +2,7 @@
 
 import harness
 from drill_commands import LENIENT, DrillCommandTest, admins
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from shards import ShardsTest
 
 
@@ -22,6 +22,7 @@ class InACluster(DrillCommandTest, ShardsTest):
         self.wait_until_ready_for_drills(self.members)
         self.admin = admins(*self.members)
 
+    @slow
     def test_three_zones_lose_no_write_in_a_game_day_and_what_they_would_not_survive_is_refused(self):
         self.three_zones()
         self.drill_a_zone_the_leader_and_a_cut()

@@ -7,7 +7,7 @@ import xml.etree.ElementTree as ElementTree
 
 import harness
 from drill_commands import LENIENT, QUICK, DrillCommandTest, Running, admins
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from resp import Error, Resp
 
 FAST_PROBES = {"probe_interval": "100ms", "probe_timeout": "100ms"}
@@ -64,6 +64,7 @@ class Alone(DrillCommandTest):
         self.drill("run", "d.toml", "--endpoint", f"redis://{nobody}", "--yes", code=4)
         self.assertFalse(os.path.exists(self.path("ran")))
 
+    @slow
     def test_a_drill_reports_is_kept_and_can_be_repeated(self):
         self.cache()
         code, screen = self.on_terminal(b"y\n", "backend", self.first, "--for", "1500ms", "--warm-up", "300ms",
@@ -90,6 +91,7 @@ class Alone(DrillCommandTest):
                          (report["title"], "failed", 1))
         self.assertRegex(self.drill("list", *self.admin).stdout, r"^2\tfailed\t.*\n1\tpassed\t")
 
+    @slow
     def test_each_pool_that_is_hit_gets_canaries_also_on_a_unix_socket(self):
         redis, memcached = self.redis(), self.memcached()
         proxy = self.quorate({"r": {"backends": [redis.address], "listen": f"unix:{self.path('r.sock')}"},
@@ -100,6 +102,7 @@ class Alone(DrillCommandTest):
         self.assertEqual({pool["name"]: pool["canaries"]["acknowledged"] > 0 for pool in report["pools"]},
                          {"r": True, "m": True})
 
+    @slow
     def test_abort_if_ends_the_fault_at_once_and_no_earlier_report_is_replaced(self):
         self.cache()
         self.write("drill-1.json", "of another fleet")
@@ -110,6 +113,7 @@ class Alone(DrillCommandTest):
         self.assertEqual(json.loads(self.text_of("drill-1-2.json")), report)
         wait_until(self.serves_first, "the fault to be over")
 
+    @slow
     def test_signals_and_drill_stop_end_the_fault_and_the_drill_still_reports(self):
         self.cache()
         for way, words in ((signal.SIGINT, "Ctrl-C"), (signal.SIGTERM, "SIGTERM"), (None, "stopped by")):
@@ -147,6 +151,7 @@ backend = "{self.first}"
         self.assertNotEqual(code, 0)
         self.assertEqual(len(report["windows"]), 1)
 
+    @slow
     def test_repeat_never_runs_kept_commands_unasked(self):
         self.cache()
         self.write("d.toml", '[[step]]\nrun = "echo ran >> log"\nfor = "1ms"\n')
@@ -164,6 +169,7 @@ class Endpoints(DrillCommandTest):
         self.write("d.toml", f"[[step]]\nrun = '{run}'\nundo = '{undo}'\n{more}\n")
         return ["run", "d.toml", "--endpoint", f"redis://:secret@{self.server.address}"]
 
+    @slow
     def test_undo_runs_once_however_the_step_ends(self):
         self.server = self.redis("--requirepass", "secret")
         done = self.drill(*self.with_commands("echo noise", more='for = "1ms"'), *QUICK, "-o", "json")
@@ -214,6 +220,7 @@ class Endpoints(DrillCommandTest):
         self.write("go", "")
         wait_until(lambda: self.text_of("log") == "undoing\nundone\n", "undo to end")
 
+    @slow
     def test_the_writes_that_a_sentinel_failover_loses_are_found(self):
         primary = self.redis("--repl-diskless-sync-delay", "0")
         replica = self.redis("--replicaof", HOST, str(primary.port), "--replica-announce-ip", HOST)

@@ -2,7 +2,7 @@
 
 import harness
 from drills import Drill
-from harness import connect, wait_until
+from harness import connect, slow, wait_until
 from resp import Error, Resp, encode
 from shards import ShardsTest
 
@@ -91,6 +91,7 @@ class RedisKeys(ShardsTest):
         member, = self.found_with_shards(self.shard_servers(2, 2), password="word")
         self.check_pool(member.proxy)
 
+    @slow
     def test_a_quorum_pool(self):
         member, = self.found("a", {"consistency": "quorum", "password": "word",
                                    "backends": [self.redis().address for _ in range(3)]})

@@ -10,7 +10,7 @@ import xml.etree.ElementTree
 
 from cluster import ClusterTest
 from drills import Drill, faults, running
-from harness import TIME_FACTOR, QUORATE, Test, connect, main, wait_until
+from harness import TIME_FACTOR, QUORATE, Test, connect, main, slow, wait_until
 from resp import Error, Resp
 
 
@@ -85,6 +85,7 @@ class OneProxy(Reporting, Test):
         self.assertIn(("noticed", servers[0].address),
                       [(event["kind"], event["backend"]) for event in whole["events"]])
 
+    @slow
     def test_only_the_token_shows_who_a_client_is(self):
         proxy, (server, _) = self.redis_pool(2)
         with Resp(proxy.address()) as victim:
@@ -145,6 +146,7 @@ class OneProxy(Reporting, Test):
         self.assertEqual(self.keep(proxy, report_of(1, 200_000)), 200)
 
 
+@slow
 class Cluster(Reporting, ClusterTest):
     def fleet(self):
         """Returns the voters a, b and c, and the observer o."""

@@ -9,7 +9,7 @@ import os
 import random
 
 import harness
-from harness import effort
+from harness import effort, slow
 from redis_workload import SCRIPTS, TYPES, Workload, same
 from resp import Resp, encode
 from shards import ShardsTest
@@ -114,6 +114,7 @@ class OverOneShard(DualRun, ShardsTest):
     def start_proxy(self):
         return self.found_with_shards(self.shard_servers(), "async")[0].proxy
 
+    @slow
     def test_every_type_over_a_shard(self):
         for number, kind in enumerate(TYPES):
             with self.subTest(kind):

@@ -5,7 +5,7 @@ import os
 import time
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from links import Links
 from resp import Error, Resp
 from shard_faults import ask, info, setting
@@ -39,6 +39,7 @@ class Fencing(LossesTest):
                     numbers.update(int(part.split("\r\n")[1]) for part in file.read().split("added\r\n")[1:])
         return numbers
 
+    @slow
     def test_a_drained_primary_takes_no_write_of_the_proxy(self):
         self.found_and_cut()
         self.ok(self.member.cli("backend", "drain", self.primary.address, "--yes"))
@@ -51,6 +52,7 @@ class Fencing(LossesTest):
         self.peers.heal()
         self.assert_nothing_lost(self.outdated, self.writer)
 
+    @slow
     def test_a_stronger_consistency_is_done_when_the_proxy_is_fenced(self):
         self.found_and_cut()
         done = self.member.cli("pool", "set", "--consistency", "all", "--yes")
@@ -64,6 +66,7 @@ class Fencing(LossesTest):
         self.peers.heal()
         self.assert_nothing_lost(self.outdated, self.writer)
 
+    @slow
     def test_a_proxy_that_knows_the_pool_without_copies_is_fenced_too(self):
         self.found_and_cut("async")
         self.peers.heal()
@@ -74,6 +77,7 @@ class Fencing(LossesTest):
         with Resp(self.outdated.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "k", "v"), Error)
 
+    @slow
     def test_a_removed_rule_fences_the_proxy_in_the_pool_that_had_the_keys(self):
         self.other_pools = {"ledger": {"consistency": "async", "backends": [[self.shard_server().address]],
                                        "busy_timeout": "300ms"}}
@@ -87,12 +91,14 @@ class Fencing(LossesTest):
         with Resp(self.outdated.proxy.address()) as client:
             self.assertIsInstance(client.ask("SET", "money:1", 2), Error)
 
+    @slow
     def test_a_dead_proxy_blocks_nothing(self):
         self.found_and_cut()
         self.writer.stop()
         self.outdated.kill()
         self.ok(self.member.cli("pool", "set", "--consistency", "all", "--yes"))
 
+    @slow
     def test_each_write_at_a_former_primary_is_read_back(self):
         self.found_and_cut()
         self.ok(self.member.cli("backend", "eject", self.primary.address, "--yes"))
@@ -104,12 +110,14 @@ class Fencing(LossesTest):
         self.assertEqual(missing - self.recorded(), set())
         self.assertGreaterEqual(loss["writes"], len(missing))
 
+    @slow
     def test_an_estimate_without_a_basis_is_unknown(self):
         self.found_and_cut()
         self.writer.stop()
         self.primary.freeze()  # the same as a primary that only the outdated proxy reaches
         self.assertIn("an unknown amount", self.failover(self.member, "unread")["lost"])
 
+    @slow
     def test_writes_that_bypass_quorate_during_a_drain_are_read_back_before_the_join(self):
         (primary, replica), = shards = self.shard_servers()
         self.member, = self.found_with_shards(shards, "async")

@@ -8,7 +8,7 @@ import re
 import subprocess
 
 from cluster import ClusterTest
-from harness import TIME_FACTOR, QUORATE, main, run, toml, wait_until
+from harness import TIME_FACTOR, QUORATE, main, run, slow, toml, wait_until
 
 
 class FirstTries(ClusterTest):
@@ -58,6 +58,7 @@ class FirstTries(ClusterTest):
         self.on_terminal(proxy, "y\n", "backend", "add", new)
         wait_until(lambda: proxy.backend_state(new) == "up", "the new backend")
 
+    @slow
     def test_a_backend_that_comes_in_steps_takes_keys_only_for_itself_and_ends_like_any_other(self):
         old = [{"address": self.redis().address, "weight": weight} for weight in (1, 2)]
         new = self.redis().address
@@ -80,6 +81,7 @@ class FirstTries(ClusterTest):
         self.assertEqual([one["weight"] for one in proxy.status()["pools"][0]["backends"]], [1, 2, 1])
         self.assertIn("already exists", member.cli("backend", "add", new, "--over", "1s", "--yes").stderr)
 
+    @slow
     def test_a_drain_ends_with_the_word_that_the_server_may_stop(self):
         servers = [self.redis() for _ in range(8)]
         addresses = [server.address for server in servers]
@@ -92,6 +94,7 @@ class FirstTries(ClusterTest):
         self.assertEqual(self.ok(member.cli("backend", "list")).count("drained (safe to stop)"), 3)
         self.assertEqual(member.proxy.metric("quorate_backend_draining"), 3)
 
+    @slow
     def test_the_exported_pools_end_the_warnings_about_the_file(self):
         addresses = [self.redis().address for _ in range(8)]
         self.other_pools = {

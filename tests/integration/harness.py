@@ -46,7 +46,7 @@ def effort(count):
 
 def slow(test):
     """Marks a case or a class that `make test` leaves to `make test-all`. A case is slow if it takes
-    more than a few seconds, or needs root or the optimized program."""
+    more than two seconds, puts load on the proxy, or needs root or the optimized program."""
     test.is_slow = True
     return test
 

@@ -13,7 +13,7 @@ import harness
 import quorum_test
 from backends_test import Text
 from fakes import STALL, FakeRedis
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from resp import Error, Resp
 
 # The settings that `import twemproxy` gives for server_failure_limit: 1, with longer timeouts for a
@@ -81,6 +81,7 @@ class NoFailure(HealthTest):
             self.wait_for_losses(proxy, count)
         self.assert_none_ejected(proxy)
 
+    @slow
     def test_idle_timeouts_of_the_servers_move_no_keys(self):
         redis, key = self.pool_of([self.redis("--timeout", "1"), self.redis()], **STRICT)
         memcached, page = self.pool_of([self.memcached("-o", "idle_timeout=1"), self.memcached()],
@@ -118,6 +119,7 @@ class NoFailure(HealthTest):
 
 
 class DeadOrSilent(HealthTest):
+    @slow
     def test_commands_wait_for_a_busy_server_alone_and_in_a_cluster(self):
         servers = [self.redis(*MAY_SLEEP), self.redis(*MAY_SLEEP)]
         settings = {"users": OPERATOR, "busy_timeout": "1h"}
@@ -161,6 +163,7 @@ class DeadOrSilent(HealthTest):
         # The first refused fence of each worker may still cost a connection.
         self.assertLessEqual(sum(not reply.startswith(b"BUSY") for reply in replies), 2, replies)
 
+    @slow
     def test_a_cluster_ejects_a_server_that_is_silent_for_busy_timeout(self):
         servers = [self.redis(), self.redis()]
         members = self.found("abc", {"backends": [one.address for one in servers],
@@ -170,6 +173,7 @@ class DeadOrSilent(HealthTest):
         servers[0].thaw()
         wait_until(lambda: members[0].state(servers[0].address) == "up", "it to be readmitted")
 
+    @slow
     def test_a_quorum_pool_runs_commands_without_a_silent_replica(self):
         members, servers = self.quorum(busy_timeout="1h")
         client = self.client(members[0].proxy.address())

@@ -8,7 +8,7 @@ import time
 import harness
 from incident_checks import QUICK, IncidentTest, wait_until
 from certificates import Authority
-from harness import HOST, free_port
+from harness import HOST, free_port, slow
 from links import Links
 from resp import Resp
 from shard_faults import ask, restart_empty
@@ -102,6 +102,7 @@ class Servers(HintsTest):
         ledger.start()
         self.assert_repaired(proxy)
 
+    @slow
     @covers("silent")
     def test_a_silent_server_ends_its_long_command(self):
         proxy, servers = self.redis_pool(2, busy_timeout="1h", **QUICK)
@@ -112,6 +113,7 @@ class Servers(HintsTest):
         servers[0].thaw()
         self.assert_repaired(proxy)
 
+    @slow
     @covers("writes_refused")
     def test_a_full_server_gets_more_memory(self):
         proxy, (server,) = self.redis_pool(1, **QUICK)
@@ -123,6 +125,7 @@ class Servers(HintsTest):
         ask(server, "CONFIG", "SET", "maxmemory", 0)
         self.assert_repaired(proxy)
 
+    @slow
     @covers("commands_fail")
     def test_top_shows_the_server_whose_commands_fail(self):
         server = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()))  # it has no slots
@@ -139,6 +142,7 @@ class Servers(HintsTest):
         self.fill(proxy)
         self.assert_repaired(proxy)
 
+    @slow
     @covers("discovery")
     def test_a_seed_is_started(self):
         primary, port = self.redis(), free_port()
@@ -153,6 +157,7 @@ class Servers(HintsTest):
         self.obey(incident)
         self.assert_repaired(proxy)
 
+    @slow
     @covers("certificate")
     def test_an_expired_certificate_is_renewed(self):
         ca = Authority(self.folder)
@@ -173,6 +178,7 @@ class Servers(HintsTest):
 
 
 class Copies(HintsTest):
+    @slow
     @covers("fewer_copies")
     def test_a_lost_server_with_a_password_is_replaced(self):
         servers = [self.redis("--requirepass", "hush") for _ in range(4)]
@@ -206,6 +212,7 @@ class Copies(HintsTest):
         self.ok(self.follow(incident, "--yes", NEW_ADDRESS=self.shard_server().address))
         wait_until(lambda: self.answers(member.proxy, [("SET", "k", "v")]) == [b"OK"], "a write")
 
+    @slow
     def test_a_lost_replica_for_which_an_empty_primary_waits_is_given_up(self):
         (primary, replica), = shards = self.shard_servers(options=("--save", "3600 1"))
         member, = self.found_with_shards(shards, "all")
@@ -218,6 +225,7 @@ class Copies(HintsTest):
         self.give_up_shard(member)
         self.wait_until_well(member.proxy)
 
+    @slow
     def test_a_shard_whose_servers_are_all_lost_is_given_up(self):
         for name in "ab":  # the first server to be ejected is the primary, and then the replica
             (replica, primary), = shards = self.shard_servers()
@@ -251,6 +259,7 @@ class Copies(HintsTest):
                 (self.memcached().address, "Protocol error"),
                 (self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port())).address, "cluster mode")]
 
+    @slow
     def test_a_server_that_cannot_work_is_refused_with_its_reason(self):
         servers = [self.redis()]
         member = self.one_member(servers)
@@ -261,6 +270,7 @@ class Copies(HintsTest):
         self.assertIn("onnection refused", self.ok(member.cli("backend", "add", absent, "--dry-run")))
         self.assert_repaired(member.proxy)
 
+    @slow
     def test_a_server_that_cannot_hold_copies_is_refused_with_its_reason(self):
         full = self.redis()
         ask(full, "SET", "foreign", 1)
@@ -278,6 +288,7 @@ class Copies(HintsTest):
                 self.assert_refused(member, servers[1], new, reason, *["--shard", backends[0]] * (mode == "all"))
             self.assert_repaired(member.proxy)
 
+    @slow
     def test_a_server_that_lacks_only_one_feature_is_accepted_with_a_warning(self):
         servers, = self.shard_servers()
         member, = self.found_with_shards([servers])
@@ -300,6 +311,7 @@ class Copies(HintsTest):
                 self.assert_refused(a, servers[0], servers[1].address, "at proxy b, .* password_hosts")
         self.ok(a.cli("backend", "add", servers[1].address, "--yes"))
 
+    @slow
     def test_a_pool_without_its_quorum_is_recovered(self):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
@@ -316,6 +328,7 @@ class Copies(HintsTest):
                 self.incident(member.proxy, "fewer_copies:p", "its resync waits until")
         self.assert_repaired(member.proxy)
 
+    @slow
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
@@ -350,6 +363,7 @@ class Copies(HintsTest):
         self.obey(self.hint(member.proxy, "backends_out:p", "back into service"))
         self.assert_repaired(member.proxy)
 
+    @slow
     @covers("damage")
     def test_a_damaged_server_is_replaced(self):
         servers = [self.redis() for _ in range(3)]
@@ -370,6 +384,7 @@ class Copies(HintsTest):
         self.obey(self.hint(member.proxy, "script_refused:p", "correct the script"))
         self.assert_repaired(member.proxy)
 
+    @slow
     @covers("key_locked")
     def test_the_servers_allow_the_write_of_a_committed_transaction(self):
         servers = [self.redis() for _ in range(3)]
@@ -395,6 +410,7 @@ class Members(HintsTest):
         self.fill(members[0].proxy)
         return members
 
+    @slow
     @covers("no_leader", "member_down")
     def test_one_voter_is_started_again_and_the_other_is_removed(self):
         a, b, c = self.three()
@@ -405,6 +421,7 @@ class Members(HintsTest):
         self.obey(self.hint(a.proxy, "member_down:c", "if it is lost for good"), "--yes")
         self.assert_repaired(a.proxy)
 
+    @slow
     def test_no_voter_is_removed_if_the_rest_would_have_no_majority(self):
         members = self.three()
         leader = self.leader(members)
@@ -414,6 +431,7 @@ class Members(HintsTest):
         self.assertIn(f"member {dead.name} is down", leader.cli("member", "remove", healthy.name, "--yes").stderr)
         self.assertTrue(leader.member_status()["has_leader"])
 
+    @slow
     def test_a_new_server_or_pool_does_not_make_the_fleet_unready(self):
         members = self.found("abc", {"backends": [self.redis().address], "probe_interval": "2s"})
         for member in members:
@@ -431,6 +449,7 @@ class Members(HintsTest):
             self.incident(member.proxy, "discovery:q")
         wait_until(lambda: all(one.get("/readyz")[0] == 200 for one in members), "all proxies to be ready")
 
+    @slow
     def test_a_voter_without_a_map_does_not_make_a_dead_server_a_network_fault(self):
         server = self.redis()
         a, b, *others = self.found("abcde", {"backends": [server.address]})
@@ -444,6 +463,7 @@ class Members(HintsTest):
         time.sleep(2)  # a voter's answers count only after a whole health check
         self.hint(a.proxy, "unavailable:p", "start the server")
 
+    @slow
     def test_a_member_gets_the_right_secret(self):
         a, _, c = self.three()
         c.end()
@@ -459,6 +479,7 @@ class Members(HintsTest):
         c.start()
         self.assert_repaired(a.proxy)
 
+    @slow
     @covers("no_descriptors")
     def test_a_proxy_gets_more_file_descriptors(self):
         a, b, _ = self.three()
@@ -468,6 +489,7 @@ class Members(HintsTest):
         resource.prlimit(b.proxy.pid, resource.RLIMIT_NOFILE, limit)
         self.assert_repaired(a.proxy)
 
+    @slow
     @covers("overloaded")
     def test_a_starved_proxy_gets_its_cpu_back(self):
         proxy = self.one_member([self.redis()]).proxy
@@ -483,6 +505,7 @@ class Members(HintsTest):
         IncidentTest.wait_until_well(self, proxy)
         self.assert_repaired(proxy)
 
+    @slow
     @covers("disk_stalled")
     def test_the_stalled_disk_of_a_lone_voter_works_again(self):
         self.preload("stalled_disk")
@@ -513,6 +536,7 @@ class Members(HintsTest):
         old.write_config()
         self.assert_repaired(old.start().proxy)
 
+    @slow
     @covers("stopped")
     def test_a_founder_that_has_lost_its_disk_joins(self):
         a, b, c = self.three()
@@ -560,6 +584,7 @@ class Members(HintsTest):
         self.assert_repaired(observer.proxy)
         self.assert_repaired(voter.proxy)
 
+    @slow
     @covers("link_down", "owner_unreachable")
     def test_the_network_between_two_members_is_repaired(self):
         links = Links()
@@ -577,6 +602,7 @@ class Members(HintsTest):
         for member in members:
             self.assert_repaired(member.proxy)
 
+    @slow
     @covers("pool_missing")
     def test_a_voter_gets_the_pool_that_needs_tls(self):
         ca = Authority(self.folder)

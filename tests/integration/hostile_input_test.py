@@ -9,7 +9,7 @@ import struct
 
 import harness
 from fakes import FakeMemcached, FakeRedis
-from harness import connect, effort, wait_until
+from harness import connect, effort, slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp, encode
 
@@ -73,6 +73,7 @@ class Hostile(harness.Test):
         self.assertEqual(client.ask("DBSIZE"), LARGEST)
         self.assertEqual(client.ask("INFO", "keyspace"), info)
 
+    @slow
     def test_info_with_very_many_error_codes_is_answered(self):
         def info(codes, count):
             return b"".join(b"errorstat_E%06d:count=%d\r\n" % (code, count) for code in codes)
@@ -100,12 +101,14 @@ class Hostile(harness.Test):
         client = self.client(self.before([server]))
         self.assertRegex(client.ask("SUBSCRIBE", *range(effort(200_000))), b"^NOPERM")
 
+    @slow
     def test_very_many_channels_with_one_hash_are_subscribed(self):
         names = colliding_names(12 if harness.SANITIZED else 17)
         client = self.client(self.before([self.redis()]))
         client.send("SUBSCRIBE", *names)
         self.assertEqual([client.read()[2] for _ in names][-1], len(names))
 
+    @slow
     def test_client_lists_are_made_one_at_a_time(self):
         proxy = self.before([self.redis()])
         name = b"n" * 512
@@ -130,6 +133,7 @@ class Hostile(harness.Test):
         server = self.fake(FakeRedis, {b"COMMAND INFO": FakeRedis.bulk(b"x" * 200_000)})
         self.assertIsInstance(self.client(self.before([server])).ask("NOSUCH"), Error)
 
+    @slow
     def test_a_cluster_of_absurd_size_is_not_believed(self):
         def node(port):
             return b"*2\r\n" + FakeRedis.bulk(harness.HOST.encode()) + b":%d\r\n" % port

@@ -19,7 +19,7 @@ import traceback
 import harness
 from abuse_test import SEED
 from cluster import ClusterTest
-from harness import HOST, Server, free_port, wait_until
+from harness import HOST, Server, free_port, slow, wait_until
 from hostile import HostileClient, HostileServer, MemcachedAttacks, RedisAttacks
 from pipelines_test import OK, Binary, Meta, Redis, Text, bulk
 from resp import Resp, encode
@@ -102,6 +102,7 @@ class Victim:
             self.client = None
 
 
+@slow
 class Hostile(ClusterTest):
     workers = 2
 

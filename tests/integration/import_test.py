@@ -5,7 +5,7 @@ import subprocess
 import threading
 
 import harness
-from harness import TIME_FACTOR, QUORATE, wait_until
+from harness import TIME_FACTOR, QUORATE, slow, wait_until
 from backups import LATER, BackupTest, fill, must, picture
 
 
@@ -32,6 +32,7 @@ class Import(BackupTest):
         child.process.stdin.write(b"\n")
         child.process.stdin.flush()
 
+    @slow
     def test_a_server_that_is_written_all_the_time_ends_up_equal_in_a_quorum_pool(self):
         server = self.redis("--user", "mover", "on", ">secret", "~*", "&__redis__:invalidate", "+@read",
                             "+@connection", "+info", "+subscribe")
@@ -64,6 +65,7 @@ class Import(BackupTest):
         source.ask("DEL", "~q:own")
         self.same(picture(self.client(proxy.address())), picture(source))
 
+    @slow
     def test_an_import_into_a_quorum_pool_goes_on_while_a_server_restarts(self):
         server = self.redis()
         must(self.client(server.address), [("SET", f"k{i}", i) for i in range(2000)])
@@ -75,6 +77,7 @@ class Import(BackupTest):
         self.press_enter(child)
         self.ends(child, 0, f"compared 2,000 keys: pool p equals {server.address}")
 
+    @slow
     def test_deletes_flushes_swaps_and_gaps_are_followed_in_every_database(self):
         server = self.redis()
         proxy, _ = self.redis_pool(2)

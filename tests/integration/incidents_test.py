@@ -8,7 +8,7 @@ import shutil
 import harness
 from incident_checks import QUICK, IncidentTest, wait_until
 from drills import Drill
-from harness import HOST, free_port, run
+from harness import HOST, free_port, run, slow
 from resp import Error, Resp
 from shard_faults import ask
 
@@ -96,6 +96,7 @@ class Alone(IncidentTest):
         self.ok(self.follow(incident))
         wait_until(lambda: proxy.metric("quorate_pool_down", pool="p") == 0, "the pool to serve")
 
+    @slow
     def test_a_server_that_is_full_or_a_replica_refuses_writes_although_it_answers(self):
         full, replica = self.redis("--maxmemory", "1"), self.redis("--replicaof", HOST, str(free_port()))
         lonely = self.redis("--min-replicas-to-write", "1")
@@ -137,6 +138,7 @@ class Alone(IncidentTest):
         primary.kill()
         self.incident(proxy, "unavailable:p", primary.address, "Sentinel")
 
+    @slow
     def test_a_thousand_dead_backends_take_a_few_lines(self):
         port = free_port()
         dead = [f"127.1.{number // 250}.{number % 250 + 1}:{port}" for number in range(1000)]
@@ -149,6 +151,7 @@ class Alone(IncidentTest):
 
 
 class InQuorumPool(IncidentTest):
+    @slow
     def test_the_loss_of_a_majority_and_the_recovery_that_is_advised(self):
         servers = [self.redis() for _ in range(3)]
         member, = self.found("a", {"consistency": "quorum", "replicas": 3,
@@ -187,6 +190,7 @@ class InQuorumPool(IncidentTest):
         # A recovery leaves one copy. The pool has all copies only when the servers are filled.
         self.assertNotRegex(proxy.log(), '(?s)"pool has all copies again".*"slots move".* waiting=[1-9]')
 
+    @slow
     def test_a_server_that_returns_empty_is_connected_then_filled_then_in_use(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"consistency": "quorum", "replicas": 3,
@@ -214,6 +218,7 @@ class InQuorumPool(IncidentTest):
             self.assertRegex(", ".join(story), "down, .*has restarted, .*in use")
             self.assertNotRegex(member.proxy.log(), r'readmitted|"backend up"|member[ =]\d+\b')
 
+    @slow
     def test_full_replicas_first_miss_writes_and_then_refuse_them(self):
         servers = [self.redis() for _ in range(3)]
         member, = self.found("a", {"consistency": "quorum", "replicas": 3,
@@ -238,6 +243,7 @@ class InQuorumPool(IncidentTest):
         self.incident(member.proxy, "backends_out:p", "its database is not empty")
         self.assertRegex(self.ok(member.cli("backend", "list")), rf"{full.address}.*is not empty")
 
+    @slow
     def test_a_shard_has_one_copy_and_then_none(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "async")
@@ -260,6 +266,7 @@ class InQuorumPool(IncidentTest):
 
 
 class Cluster(IncidentTest):
+    @slow
     def test_members_are_down_by_name_and_history_is_not_news(self):
         servers = [self.redis(), self.redis()]
         pool = {"backends": [one.address for one in servers]}

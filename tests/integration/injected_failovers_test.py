@@ -6,7 +6,7 @@ import os
 
 import harness
 from drills import post_drill
-from harness import wait_until
+from harness import slow, wait_until
 from fault_injection import FaultInjection
 from memcached_shards_test import Cache
 from quorum_test import QuorumTest
@@ -42,6 +42,7 @@ class Shards(FaultsTest):
         self.wait_until_replicates(member, replica, primary)
         return primary, replica
 
+    @slow
     def test_no_write_of_all_is_lost_when_the_primary_is_dead_frozen_or_flaky(self):
         servers, = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc", busy_timeout="1s")
@@ -90,6 +91,7 @@ class Shards(FaultsTest):
             self.assertEqual(self.stage(member, primary), "primary")
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_a_dead_zone_takes_its_servers(self):
         (east, west), = shards = self.shard_servers()
         backends = [[{"address": east.address, "zone": "east"},
@@ -103,6 +105,7 @@ class Shards(FaultsTest):
         self.whole(member, shards[0])
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_a_dead_leader_sends_no_commands_and_leaves_its_servers(self):
         servers, = shards = self.shard_servers()
         members = self.found_with_shards(shards, names="abc")
@@ -120,6 +123,7 @@ class Shards(FaultsTest):
         self.assert_nothing_lost(leader, adder)
 
 
+@slow
 class Quorum(QuorumTest):
     def test_histories_stay_linearizable_under_each_fault_of_a_replica(self):
         members, servers = self.quorum(busy_timeout="1s")
@@ -155,6 +159,7 @@ class Quorum(QuorumTest):
 
 
 class Memcached(FaultsTest):
+    @slow
     def test_a_memcached_that_was_dead_does_not_return_with_its_old_values(self):
         old, new = servers = [self.memcached(), self.memcached()]
         member, = members = self.found_with_shards([servers], "async", protocol="memcached")

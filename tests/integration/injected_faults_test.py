@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import harness
 from discovery_test import RedisNodes
 from drills import faults
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from fault_injection import FaultInjection
 from memcached_shards_test import Cache
 from resp import Error, Resp
@@ -82,6 +82,7 @@ class Backends(Alone):
             self.assertTrue(client.ask("SET", self.key, 1).startswith(b"INDETERMINATE"))
         self.wait_for_service(client)
 
+    @slow
     def test_a_slow_server_answers_late_and_in_order(self):
         client = self.start(busy_timeout="60s")
         value = bytes(range(256)) * 12_000
@@ -243,6 +244,7 @@ class ManyFaults(Alone):
                 is_over.wait(0.02)
         return replies
 
+    @slow
     def test_each_reply_is_true_and_the_order_is_kept_while_faults_come_and_go(self):
         server = self.redis()
         self.proxy = self.quorate({"p": {"backends": [server.address], "eject_after": 0}})
@@ -275,6 +277,7 @@ class ManyFaults(Alone):
 
 
 class Discovery(RedisNodes):
+    @slow
     def test_a_dead_node_of_a_redis_cluster_fails_only_its_slots_and_returns(self):
         self.cluster()
         proxy, client = self.proxied()

@@ -8,7 +8,7 @@ import time
 
 import yaml
 
-from harness import HOST, QUORATE, free_port, kubernetes_program, main, run, wait_until
+from harness import HOST, QUORATE, free_port, kubernetes_program, main, run, slow, wait_until
 from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
 
@@ -49,6 +49,7 @@ class Manifests(PackageTest):
         wait_until(lambda: time.sleep(0.3) or ask("/readyz")[0] == "200", "the API server", 180)
         return ask
 
+    @slow
     def test_the_manifests_are_those_of_the_chart_and_of_this_version(self):
         self.assertEqual(list(yaml.safe_load_all(read(FOLDER, "cluster.yaml"))),
                          list(yaml.safe_load_all(self.chart())))
@@ -56,6 +57,7 @@ class Manifests(PackageTest):
             self.assertEqual(re.findall(r"image: quorate:(.*)", read(FOLDER, name)), [self.version()])
         self.assertEqual(yaml.safe_load(read(FOLDER, "chart/Chart.yaml"))["appVersion"], self.version())
 
+    @slow
     def test_the_api_server_accepts_every_field_under_the_restricted_security_standard(self):
         ask = self.api_server()
         space = {"apiVersion": "v1", "kind": "Namespace",
@@ -78,6 +80,7 @@ class Manifests(PackageTest):
         text = manifest(read(FOLDER, "sidecar.yaml"), "ConfigMap")["data"]["quorate.toml"]
         self.must(QUORATE, "check", self.write("quorate.toml", text))
 
+    @slow
     def test_three_pods_found_a_cluster_and_a_pod_with_a_new_volume_joins_it(self):
         root = self.pack("container/image")[0] + "/root"
         hosts = [f"{HOST.rpartition('.')[0]}.{(int(HOST.rpartition('.')[2]) + step) % 254 + 1}" for step in range(3)]

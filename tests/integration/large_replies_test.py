@@ -17,6 +17,7 @@ def figure(server, name):
     return int(re.search(name + r":(\d+)", server.ask("INFO").decode()).group(1))
 
 
+@harness.slow
 class LargeReplies(ShardsTest, QuorumTest):
     top = {"max_memory": "128MiB"}
 

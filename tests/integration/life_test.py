@@ -12,7 +12,7 @@ import threading
 
 import harness
 from fakes import SERVE, FakeRedis
-from harness import HOST, QUORATE, connect, effort, free_port, run, toml, wait_until
+from harness import HOST, QUORATE, connect, effort, free_port, run, slow, toml, wait_until
 from resp import Error, Resp, encode
 
 QUICK = {"reconnect_backoff": "5ms", "reconnect_backoff_max": "20ms", "probe_interval": "50ms",
@@ -150,6 +150,7 @@ class Addresses(Life):
 
 
 class Limits(Life):
+    @slow
     def test_ten_thousand_clients_at_once(self):
         count = effort(10_000)
         wanted = 2 * count + 1000
@@ -183,6 +184,7 @@ class Limits(Life):
             for each in sockets:
                 each.close()
 
+    @slow
     def test_large_replies_of_the_proxy_leave_no_buffers_behind(self):
         if harness.SANITIZED:
             self.skipTest("a sanitizer keeps freed memory")
@@ -316,6 +318,7 @@ class Reload(Life):
         done = run(QUORATE, "reload", "--admin", proxy.admin, env=elsewhere)
         self.assertEqual(done.returncode, 1)
 
+    @slow
     def test_backends_come_and_go_under_load_and_nobody_gets_an_error(self):
         servers = [self.redis() for _ in range(4)]
         three, four = ([one.address for one in servers[:count]] for count in (3, 4))

@@ -7,7 +7,7 @@ import re
 import shlex
 import subprocess
 
-from harness import HERE, TIME_FACTOR, QUORATE, Test, die_with_parent, main, run
+from harness import HERE, TIME_FACTOR, QUORATE, Test, die_with_parent, main, run, slow
 
 # What the user has typed, and the line after one Tab.
 LINES = {
@@ -50,6 +50,7 @@ def examples_in_table():
         return [plain or raw for plain, raw in re.findall(r'^    \{(?:"(.*)"|R"\((.*)\)"),$', file.read(), re.M)]
 
 
+@slow
 class Examples(Test):
     def test_every_command_has_an_example_in_its_help_and_in_its_man_page(self):
         self.assertEqual(run(QUORATE, "manual", self.path("man")).returncode, 0)
@@ -92,6 +93,7 @@ class OldNames(Test):
 
 
 class Manual(Test):
+    @slow
     def test_the_pages_and_the_completion_know_every_command_and_option_of_help(self):
         self.assertEqual(run(QUORATE, "manual", self.path("man")).returncode, 0)
         pages = {}
@@ -145,6 +147,7 @@ class Shells(Test):
     def test_bash_completes_commands_options_choices_and_files(self):
         self.check_tabs(["bash", "--norc", "-i"], f"source {self.script('bash', 'script')}")
 
+    @slow
     def test_zsh_completes_commands_options_choices_and_files(self):
         self.script("zsh", "bin/_quorate")
         self.check_tabs(["zsh", "-f", "-i"], "bindkey -e; fpath+=$PWD/bin; autoload compinit; compinit -uD")

@@ -9,7 +9,7 @@ import time
 import discovery_test
 import harness
 import quorum_test
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from resp import Resp
 
 QUEUES = [b"queue:%d" % number for number in range(270)]
@@ -32,6 +32,7 @@ class ManyQueues:
         wait_until(lambda: proxy.metric("quorate_blocked_clients") == count, "all to be blocked", 60)
         return clients
 
+    @slow
     def test_the_earliest_key_wins(self):
         proxy, other, _ = self.pool()
         client, producer = self.connect(proxy), self.connect(other)
@@ -47,6 +48,7 @@ class ManyQueues:
                 self.assertEqual(client.ask(*pop), [QUEUES[number], *popped])
         self.assertIsNone(client.ask("BRPOP", *QUEUES, "0.01"))
 
+    @slow
     def test_every_element_is_popped_once_and_none_for_a_client_that_has_left(self):
         proxy, other, _ = self.pool()
         clients, producer = self.block(proxy, 8), self.connect(other)
@@ -73,6 +75,7 @@ class ManyQueues:
         self.assertIsNone(client.ask("BRPOP", *QUEUES[:-1], "0.15"))
         self.assertEqual(client.ask("LLEN", QUEUES[-1]), 1)
 
+    @slow
     def test_waiting_clients_share_their_checks_and_one_element_wakes_one_client(self):
         proxy, other, servers = self.pool()
         clients, producer = self.block(proxy, 30), self.connect(other)

@@ -11,7 +11,7 @@ from pymemcache.exceptions import MemcacheClientError, MemcacheServerError
 
 import harness
 from fakes import BinaryLogin
-from harness import effort, run
+from harness import effort, run, slow
 
 
 class Pools:
@@ -140,6 +140,7 @@ class Pools:
         self.assertEqual(c.get("k"), b"new")
         c.quit()
 
+    @slow
     def test_pymemcache_from_many_threads(self):
         pool = PooledClient((self.host, self.port), max_pool_size=16, default_noreply=False,
                             timeout=20 * harness.TIME_FACTOR)
@@ -190,6 +191,7 @@ class Pools:
         self.assertEqual(self.tool("memcstat", "--server-version").returncode, 0)
         self.assertEqual(self.tool("memcflush").returncode, 0)
 
+    @slow
     def test_memcslap(self):
         for test in ("set", "get", "mget"):
             for protocol in ([], ["--binary"]):

@@ -4,7 +4,7 @@ streamed key lists, and the commands that `operator_commands` allows."""
 import socket
 
 import harness
-from harness import connect, effort, wait_until
+from harness import connect, effort, slow, wait_until
 from streaming_test import MiB, peak
 
 
@@ -144,6 +144,7 @@ class Pools:
                          "CLIENT_ERROR lru crawler disabled")
         wait_until(lambda: client.ask("lru_crawler enable") == "OK", "its thread to have ended")
 
+    @slow
     def test_one_that_reads_slowly_holds_up_nobody_and_costs_little(self):
         keys = self.fill(effort(MANY), "k" * 200)  # 45 MB of list
         before = peak(self.proxy)
@@ -158,6 +159,7 @@ class Pools:
         print(f"      peak {before >> 20} MiB before, {peak(self.proxy) >> 20} at most")
         self.assertLess(peak(self.proxy) - before, 16 * MiB)
 
+    @slow
     def test_a_client_that_goes_leaves_nothing_behind(self):
         self.fill(effort(MANY), "k" * 200)
         client = self.client(receive=64 * 1024)
@@ -170,6 +172,7 @@ class Pools:
         self.assertEqual(len(self.client().list("lru_crawler metadump hash")),
                          effort(MANY) + 1)
 
+    @slow
     def test_a_backend_that_dies_ends_the_list_with_an_error(self):
         self.fill(effort(MANY), "k" * 200)
         client = self.client(receive=64 * 1024)

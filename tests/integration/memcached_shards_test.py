@@ -9,7 +9,7 @@ import threading
 import time
 import unittest.mock
 
-from harness import connect, main, run, wait_until
+from harness import connect, main, run, slow, wait_until
 from links import Links
 from shards import ShardsTest
 
@@ -145,6 +145,7 @@ class MemcachedShards(ShardsTest):
             return copy[:2] == original[:2] and ends_alike
         wait_until(is_same, f"the replica to have {key!r} as the primary has it")
 
+    @slow
     def test_every_writing_command_reaches_the_replica(self):
         (member,), servers = self.start(options=("-I", "4m"))
         proxy, primary, replica = map(self.cache, (member, *servers))
@@ -190,6 +191,7 @@ class MemcachedShards(ShardsTest):
         # The pool shows its primaries only.
         self.assertIn(b"STAT limit_maxbytes %d" % (64 << 20), proxy.ask(b"stats"))
 
+    @slow
     def test_a_failover_keeps_the_hits_and_shows_no_old_value(self):
         members, servers = self.start("abc")
         proxy, replica = self.cache(members[0]), self.cache(servers[1])
@@ -218,6 +220,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: proxy.get(some * 20) and len(returned.get(some)) == len(some),
                    "hits to warm the replica")
 
+    @slow
     def test_a_primary_that_restarts_empty_yields_to_its_replica(self):
         self.TIMES = {**self.TIMES, "probe_failures": 0}  # nobody ejects the primary
         (member,), servers = self.start()
@@ -229,6 +232,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: proxy.get([b"k"]) == {b"k": b"1"}, "the hit")
         self.wait_for_copies(member, [servers])
 
+    @slow
     def test_a_hot_key_ends_alike_and_a_killed_proxy_leaves_nothing_old(self):
         members, servers = self.start("abc")
         proxy, primary, replica = map(self.cache, (members[0], *servers))
@@ -248,6 +252,7 @@ class MemcachedShards(ShardsTest):
                                for key, value in replica.get(keys).items()),
                    "the unchecked copies to die")
 
+    @slow
     def test_a_drain_shows_no_error_and_a_pool_goes_back_to_none(self):
         members, servers = self.start("ab")
         proxy = self.cache(members[1])
@@ -269,6 +274,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: not self.shards(members[1])[0]["replicas"], "the replica to leave")
         self.assertEqual(proxy.get([b"k"]), {b"k": b"1"})
 
+    @slow
     def test_a_proxy_that_cannot_reach_the_replica_has_it_flushed(self):
         (member,), servers = self.start(options=("-c", "100"))
         replica = self.cache(servers[1])
@@ -290,6 +296,7 @@ class MemcachedShards(ShardsTest):
                 return
         self.fail("the server takes any number of connections")
 
+    @slow
     def test_a_proxy_with_an_old_map_has_the_new_replica_flushed(self):
         links = Links()
         self.addCleanup(links.close)
@@ -308,6 +315,7 @@ class MemcachedShards(ShardsTest):
         self.assertEqual(self.cache(members[2]).set(b"k", b"2"), [b"STORED"])
         wait_until(lambda: replica.item(b"k") is None, "the old value to go")
 
+    @slow
     def test_servers_with_sasl_forget_and_fail_over(self):
         database = self.path("sasldb")
         self.write("memcached.conf", f"mech_list: plain\nsasldb_path: {database}\n")
@@ -335,6 +343,7 @@ class MemcachedShards(ShardsTest):
         wait_until(lambda: "refuses flush_all" in member.get("/api/v1/status")[1], "the refusal")
         self.assertEqual(self.counting(member), {servers[0].address})
 
+    @slow
     def test_large_values_are_forgotten_also_if_they_are_gathered_or_not_copied(self):
         servers = [self.memcached(), self.memcached("-I", "128k", "-o", "slab_chunk_max=16384")]
         (member,) = self.found_with_shards([servers], "async", protocol="memcached", side_connections=1)

@@ -8,7 +8,7 @@ import struct
 
 import harness
 from cluster import ClusterTest
-from harness import Test, connect, wait_until
+from harness import Test, connect, slow, wait_until
 from hoarders import MIB, Hoarder, Neighbour, attack
 from resp import Error, Resp, encode
 
@@ -77,18 +77,21 @@ class RedisAttacks(Attacks, Test):
         work = self.works_with(self.client, b"x" * 500_000)
         self.gives_back(self.proxy, self.withstands(self.proxy, crowd, work))
 
+    @slow
     def test_clients_that_never_read(self):
         self.client.ask("MSET", "a", b"x" * 50_000, "b", b"x" * 50_000, "c", b"x" * 50_000)
         bodies = [encode("GET", "a") * 50, encode("MGET", "a", "b", "c", "d") * 20,
                   encode("ECHO", b"x" * 30_000), encode("EVAL", "return redis.call('GET', KEYS[1])", 1, "a") * 20]
         self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), b"", bodies[n % 4]))
 
+    @slow
     def test_subscriptions_without_end(self):
         def hoarder(number):
             return Hoarder(self.proxy.address(), b"", reads=True, body=lambda count: encode(
                 "SUBSCRIBE", *(b"%d.%d.%d" % (number, count, i) + b"x" * 200 for i in range(20))))
         self.gives_back(self.proxy, self.withstands(self.proxy, hoarder))
 
+    @slow
     def test_large_messages_for_subscribers_that_never_read(self):
         listener = Resp(self.proxy.address(), 60)
         listener.ask("SUBSCRIBE", "news")
@@ -99,12 +102,14 @@ class RedisAttacks(Attacks, Test):
             self.assertTrue(listener.read() == [b"message", b"news", message])
         self.withstands(self.proxy, self.crowd(encode("SUBSCRIBE", "news")), work)
 
+    @slow
     def test_blocked_clients_that_go_on_sending_and_clients_with_long_names(self):
         heads = [(encode("BLPOP", *range(3000), 0), encode("PING") * 2000),
                  (encode("CLIENT", "SETNAME", b"x" * 512), encode("CLIENT", "LIST"))]
         self.withstands(self.proxy, lambda n: Hoarder(self.proxy.address(), *heads[n % 2]))
 
 
+@slow
 class OtherPools(Attacks, ClusterTest):
     top = TOP
     workers = 2
@@ -165,13 +170,16 @@ class SlowBackends(Attacks, Test):
         print(f"      peak {proxy.peak() / MIB:.0f} MiB")
         self.assertLess(proxy.peak(), 64 * MIB)
 
+    @slow
     def test_subscriptions_that_a_frozen_backend_never_confirms(self):
         self.frozen_attack("redis", lambda n: encode("SUBSCRIBE", b"%d" % n + b"x" * 60_000))
 
+    @slow
     def test_memcached_keys_that_wait_for_one_frozen_backend(self):
         line = b"get" + (b" " + b"k" * 250) * 200 + b"".join(b" %d" % key for key in range(20))
         self.frozen_attack("memcached", lambda _: line + b"\r\n")
 
+    @slow
     def test_split_commands_that_wait_do_not_keep_the_buffers_of_earlier_replies(self):
         servers = [self.redis() for _ in range(3)]
         proxy = self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS}},
@@ -187,6 +195,7 @@ class SlowBackends(Attacks, Test):
             other.send("MGET", silent, absent)
         self.assertLess(proxy.peak(), 64 * MIB)
 
+    @slow
     def test_the_end_of_thousands_of_clients_with_half_answered_commands_takes_little_work(self):
         proxy, servers = self.redis_pool(2, 1, **LONG_TIMEOUTS)
         (silent,), (answered,) = self.keys_by_owner(proxy, servers, 1)
@@ -237,6 +246,7 @@ class OneClient(Test):
         return self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS, **settings}},
                             workers, top={"max_memory": max_memory})
 
+    @slow
     def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):
         proxy = self.pool("256MiB")
         before = proxy.resident()
@@ -304,6 +314,7 @@ class OneClient(Test):
             self.assertGreater(held(replies[-1][-1]), 14 * 8 * len(ids))
             self.assertLess(held(client.ask("CLIENT", "INFO")), 8 * len(ids))
 
+    @slow
     def test_a_reload_applies_a_lower_max_memory(self):
         proxy = self.pool("1GiB")
         client = Resp(proxy.address())
@@ -314,6 +325,7 @@ class OneClient(Test):
         self.assertIn("max_memory: 1GiB -> 64MiB", proxy.reload().stdout)
         self.assertRegex(client.read(), b"^OOM ")
 
+    @slow
     def test_many_subscriptions_of_one_command_are_made_and_ended_in_steps(self):
         proxy = self.pool("256MiB", workers=1, users="user operator on >secret ~* &* +@all")
         before = proxy.resident()

@@ -12,7 +12,8 @@ import yaml
 
 from certificates import Authority
 from cluster import ClusterTest
-from harness import HERE, HOST, TIME_FACTOR, QUORATE, Test, connect, free_port, listens, main, run, tls_listener, wait_until
+from harness import (HERE, HOST, TIME_FACTOR, QUORATE, Test, connect, free_port, listens, main, run, slow,
+                     tls_listener, wait_until)
 
 CONF = os.path.join(HERE, "..", "..", "conf")
 RUNBOOK = os.path.join(HERE, "..", "..", "docs", "operating", "runbook")
@@ -32,6 +33,7 @@ ALERT_RULES = {rule["alert"]: rule for rule in RULES if "alert" in rule}
 
 
 class Files(Test):
+    @slow
     def test_each_alert_has_a_unit_test_in_which_it_is_silent_and_then_fires(self):
         done = run("promtool", "test", "rules", ALERT_TESTS)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
@@ -118,6 +120,7 @@ class Scraped(ClusterTest):
                           "--web.listen-address", self.prometheus], self.path("prometheus.log")).log
         wait_until(lambda: "ready to receive" in log() and listens(self.prometheus), "Prometheus to start")
 
+    @slow
     def test_prometheus_answers_each_panel_and_has_each_metric_of_the_rules_and_the_runbook(self):
         servers = [self.redis() for _ in range(7)]
         addresses = [server.address for server in servers]

@@ -4,7 +4,7 @@ describes otherwise. Most tests make the same calls on a server and through quor
 import os
 
 import harness
-from harness import newer_redis, valkey, wait_until
+from harness import newer_redis, slow, valkey, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp
 
@@ -93,6 +93,7 @@ class NewerTest(harness.Test):
 
 
 class SameReplies(NewerTest):
+    @slow
     def test_one_backend_and_three_reply_like_the_server(self):
         for program in programs():
             alone, *servers = [self.redis(program=program) for _ in range(4)]
@@ -256,6 +257,7 @@ class Waiting(NewerTest):
         primary = start()
         return primary, start("--replicaof", harness.HOST, str(primary.port))
 
+    @slow
     def test_wait_and_waitaof_do_not_count_a_frozen_replica(self):
         for program in (newer_redis("8.8"), valkey()):
             (first, _), (last, replica) = [self.with_replica(program) for _ in range(2)]
@@ -293,6 +295,7 @@ class Waiting(NewerTest):
 
 
 class Discovered(NewerTest):
+    @slow
     def test_a_cluster_of_newer_servers_replies_like_one_server(self):
         program = newer_redis("8.8")
         buses = [str(harness.free_port()) for _ in range(4)]
@@ -345,6 +348,7 @@ class Discovered(NewerTest):
 
 
 class Quorum(QuorumTest):
+    @slow
     def test_zrank_withscore_replies_like_a_server_through_every_proxy(self):
         servers = [self.redis(program=program) for program in (newer_redis("7.4"), newer_redis("8.8"), valkey())]
         members = self.found("abc", {"backends": [one.address for one in servers],

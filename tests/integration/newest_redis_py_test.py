@@ -5,7 +5,7 @@ import os
 import sys
 
 import harness
-from harness import HERE, run
+from harness import HERE, run, slow
 
 
 class NewestRedisPy(harness.Test):
@@ -25,6 +25,7 @@ class NewestRedisPy(harness.Test):
     def test_in_front_of_redis_8(self):
         self.compare(harness.newer_redis("8.8"), most_refused=0)
 
+    @slow
     def test_in_front_of_valkey_9(self):
         self.compare(harness.valkey(), most_refused=13)  # Valkey lacks many commands of Redis 8
 

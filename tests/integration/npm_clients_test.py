@@ -6,7 +6,7 @@ import sys
 
 import harness
 from discovery_test import RedisNodes
-from harness import HERE, run
+from harness import HERE, run, slow
 from quorum_test import QuorumTest
 
 CLIENTS = os.path.join(HERE, "clients")
@@ -20,6 +20,7 @@ class NodeTest(harness.Test):
 
 
 class NpmClients(NodeTest):
+    @slow
     def test_ioredis(self):
         for count in (1, 3):
             for version in ("ioredis5", "ioredis6"):
@@ -27,6 +28,7 @@ class NpmClients(NodeTest):
                     proxy, _ = self.redis_pool(count)
                     self.run_node("ioredis.js", version, *proxy.host_and_port())
 
+    @slow
     def test_node_redis_in_resp2_and_resp3(self):
         for count in (1, 3):
             for version in ("redis5", "redis6"):
@@ -35,6 +37,7 @@ class NpmClients(NodeTest):
                         proxy, _ = self.redis_pool(count)
                         self.run_node("node_redis.js", version, *proxy.host_and_port(), resp)
 
+    @slow
     def test_caching_in_the_client(self):
         for count in (1, 3):
             for version in ("redis5", "redis6", "ioredis5", "ioredis6"):
@@ -49,6 +52,7 @@ class NpmClients(NodeTest):
                 self.run_node("memjs.js", *proxy.host_and_port())
 
 
+@slow
 class CachingInOtherPools(NodeTest, QuorumTest, RedisNodes):
     def caching(self, proxy):
         for version, client in (("redis5", "single"), ("redis6", "single"), ("redis6", "cluster")):

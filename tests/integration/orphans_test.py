@@ -7,7 +7,7 @@ import urllib.request
 
 import cluster
 import harness
-from harness import HOST, QUORATE, connect, run, wait_until
+from harness import HOST, QUORATE, connect, run, slow, wait_until
 from neighbours import neighbour_of
 from resp import Resp
 
@@ -121,9 +121,11 @@ class Orphans(cluster.ClusterTest):
     def test_old_values_of_redis_do_not_come_back(self):
         self.add_and_remove(self.redis_pool(1, **LONG_TIMEOUTS)[0], self.redis().address, Redis)
 
+    @slow
     def test_old_values_of_memcached_do_not_come_back(self):
         self.add_and_remove(self.memcached_pool(1, **LONG_TIMEOUTS)[0], self.memcached().address, Memcached)
 
+    @slow
     def test_old_values_do_not_come_back_in_a_cluster(self):
         member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s"})
         self.add_and_remove(member.proxy, self.redis().address, Redis)
@@ -142,6 +144,7 @@ class Orphans(cluster.ClusterTest):
         self.assertEqual(Redis.count(first, b"v", 3) + Redis.count(second, b"v", 3), kept)
         self.assertEqual(Redis.count(proxy.address("q"), b"v"), len(KEYS))
 
+    @slow
     def test_keys_that_are_in_use_in_another_way_are_not_deleted(self):
         alias = self.path("alias")
         server, other = self.redis("--unixsocket", alias).address, self.redis().address
@@ -183,6 +186,7 @@ class Orphans(cluster.ClusterTest):
                 self.assertIn("the data of another address", self.backend(after, "orphans", "--delete", code=1))
                 self.assertEqual(kind.count(before.address(), b"live"), len(KEYS))
 
+    @slow
     def test_a_new_server_with_the_data_of_another_cluster_keeps_its_keys(self):
         for protocol, kind, start in [("memcached", Memcached, self.memcached), ("redis", Redis, self.redis)]:
             with self.subTest(protocol):

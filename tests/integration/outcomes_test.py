@@ -13,7 +13,7 @@ import threading
 import harness
 from fakes import (DROP_AFTER, DROP_BEFORE, GARBAGE, HALF_REPLY, STALL, Chance, FakeMemcached,
                    FakeRedis)
-from harness import connect, effort
+from harness import connect, effort, slow
 from resp import Error, Resp, encode
 
 KEYS = 12  # keys per client at a time
@@ -243,22 +243,27 @@ class Outcomes(harness.Test):
 
     # -- redis -----------------------------------------------------------------------------------
 
+    @slow
     def test_redis_connections_that_end(self):
         ended = self.check(FakeRedis, RedisClient, {DROP_BEFORE: 0.01, DROP_AFTER: 0.01})
         self.assertGreater(ended["unknown"], 0)
 
+    @slow
     def test_redis_connections_that_are_reset(self):
         self.check(FakeRedis, RedisClient, {DROP_BEFORE: 0.02, DROP_AFTER: 0.02}, resets=True)
 
     def test_redis_connections_that_break_often(self):
         self.check(FakeRedis, RedisClient, {DROP_BEFORE: 0.2, DROP_AFTER: 0.1}, count=400)
 
+    @slow
     def test_redis_replies_in_half_and_nonsense(self):
         self.check(FakeRedis, RedisClient, {HALF_REPLY: 0.02, GARBAGE: 0.01})
 
+    @slow
     def test_redis_backends_that_stop_answering(self):
         self.check(FakeRedis, RedisClient, {STALL: 0.004, DROP_AFTER: 0.005}, count=400)
 
+    @slow
     def test_redis_without_time_limits_or_side_connections_to_spare(self):
         self.check(FakeRedis, RedisClient, {DROP_BEFORE: 0.01, DROP_AFTER: 0.01},
                    request_timeout="0s", side_connections=1, connections=2)
@@ -269,6 +274,7 @@ class Outcomes(harness.Test):
         ended = self.check(FakeMemcached, MemcachedClient, {DROP_BEFORE: 0.01, DROP_AFTER: 0.01})
         self.assertGreater(ended["unknown"], 0)
 
+    @slow
     def test_memcached_connections_that_are_reset(self):
         self.check(FakeMemcached, MemcachedClient, {DROP_BEFORE: 0.05, DROP_AFTER: 0.05},
                    resets=True)
@@ -276,6 +282,7 @@ class Outcomes(harness.Test):
     def test_memcached_replies_in_half_and_nonsense(self):
         self.check(FakeMemcached, MemcachedClient, {HALF_REPLY: 0.02, GARBAGE: 0.01})
 
+    @slow
     def test_memcached_backends_that_stop_answering(self):
         self.check(FakeMemcached, MemcachedClient, {STALL: 0.004, DROP_AFTER: 0.005}, count=400)
 

@@ -8,12 +8,13 @@ import select
 import signal
 import time
 
-from harness import HOST, TIME_FACTOR, Quorate, free_port, main, wait_until
+from harness import HOST, TIME_FACTOR, Quorate, free_port, main, slow, wait_until
 from resp import Resp
 from shards import ShardsTest
 
 
 class OwnProblems(ShardsTest):
+    @slow
     def test_a_log_that_nobody_reads_blocks_nothing_and_dropped_lines_are_counted(self):
         pipe = self.path("pipe")
         os.mkfifo(pipe)
@@ -53,6 +54,7 @@ class OwnProblems(ShardsTest):
         proxy.signal(signal.SIGHUP)
         self.assertEqual(proxy.end(), 0)  # the pipe is full again
 
+    @slow
     def test_a_reload_that_waits_for_a_file_blocks_nothing(self):
         proxy = self.quorate({"p": {"backends": [self.redis().address]}})
         with open(proxy.config, "rb") as file:
@@ -89,6 +91,7 @@ class OwnProblems(ShardsTest):
         with Resp(f"{HOST}:{port}") as client:
             self.assertEqual(client.ask("SET", "k", "v"), b"OK")
 
+    @slow
     def test_a_switchover_and_a_failover_use_the_last_good_addresses_while_dns_does_not_answer(self):
         self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", HOST))
         servers = [self.shard_server(program=self.with_fake_dns()) for _ in range(2)]
@@ -116,17 +119,20 @@ class OwnProblems(ShardsTest):
         wait_until(lambda: ask("SET", "after", "v") == b"OK", "a write at the new primary")
         self.assertEqual(ask("GET", "before"), b"v")
 
+    @slow
     def test_a_proxy_that_starts_without_dns_names_that_cause(self):
         for answer in "silent", "":
             self.preload("fake_dns", FAKE_DNS_FILE=self.write("hosts", answer))
             proxy = self.quorate({"p": {"backends": ["s.invalid:6379"]}}, ready=False)
             wait_until(lambda: "repair DNS" in proxy.get("/api/v1/status")[1], "the hint")
 
+    @slow
     def test_a_starved_voter_says_so_and_ejects_no_server_that_starves_with_it(self):
         server = self.redis()
         (member,) = self.found("a", {"backends": [server.address, self.redis().address]})
         self.check_starved(member.proxy, server)
 
+    @slow
     def test_a_starved_proxy_without_a_cluster_does_the_same(self):
         server = self.redis()
         self.check_starved(self.quorate({"p": {"backends": [server.address, self.redis().address]}}), server)

@@ -7,7 +7,7 @@ import re
 import sys
 import unittest
 
-from harness import HOST, QUORATE, SANITIZED, free_port, main, run, wait_until
+from harness import HOST, QUORATE, SANITIZED, free_port, main, run, slow, wait_until
 from jail import USER, in_jail_of, jailed
 from packages import SOURCE, PackageTest, read
 from resp import Resp
@@ -38,6 +38,7 @@ class Packages(PackageTest):
         self.must("make", "-C", SOURCE, "install", f"PROGRAM={QUORATE}", *variables,
                   env={"PATH": os.environ["PATH"]})
 
+    @slow
     @unittest.skipUnless(is_optimized(), "only optimized builds are hardened")
     def test_the_program_is_hardened(self):
         headers = self.must("readelf", "-W", "--segments", "--dynamic", "--dyn-syms", QUORATE)
@@ -50,6 +51,7 @@ class Packages(PackageTest):
         line = re.fullmatch(r"quorate [\d.]+ \(commit (\w+)(-dirty)?\)\n", self.must(QUORATE, "version"))
         self.assertEqual(self.must("git", "-C", SOURCE, "cat-file", "-t", line[1]), "commit\n")
 
+    @slow
     def test_make_install_lays_out_a_proxy_that_starts_and_keeps_the_operators_file(self):
         self.install(f"DESTDIR={self.path('root')}")
         prefix = self.path("root/usr/local")
@@ -70,6 +72,7 @@ class Packages(PackageTest):
         self.assertEqual(read(config), text)
         self.check_serves(proxy, address)
 
+    @slow
     def test_the_installed_guides_have_no_dead_link(self):
         self.install(f"PREFIX={self.folder}")
         guides = self.path("share/doc/quorate")
@@ -78,6 +81,7 @@ class Packages(PackageTest):
         for page in re.findall(r"file:///usr/share/doc/quorate/(\S+)", read(guides, "conf/prometheus/alerts.yml")):
             self.assertTrue(read(guides, page))
 
+    @slow
     def test_systemd_accepts_the_units_and_finds_the_service_well_confined(self):
         self.install(f"PREFIX={self.folder}")
         service = self.path("lib/systemd/system/quorate.service")
@@ -86,6 +90,7 @@ class Packages(PackageTest):
         self.assertEqual((done.returncode, re.findall(".*quorate.*", done.stderr)), (0, []))
         self.must("systemd-analyze", "security", "--offline=true", "--threshold=15", service)
 
+    @slow
     def test_the_debian_package_passes_lintian_and_has_its_symbols_apart(self):
         package, symbols = self.pack("packaging/deb")
         self.must("lintian", "--allow-root", "--fail-on", "error,warning", package)
@@ -94,6 +99,7 @@ class Packages(PackageTest):
         self.assertIn(f"usr/lib/debug/.build-id/{build_id[1]}/{build_id[2]}.debug",
                       self.must("dpkg-deb", "--contents", symbols))
 
+    @slow
     def test_the_image_is_small_and_serves_without_root_on_a_read_only_root(self):
         context, = self.pack("container/image")
         jailed(self.path("probe"))
@@ -121,6 +127,7 @@ class Packages(PackageTest):
 
 
 class Tarball(UpgradeTest, PackageTest):
+    @slow
     def test_the_tarball_upgrades_through_a_link_and_starts_the_playground_and_serves_in_an_empty_root(self):
         archive, _ = self.pack("packaging/tarball")
         root = self.path("root")

@@ -9,7 +9,7 @@ import harness
 from browser import Browser, Tab
 from cluster import ClusterTest
 from drills import Drill, running
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from resp import Resp
 
 MARKUP = "<img/src=x/onerror=alert(1)><b/id=planted>&amp;'\""
@@ -64,6 +64,7 @@ class PageTest(ClusterTest):
         wait_until(lambda: tab.run(f"new Promise(done => setTimeout(() => done({fetched}), 100))") >= 2,
                    "two updates", 40)
 
+    @slow
     def test_the_sentence_follows_the_servers_and_the_members(self):
         servers = [self.redis() for _ in range(3)]
         members = self.found("abc", {"consistency": "quorum", "replicas": 3, "backends": [
@@ -91,6 +92,7 @@ class PageTest(ClusterTest):
         tab.wait_for("#cluster .state.down", "down")
         self.check_sound(tab)
 
+    @slow
     def test_the_page_says_that_it_is_old_and_recovers(self):
         proxy, servers = self.redis_pool(1)
         tab = self.page(proxy)
@@ -129,6 +131,7 @@ class PageTest(ClusterTest):
         self.assertAlmostEqual(tab.run(top), before, delta=2)
         self.check_sound(tab)
 
+    @slow
     def test_of_1000_backends_the_sick_come_first_and_the_page_stays_small(self):
         server = self.redis()
         backends = [{"address": server.address, "name": f"server-{i}", "zone": f"zone-{i % 3}"}
@@ -154,6 +157,7 @@ class PageTest(ClusterTest):
         tab.wait_for("#backends-count", "1 found")
         self.assertIn("server-777", tab.text(".backend"))
 
+    @slow
     def test_a_drill_is_shown_and_stopped_and_no_name_becomes_markup(self):
         servers = [self.redis() for _ in range(2)]
         proxy = self.quorate({"p": {"backends": [
@@ -190,6 +194,7 @@ class PageTest(ClusterTest):
         wait_until(key_is_shown, "a hot and large key", 60)
         self.assertEqual([error for error in tab.errors() if "401" not in error], [])
 
+    @slow
     def test_no_text_of_any_answer_becomes_markup_or_breaks_the_layout(self):
         servers = [self.redis() for _ in range(4)]
         (member,) = self.found("a", {"consistency": "quorum", "replicas": 3, "backends": [
@@ -205,6 +210,7 @@ class PageTest(ClusterTest):
                 tab.wait_for(f"#{part}", MARKUP)
             self.check_sound(tab)
 
+    @slow
     def test_the_report_of_a_drill_is_one_file_with_plots(self):
         proxy, servers = self.redis_pool(2)
         scenario = self.write("drill.toml", f"""

@@ -5,7 +5,7 @@ import re
 
 import harness
 from firewall import LARGE_PACKETS, from_ports
-from harness import HOST, wait_until
+from harness import HOST, slow, wait_until
 from partitions import WELL, PartitionsTest, headline, is_ready, serves
 from resp import Resp
 
@@ -23,6 +23,7 @@ class CutTest(PartitionsTest):
         self.wait_until_well()
 
 
+@slow
 class All(CutTest):
     def test_the_others_serve_if_the_leader_cannot_reach_the_primary_and_the_replica_dies(self):
         primary, replica = self.start_all()
@@ -162,6 +163,7 @@ class All(CutTest):
         self.heal()
 
 
+@slow
 class Quorum(CutTest):
     def test_a_proxy_that_cannot_reach_the_servers_gives_up_all_its_slots(self):
         self.start_quorum()

@@ -7,7 +7,7 @@ import socket
 import struct
 
 import harness
-from harness import SANITIZED, effort, wait_until
+from harness import SANITIZED, effort, slow, wait_until
 from cluster import ClusterTest
 from resp import Error, Resp, encode
 from streaming_test import MiB, peak
@@ -123,6 +123,7 @@ class Pipelines(ClusterTest):
         wait_until(lambda: f"limit={limit}" in "".join(proxy.events("client reached a limit")),
                    "the log line")
 
+    @slow
     def test_a_million_sets(self):
         for protocol, backends, unix in ((Redis, 1, False), (Redis, 3, True), (Text, 1, True),
                                          (Text, 3, False)):
@@ -132,6 +133,7 @@ class Pipelines(ClusterTest):
                 self.play(proxy, joined(of_keys(protocol.set, SMALL, 1000)) * effort(1000))
                 self.assert_memory(proxy, before, 24 * MiB)  # the commands are over 100 MB
 
+    @slow
     def test_small_and_large_gets_and_sets_in_every_protocol(self):
         for protocol in (Redis, Text, Meta, Binary):
             for backends, unix in ((1, False), (3, True)):
@@ -145,6 +147,7 @@ class Pipelines(ClusterTest):
         self.play(proxy, [step for pair in zip(gets, sets) for step in pair])
         self.play(proxy, of_keys(protocol.set, SMALL) + joined(of_keys(protocol.get, SMALL) * 1000))
 
+    @slow
     def test_a_quorum_pool(self):
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum",
                 "listen": "unix:" + self.path("proxy"), "request_timeout": "60s", "busy_timeout": "60s"}
@@ -155,6 +158,7 @@ class Pipelines(ClusterTest):
         self.play(proxy, of_keys(Redis.set, MB))
         self.play(proxy, joined(of_keys(Redis.get, MB) * 10) + of_keys(Redis.set, MB, 2))
 
+    @slow
     def test_ten_thousand_gets_of_a_megabyte_are_held_as_commands(self):
         for backends, value in ((1, MB), (3, MB), (3, MB * 2), (3, MB[:60_000])):
             with self.subTest(backends=backends, size=len(value)):
@@ -210,6 +214,7 @@ class Pipelines(ClusterTest):
         with self.assertRaises(ConnectionError):
             client.send_raw(encode("GET", "k") * 100_000)
 
+    @slow
     def test_transactions_split_commands_blocking_commands_and_subscribers(self):
         proxy = self.pool(Redis, 3)
         keys = [b"k%d" % i for i in range(10)]
@@ -252,6 +257,7 @@ class Pipelines(ClusterTest):
             self.write_all(self.client(proxy), joined(of_keys(Redis.get, SMALL) * 100) * 1000)
         self.assert_reported(proxy, "max_client_output")
 
+    @slow
     def test_side_connections_are_taken_from_clients_that_do_not_move(self):
         proxy = self.pool(side_connections=1, max_client_output="8MiB")
         self.play(proxy, [Redis.set(b"fits", MB * 3), Redis.set(b"huge", MB * 10)])

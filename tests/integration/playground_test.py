@@ -14,7 +14,7 @@ import subprocess
 import termios
 
 import harness
-from harness import QUORATE, run, wait_until
+from harness import QUORATE, run, slow, wait_until
 
 SCORE = r"writes acknowledged ([\d,]+)   lost (\d+)   longest pause [\d,]+ ms"
 FOUND = "Every acknowledged write was looked for, and found.\n"
@@ -44,6 +44,7 @@ class Playground(harness.Test):
         with open(ready) as file:
             return child, json.load(file)
 
+    @slow
     def test_what_it_says_to_type_next_works_and_control_c_ends_all_of_it(self):
         child, facts = self.playground()
         lines = child.log().split("Try next:\n")[1].split("\n\n")[0].splitlines()
@@ -62,6 +63,7 @@ class Playground(harness.Test):
         self.assertEqual([pid for pid in pids(facts) if lives(pid)], [])
         self.assertFalse(os.path.exists(facts["config"]))
 
+    @slow
     def test_the_tour_kills_and_cuts_and_loses_nothing(self):
         child, _ = self.playground("--tour")
         self.assertEqual(child.process.wait(600 * harness.TIME_FACTOR), 0, child.log())
@@ -73,6 +75,7 @@ class Playground(harness.Test):
         self.assertEqual(lost, "0")
         self.assertTrue(shown.endswith(FOUND), shown)
 
+    @slow
     def test_it_ends_by_itself(self):
         child, facts = self.playground("--for", "1s")
         self.assertEqual(child.process.wait(60 * harness.TIME_FACTOR), 0, child.log())
@@ -86,6 +89,7 @@ class Playground(harness.Test):
         child.kill()
         wait_until(lambda: not any(lives(pid) for pid in pids(facts)), "its children to end")
 
+    @slow
     def test_a_terminal_gets_a_screen_with_keys_and_is_restored(self):
         ours, its = pty.openpty()
         self.addCleanup(os.close, ours)

@@ -5,7 +5,7 @@ import json
 import select
 
 import harness
-from harness import HOST, QUORATE, connect, free_port, run, wait_until
+from harness import HOST, QUORATE, connect, free_port, run, slow, wait_until
 from resp import Error, Push, Resp
 from shards import ShardsTest
 
@@ -218,6 +218,7 @@ class OtherPool(PrefixesTest):
         wait_until(lambda: all(client.ask("SET", f"warm{i}", 1) == b"OK" for i in range(20)), "the pool to serve", 40)
         return member.proxy.address()
 
+    @slow
     def test_the_other_pool_may_be_a_quorum_pool(self):
         address = self.with_quorum("ledger")
         self.use_both_pools(address)
@@ -229,9 +230,11 @@ class OtherPool(PrefixesTest):
         client.ask("SELECT", 1)
         self.refused(client.ask("GET", "money:1"), b"ERR a rule puts the key in pool 'ledger'")
 
+    @slow
     def test_a_quorum_pool_may_have_rules(self):
         self.use_both_pools(self.with_quorum("p"))
 
+    @slow
     def test_the_other_pool_may_be_a_redis_cluster(self):
         node = self.shard_server("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
                                  "--cluster-announce-ip", HOST)
@@ -309,6 +312,7 @@ class OtherConsistency(PrefixesTest):
         self.assertEqual([one.read() for one in held], [b"OK", b"OK", [1, 1]])
         b.proxy.thaw()
 
+    @slow
     def test_a_frozen_replica_holds_only_the_keys_of_an_all_rule(self):
         self.check_frozen_replica("async", {"prefix": "session:", "consistency": "all"}, "session:1", "page")
 

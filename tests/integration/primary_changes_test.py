@@ -4,7 +4,7 @@ dies, and of the view key. tests/conversation/relay/primary_changes.txt has each
 import threading
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from resp import Error, Resp, encode
 from shards import ShardsTest
 
@@ -104,9 +104,11 @@ class Switchover(Case):
             worker.stopping.set()
             worker.join()
 
+    @slow
     def test_no_client_of_an_async_pool_sees_an_error(self):
         self.hand_over_under_load("async")
 
+    @slow
     def test_no_client_of_an_all_pool_sees_an_error(self):
         self.hand_over_under_load("all")
 

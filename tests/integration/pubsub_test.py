@@ -4,7 +4,7 @@ import resource
 import threading
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from resp import Error, Push, Resp
 
 try:
@@ -57,6 +57,7 @@ class OneBackend(harness.Test):
                 for direct, through in zip(*replies):
                     self.assertEqual(direct, through)
 
+    @slow
     def test_nothing_is_lost_that_has_a_receiver(self):
         for backends in (1, 3):
             proxy, _ = self.redis_pool(backends)
@@ -249,6 +250,7 @@ class ManyBackends(harness.Test):
 
 
 class Bounds(harness.Test):
+    @slow
     def test_ten_thousand_subscribers(self):
         soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))

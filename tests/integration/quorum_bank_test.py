@@ -12,7 +12,7 @@ import time
 
 import harness
 from bank import Bank
-from harness import TIME_FACTOR, wait_until
+from harness import TIME_FACTOR, slow, wait_until
 from links import Links
 from quorum_moves_test import META, MovesTest
 from resp import Resp
@@ -23,6 +23,7 @@ IS_SOAK = "QUORATE_SECONDS" in os.environ
 RECORDS, LOCKS = "~q:t:", "~q:l:"
 
 
+@slow
 class BankUnderFaults(MovesTest, NetworkTest):
     def test_the_total_never_differs_and_transfers_go_on(self):
         self.open_bank()

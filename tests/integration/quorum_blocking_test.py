@@ -7,7 +7,7 @@ import threading
 import time
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp, encode
 
@@ -24,6 +24,7 @@ class BlockingPops(QuorumTest):
     def wait_for(self, members, count):
         wait_until(lambda: self.blocked(members) == count, f"{count} blocked clients")
 
+    @slow
     def test_the_replies_are_those_of_a_server(self):
         members, _ = self.quorum(proxies="a")
         plain = self.redis()
@@ -74,6 +75,7 @@ class BlockingPops(QuorumTest):
             for direct, through in zip(*replies):
                 self.assertEqual(direct, through, protocol)
 
+    @slow
     def test_who_waits_gets_what_is_pushed_through_any_proxy(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as waiter:
@@ -94,6 +96,7 @@ class BlockingPops(QuorumTest):
                                              ("BLPOP", "q", "0"), ("PING",)]),
                              [None, 1, [b"q", b"y"], b"PONG"])
 
+    @slow
     def test_who_waits_for_a_stream_gets_what_is_added_through_any_proxy_and_nothing_older(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as waiter:
@@ -120,6 +123,7 @@ class BlockingPops(QuorumTest):
             self.assertEqual(sorted(one.read()[0][1][0][0] for one in waiters), sorted(entries))
             self.assertEqual(client.ask("XPENDING", "q", "g")[0], 2)
 
+    @slow
     def test_every_element_is_popped_once(self):
         members, _ = self.quorum(proxies="ab")
         count, popped, lock = effort(200), [], threading.Lock()
@@ -146,6 +150,7 @@ class BlockingPops(QuorumTest):
         self.assertEqual(collections.Counter(popped),
                          collections.Counter(b"e%d" % i for i in range(count)))
 
+    @slow
     def test_nothing_is_popped_for_who_is_gone(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as gone:
@@ -158,6 +163,7 @@ class BlockingPops(QuorumTest):
                 self.assertIsNone(other.ask("BLPOP", "something else", "1.5"))
             self.assertEqual(client.ask("LRANGE", "q", "0", "-1"), [b"x"])
 
+    @slow
     def test_a_value_of_another_type_is_not_what_it_waits_for(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as waiter, Resp(members[1].proxy.address()) as other:
@@ -169,6 +175,7 @@ class BlockingPops(QuorumTest):
             other.ask("RPUSH", "q", "y")
             self.assertEqual(waiter.read(), [b"q", b"y"])
 
+    @slow
     def test_who_sends_no_more_gets_what_need_not_wait(self):
         members, _ = self.quorum(proxies="ab")
         for member in members:
@@ -196,6 +203,7 @@ class BlockingPops(QuorumTest):
                 self.assertIsInstance(waiter.read(), wanted)
             self.assertEqual(waiter.ask("PING"), b"PONG")
 
+    @slow
     def test_it_goes_on_while_a_server_is_lost(self):
         members, servers = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as waiter, Resp(members[1].proxy.address()) as pusher:
@@ -207,6 +215,7 @@ class BlockingPops(QuorumTest):
                 reply = pusher.ask("RPUSH", "q", "x")
             self.assertEqual(waiter.read(), [b"q", b"x"])
 
+    @slow
     def test_a_waiting_client_is_closed_without_an_error_when_the_majority_is_lost(self):
         members, servers = self.quorum(proxies="a")
         with Resp(members[0].proxy.address()) as waiter:

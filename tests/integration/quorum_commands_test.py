@@ -12,7 +12,7 @@ import threading
 import time
 
 import harness
-from harness import effort
+from harness import effort, slow
 from quorum_test import QuorumTest
 from redis_workload import SCRIPTS, TYPES, Workload, same
 from resp import Error, Resp, encode
@@ -24,6 +24,7 @@ MODE = b'consistency is "quorum"'
 
 
 class DualRun(QuorumTest):
+    @slow
     def test_what_it_does_not_refuse_it_answers_as_a_server_does(self):
         members, _ = self.quorum(proxies="ab")
         plain = self.redis()
@@ -109,6 +110,7 @@ class DualRun(QuorumTest):
 
 
 class OnOneKey(QuorumTest):
+    @slow
     def test_a_transaction_is_one_change_and_is_not_made_if_its_key_has_changed(self):
         members, _ = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as one, Resp(members[1].proxy.address()) as other:
@@ -168,6 +170,7 @@ class OnOneKey(QuorumTest):
                         replies.append(one.ask_raw("EXEC"))
                     self.assertEqual(*replies)
 
+    @slow
     def test_a_scan_of_a_key_brings_all_of_it_at_once(self):
         members, _ = self.quorum(proxies="ab")
         fields = {f"f{i}".encode(): f"{i}".encode() for i in range(3000)}
@@ -188,6 +191,7 @@ class OnOneKey(QuorumTest):
                           ("HSCAN", "h", "0", "COUNT"), ("SSCAN", "h", "0")):
                 self.assertIsInstance(other.ask(*words), Error)
 
+    @slow
     def test_georadius_reads_and_stores_nowhere_not_from_a_script_either(self):
         members, servers = self.quorum(proxies="ab")
         with Resp(members[0].proxy.address()) as client:
@@ -210,6 +214,7 @@ class OnOneKey(QuorumTest):
                 self.assertEqual(direct.ask("EXISTS", "other"), 0)
                 self.assertEqual(direct.ask("TYPE", "~q:f:1"), b"hash")
 
+    @slow
     def test_whatever_a_script_returns_is_told_as_a_server_tells_it(self):
         members, _ = self.quorum(proxies="ab")
         plain = self.redis()
@@ -235,6 +240,7 @@ class OnOneKey(QuorumTest):
                 self.assertEqual(client.ask("EVAL", "return redis.call('GET', KEYS[1])", "1", "k"), b"x")
                 self.assertEqual(client.ask("PEXPIRETIME", "k"), 2 ** 63 - 1)
 
+    @slow
     def test_servers_that_are_full_say_so(self):
         members, servers = self.quorum(proxies="ab", request_timeout="1h")
         with Resp(members[0].proxy.address()) as client, Resp(members[1].proxy.address()) as other:
@@ -250,6 +256,7 @@ class OnOneKey(QuorumTest):
                                       reply if isinstance(reply, bytes) else one.ask("GET", "k"))
                     self.assertIsNotNone(one.ask("GET", "k"))
 
+    @slow
     def test_where_the_replicas_of_a_key_are(self):
         members, servers = self.quorum(backends=4, proxies="ab")
         keys = [f"k{i}" for i in range(30)]
@@ -294,6 +301,7 @@ class OnOneKey(QuorumTest):
             for keys in (["a", "b"], []):
                 self.assertIn(MODE, client.ask("EVAL", "return 1", len(keys), *keys))
 
+    @slow
     def test_one_command_takes_more_keys_than_are_worked_on_at_once(self):
         members, _ = self.quorum(proxies="ab")
         keys = [f"many:{i}" for i in range(50_000)]
@@ -308,6 +316,7 @@ class OnOneKey(QuorumTest):
             self.assertEqual([other.read() for _ in range(3)], [len(there), len(there), None])
             self.assertEqual(client.ask("EXISTS", *keys), 0)
 
+    @slow
     def test_streams_that_are_the_value_of_an_option_are_none(self):
         members, _ = self.quorum(proxies="ab")
         for member in members:
@@ -330,6 +339,7 @@ class OnOneKey(QuorumTest):
         with Resp(members[0].proxy.address()) as client:
             self.assertIn(MODE, client.ask("MONITOR"))
 
+    @slow
     def test_counters_that_clients_raise_by_watch_lose_nothing(self):
         members, _ = self.quorum(proxies="ab")
         done = []
@@ -356,6 +366,7 @@ class OnOneKey(QuorumTest):
             self.assertEqual(int(client.ask("GET", "n")), len(done))
         self.assertEqual(len(done), 4 * effort(40))
 
+    @slow
     def test_locks_of_redis_py_hold(self):
         try:
             import redis
@@ -402,6 +413,7 @@ class OnOneKey(QuorumTest):
 
 
 class ExpiredKeys(QuorumTest):
+    @slow
     def test_the_first_read_of_an_expired_key_gets_the_reply_of_a_server(self):
         (member,), _ = self.quorum(proxies="a")
         client = self.enterContext(Resp(member.proxy.address()))

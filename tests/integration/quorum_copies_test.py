@@ -5,7 +5,7 @@ import random
 import statistics
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp
 
@@ -15,6 +15,7 @@ DEBUG = ("--enable-debug-command", "yes")
 NOISE = "local noise = string.rep(ARGV[1], ARGV[2]) "
 
 
+@slow
 class Copies(QuorumTest):
     top = {"max_memory": "48MiB"}
 

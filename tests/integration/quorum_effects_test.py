@@ -8,7 +8,7 @@ import os
 
 import harness
 from changes import LARGE, TYPES, Changes, element, filling
-from harness import effort, newer_redis, valkey, wait_until
+from harness import effort, newer_redis, slow, valkey, wait_until
 from quorum_test import QuorumTest
 from quorum_versions_test import values_at
 from resp import Error, Resp
@@ -44,6 +44,7 @@ class EffectsTest(QuorumTest):
                 self.assertLess(max(client.ask_all([("PTTL", key) for key in keys])), 0)
 
 
+@slow
 class RandomChanges(EffectsTest):
     def run_changes(self, *programs):
         member, servers = self.pool_of(*programs)
@@ -79,6 +80,7 @@ class RandomChanges(EffectsTest):
 
 
 class LargeValues(EffectsTest):
+    @slow
     def test_a_change_of_a_large_value_sends_only_the_change(self):
         member, servers = self.pool_of(*["redis-server"] * 3)
 

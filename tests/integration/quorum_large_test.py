@@ -6,7 +6,7 @@ import threading
 import time
 
 import harness
-from harness import effort
+from harness import effort, slow
 from quorum_test import QuorumTest
 from resp import Resp
 
@@ -45,6 +45,7 @@ class SmallWrites(threading.Thread):
         self.join()
 
 
+@slow
 class LargeValues(QuorumTest):
     def test_large_values_go_through_every_proxy_and_hold_up_nobody(self):
         members, _ = self.quorum(request_timeout="30s")

@@ -4,7 +4,7 @@ transactions that publish, and expiry on machines with wrong clocks."""
 import time
 
 import harness
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp
 
@@ -42,6 +42,7 @@ class LocksTest(QuorumTest):
 
 
 class Watch(LocksTest):
+    @slow
     def test_a_key_that_was_made_and_deleted_again_has_changed(self):
         members, _ = self.quorum(proxies="ab")
         one, other = map(self.connect, members)
@@ -64,6 +65,7 @@ class Watch(LocksTest):
 
 
 class Publish(LocksTest):
+    @slow
     def test_scripts_and_transactions_publish_once(self):
         members, _ = self.quorum(proxies="ab")
         client, listener = map(self.connect, members)
@@ -127,6 +129,7 @@ class NewerCommands(LocksTest):
         self.assertIn(b"unknown command", client.ask("HEX"))
 
 
+@slow
 class Clocks(LocksTest):
     LEASE_MS = 600_000
 

@@ -4,7 +4,7 @@ their keys, clients notice nothing, and all replicas are equal afterwards."""
 import itertools
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from links import Links
 from quorum_test import QuorumTest
 from resp import Resp
@@ -94,6 +94,7 @@ class MovesTest(QuorumTest):
         return members
 
 
+@slow
 class Moves(MovesTest):
     def test_a_backend_returns_empty_and_then_another_one_dies(self):
         members, servers = self.quorum(backends=5)
@@ -345,6 +346,7 @@ class Moves(MovesTest):
 
 
 class Links3(MovesTest):
+    @slow
     def test_proxies_are_cut_off_from_each_other_while_slots_move(self):
         links = Links()
         self.addCleanup(links.close)
@@ -367,6 +369,7 @@ class Links3(MovesTest):
         self.wait_until_the_same([*servers, new])
 
 
+@slow
 class Ends(MovesTest):
     def test_sigterm_hands_slots_over(self):
         members, _ = self.quorum()
@@ -401,6 +404,7 @@ class Ends(MovesTest):
 
 
 class Observers(MovesTest):
+    @slow
     def test_an_observer_reads_and_forwards_and_finds_another_owner(self):
         members, servers = self.quorum()
         pool = {"backends": [one.address for one in servers], "consistency": "quorum",
@@ -420,6 +424,7 @@ class Observers(MovesTest):
 
 
 class Workers(MovesTest):
+    @slow
     def test_two_workers_in_each_proxy(self):
         self.workers = 2
         members, servers = self.quorum()

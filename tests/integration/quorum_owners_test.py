@@ -6,7 +6,7 @@ import socket
 import threading
 
 import harness
-from harness import HOST, connect, free_port, wait_until
+from harness import HOST, connect, free_port, slow, wait_until
 from quorum_moves_test import MovesTest
 from resp import Error, Resp
 
@@ -96,6 +96,7 @@ class Replies(OwnersTest):
         self.assertEqual(after, b"next")
 
 
+@slow
 class Owners(OwnersTest):
     workers = 2
 
@@ -164,6 +165,7 @@ class OneBadServer(OwnersTest):
         return [address for address, backend in self.replication(self.one)[1].items()
                 if "damage" in backend]
 
+    @slow
     def test_writes_go_on_whatever_its_fence_says_and_it_is_named_until_it_is_emptied(self):
         for number, fence in enumerate(("99999999999:7|0", "{term}|999999999", "{last}:7|0", "x")):
             slot, term = self.write_key(self.client, self.servers[0], f"k{number}")
@@ -181,6 +183,7 @@ class OneBadServer(OwnersTest):
         self.bad.ask("FLUSHALL")
         wait_until(lambda: not self.named(), "it to be admitted again")
 
+    @slow
     def test_its_watermark_deletes_no_value_while_another_server_is_slow(self):
         slot, term = self.write_key(self.client, self.servers[0], "k")
         self.bad.ask("DEL", "k", "~q:m:k")
@@ -198,6 +201,7 @@ class OneBadServer(OwnersTest):
 
 
 class SlowTiebreaker(OwnersTest):
+    @slow
     def test_a_false_watermark_deletes_no_value_while_a_slow_server_is_passed_over(self):
         (member,), (bad, _, slow) = self.quorum(proxies="a", busy_timeout="120s")
         with Resp(member.proxy.address()) as client:

@@ -7,7 +7,7 @@ import time
 
 import harness
 from cluster import ClusterTest
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from histories import Record
 from resp import Error, Resp
 
@@ -71,6 +71,7 @@ class QuorumTest(ClusterTest):
         print(record.judge(self))
 
 
+@slow
 class Commands(QuorumTest):
     def test_what_one_proxy_has_written_every_proxy_reads(self):
         members, _ = self.quorum()
@@ -172,6 +173,7 @@ class Commands(QuorumTest):
 
 
 class Faults(QuorumTest):
+    @slow
     def test_with_close_on_failure_a_lost_majority_closes_clients_and_their_own_errors_do_not(self):
         (member,), servers = self.quorum(proxies="a", close_on_failure=True, busy_timeout="1s")
         with Resp(member.proxy.address()) as client:
@@ -198,6 +200,7 @@ class Faults(QuorumTest):
                 self.assertEqual(named.read(), [b"message", channel, b"m"])
                 self.assertEqual(matching.read(), [b"pmessage", b"c*", channel, b"m"])
 
+    @slow
     def test_a_backend_is_killed_and_comes_back_empty(self):
         members, servers = self.quorum()
         record = self.record(members)
@@ -207,6 +210,7 @@ class Faults(QuorumTest):
         self.go_on(record, 2)
         self.settle(record)
 
+    @slow
     def test_a_backend_is_frozen_and_goes_on(self):
         members, servers = self.quorum()
         record = self.record(members)
@@ -217,6 +221,7 @@ class Faults(QuorumTest):
             self.go_on(record)
         self.settle(record)
 
+    @slow
     def test_a_proxy_is_killed_and_comes_back(self):
         members, _ = self.quorum()
         record = self.record(members)
@@ -228,6 +233,7 @@ class Faults(QuorumTest):
             self.go_on(record)
         self.settle(record)
 
+    @slow
     def test_a_proxy_is_frozen_and_goes_on(self):
         members, _ = self.quorum()
         record = self.record(members)
@@ -238,6 +244,7 @@ class Faults(QuorumTest):
             self.go_on(record)
         self.settle(record)
 
+    @slow
     def test_a_backend_is_flushed(self):
         members, servers = self.quorum()
         record = self.record(members)
@@ -246,6 +253,7 @@ class Faults(QuorumTest):
         self.go_on(record, 2)
         self.settle(record)
 
+    @slow
     def test_a_backend_that_evicts_keys_does_not_count_until_it_cannot_and_is_filled_again(self):
         members, servers = self.quorum()
         address = servers[0].address
@@ -268,6 +276,7 @@ class Faults(QuorumTest):
         self.go_on(record)
         self.settle(record)
 
+    @slow
     def test_a_backend_comes_back_with_an_old_rdb(self):
         members, servers = self.quorum(options=("--dbfilename", "old.rdb"))
         record = self.record(members)

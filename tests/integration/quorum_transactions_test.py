@@ -11,7 +11,7 @@ import random
 
 import harness
 from caches import Cache
-from harness import effort, newer_redis, valkey, wait_until
+from harness import effort, newer_redis, slow, valkey, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp, encode
 from shards import ShardsTest
@@ -177,11 +177,13 @@ class SeveralKeys(QuorumTest, ShardsTest):
             return int(client.ask("INFO", "clients").split(b"blocked_clients:")[1].split()[0])
         wait_until(lambda: sum(map(blocked, self.clients)) == count, f"{count} blocked clients")
 
+    @slow
     def test_replies_and_values_are_those_of_a_server(self):
         self.begin(self.quorum()[0])
         self.plain = self.redis().address
         self.run_checks(self.edge_cases, self.random_commands)
 
+    @slow
     def test_what_goes_with_these_commands(self):
         members, self.servers = self.quorum(users=USERS)
         self.begin(members)
@@ -191,6 +193,7 @@ class SeveralKeys(QuorumTest, ShardsTest):
         counts = [one.get("/metrics")[1] for one in members]
         self.assertRegex("".join(counts), r"quorate_replication_transactions_total\{.*\} [1-9]")
 
+    @slow
     def test_values_move_between_servers_of_different_releases(self):
         servers = [self.redis(program=one) for one in ("redis-server", newer_redis("8.8"), valkey())]
         self.begin(self.found("a", {"backends": [one.address for one in servers], "consistency": "quorum"}))

@@ -2,7 +2,7 @@
 key, the resync stays incomplete, and every proxy reports the key and the reason."""
 
 import harness
-from harness import newer_redis, wait_until
+from harness import newer_redis, slow, wait_until
 from quorum_moves_test import MovesTest
 from resp import Error, Resp
 
@@ -98,6 +98,7 @@ class VersionsTest(MovesTest):
         wait_until(lambda: why in members[0].cli("backend", "list").stderr, "`backend list` to tell")
 
 
+@slow
 class Versions(VersionsTest):
     def test_servers_are_upgraded_one_by_one_under_load_and_go_back(self):
         releases = {"7.0": ("redis-server",), "7.4": (newer_redis("7.4"),),
@@ -143,6 +144,7 @@ class Versions(VersionsTest):
         self.judge(record, members)
 
 
+@slow
 class FailedCopies(VersionsTest):
     def test_a_server_that_may_not_restore_counts_only_when_it_may(self):
         members, servers = self.quorum()

@@ -11,7 +11,7 @@ import time
 import redis
 
 import harness
-from harness import effort, run
+from harness import effort, run, slow
 from resp import Resp, encode
 
 
@@ -111,6 +111,7 @@ class Pools:
 
     # -- redis-benchmark -------------------------------------------------------------------------
 
+    @slow
     def test_redis_benchmark(self):
         for options in (["-c", "20"], ["-P", "32", "-c", "10"], ["-3", "-c", "10"],
                         ["-d", "10000", "-c", "5"]):
@@ -228,6 +229,7 @@ class Pools:
         self.assertEqual(r.echo("x"), b"x")
         self.assertLess(abs(r.time()[0] - time.time()), 5)
 
+    @slow
     def test_python_from_many_threads(self):
         r = self.python(max_connections=50)
         problems = []

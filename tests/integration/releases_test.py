@@ -10,7 +10,7 @@ import time
 
 import harness
 from cluster import SECRET
-from harness import HERE, QUORATE, run, wait_until
+from harness import HERE, QUORATE, run, slow, wait_until
 from peer import Peer
 from quorum_test import QuorumTest
 from resp import Error, Resp
@@ -88,6 +88,7 @@ for one in sorted(os.listdir(RELEASES)):
             lambda self, release=one: self.start_from(release))
 
 
+@slow
 class ClusterVersions(QuorumTest):
     def restart(self, member, max_cluster_version):
         member.end()

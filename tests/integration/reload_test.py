@@ -10,7 +10,7 @@ import threading
 import urllib.request
 
 import harness
-from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, listens, run, toml, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, listens, run, slow, toml, wait_until
 from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from shards import ShardsTest
@@ -286,6 +286,7 @@ class Alone(harness.Test):
         with open(self.top["log.file"]) as log:
             self.assertIn("event=reloaded", log.read())
 
+    @slow
     def test_a_redis_cluster_pool_comes_and_goes(self):
         node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()), "--cluster-announce-ip", HOST)
         pool = self.pool(node, discovery="cluster", discovery_interval="50ms")
@@ -401,6 +402,7 @@ class Alone(harness.Test):
         client.send_raw(request[700_000:] + encode("STRLEN", "k"))
         self.assertEqual([client.read(), client.read()], [b"OK", 1_500_000])
 
+    @slow
     def test_more_pools_than_any_table_holds_come_and_go(self):
         servers = [self.redis(), self.memcached()]
         listen = [free_address() for _ in range(5)]
@@ -446,6 +448,7 @@ class InCluster(ShardsTest):
         with Resp(member.pools[pool]["listen"]) as client:
             return set(client.ask_all([("SET", f"k{i}", value) for i in range(60)]))
 
+    @slow
     def test_a_quorum_pool_comes_and_goes_one_proxy_at_a_time(self):
         servers = [self.redis() for _ in range(3)]
         pool = {"consistency": "quorum", "backends": [server.address for server in servers]}
@@ -500,6 +503,7 @@ class InCluster(ShardsTest):
         wait_until(lambda: "run quorate pool rule remove first" in first.cli("pool", "remove", "-p", "ledger", "--dry-run").stderr,
                    "the refusal")
 
+    @slow
     def test_pools_with_replicas_come_and_go(self):
         shards = {mode: self.shard_servers() for mode in ("all", "async")}
         caches = [self.memcached(), self.memcached()]

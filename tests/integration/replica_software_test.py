@@ -4,7 +4,7 @@ all the same. Such a replica is never in sync, and never passes for a full copy.
 import os
 
 import harness
-from harness import QUORATE, newer_redis, run, wait_until
+from harness import QUORATE, newer_redis, run, slow, wait_until
 from resp import Error, Resp
 from shard_faults import FaultsTest, ask, info
 
@@ -39,6 +39,7 @@ class ReplicaSoftware(FaultsTest):
         server.start()
         self.ok(member.cli("backend", "ready", server.address))
 
+    @slow
     def test_a_replica_with_an_older_release_than_its_primary_is_not_in_sync(self):
         old, new = (self.shard_server(program=newer_redis(one)) for one in ("7.4", "8.8"))
         member, = self.found_with_shards([[old, new]])
@@ -48,6 +49,7 @@ class ReplicaSoftware(FaultsTest):
         self.assert_is_told(member, old, "runs Redis 7.4, and its primary Redis 8.8")
         self.assert_is_not_promoted(member, new)
 
+    @slow
     def test_a_replica_without_the_module_of_its_primary_is_not_in_sync(self):
         primary, replica = self.shard_server(*MODULE), self.shard_server()
         member, = self.found_with_shards([[primary, replica]], wait=False)
@@ -93,6 +95,7 @@ class ReplicaSoftware(FaultsTest):
         loss, = wait_until(lambda: [one for one in self.losses(member) if one["lost"] != "not known yet"], "a record")
         self.assertRegex(loss["lost"], "^an unknown amount; .* failed to apply")
 
+    @slow
     def test_an_upgrade_from_7_0_to_8_8_in_the_order_of_the_guide_loses_nothing(self):
         (first, second), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)

@@ -6,7 +6,7 @@ import itertools
 
 import harness
 from cluster import ClusterTest
-from harness import HOST, Server, free_port, wait_until
+from harness import HOST, Server, free_port, slow, wait_until
 from miscounting import FAULTS, Binary, Client, Meta, Miscounting, Redis, Text, Victim, packet
 from resp import encode
 
@@ -234,6 +234,7 @@ class PlainCommands(Guarded):
 class QuorumPools(Guarded, ClusterTest):
     workers = 1
 
+    @slow
     def test_miscounted_reads_shift_nothing(self):
         servers = [self.miscounting(Redis) for _ in range(3)]
         pool = {"backends": [server.address for server in servers], "consistency": "quorum", "replicas": 3,

@@ -11,7 +11,7 @@ import redis
 
 import harness
 import quorum_test
-from harness import QUORATE, run, wait_until
+from harness import QUORATE, run, slow, wait_until
 from resp import Error, Resp, encode
 
 USERS = r"""
@@ -231,6 +231,7 @@ class Guessing(harness.Test, Clients):
         wait_until(lambda: proxy.metric("quorate_auth_failures_total") == 300, "all refusals")
         self.assertEqual(self.client(proxy.address()).ask("AUTH", "app", "p"), b"OK")
 
+    @slow
     def test_a_host_has_ten_guesses_a_second_over_all_connections_and_an_honest_client_gets_in(self):
         workers, users = 4, "user app on >p"
         proxy = self.quorate({"m": {"protocol": "memcached", "backends": [self.memcached().address], "users": users},

@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import harness
 from counting_load import CountingLoad
-from harness import HOST, TIME_FACTOR, free_port, wait_until
+from harness import HOST, TIME_FACTOR, free_port, slow, wait_until
 from quorum_moves_test import MovesTest
 from resp import Resp
 from upgrades import try_upgrade, upgrade
@@ -42,6 +42,7 @@ class RollingTest(MovesTest):
         return observer
 
 
+@slow
 class Restarts(RollingTest):
     def test_clients_of_the_other_proxies_notice_no_restart(self):
         members = self.cluster("abc")
@@ -85,6 +86,7 @@ class Upgrades(RollingTest):
         self.assertTrue(before["role"] == "observer" or after["id"] == before["id"], after)
         return old
 
+    @slow
     def test_no_client_notices_the_upgrades_of_leader_voters_and_observer(self):
         members = self.cluster("abc")
         everybody = [*members, self.observer_of(members)]
@@ -97,6 +99,7 @@ class Upgrades(RollingTest):
         self.wait_for_voters(members, "abc")
         load.finish()
 
+    @slow
     def test_the_only_member_is_upgraded_while_its_old_process_serves_a_blocked_client(self):
         def pair():
             return [[self.redis("--repl-diskless-sync-delay", "0", "--dir",

@@ -9,7 +9,7 @@ import random
 
 import harness
 import tampering
-from harness import effort, newer_redis, valkey, wait_until
+from harness import effort, newer_redis, slow, valkey, wait_until
 from quorum_effects_test import EffectsTest
 from resp import Error, Resp
 from shards import ShardsTest
@@ -108,6 +108,7 @@ class Users(SandboxTest):
         for call in ("'get', 'secret'", "'flushall'"):
             self.assertIn(b"readonly table", app.ask("EVAL", f"redis.call=nil return redis.call({call})", 1, "app:x"))
 
+    @slow
     def test_nothing_runs_that_the_acl_of_a_server_refuses(self):
         for program in programs():
             with self.subTest(program):
@@ -147,6 +148,7 @@ class Quorum(SandboxTest):
         self.fill(operator := self.client(member.proxy.address()))
         return operator, self.client(member.proxy.address(), "app", "p"), servers
 
+    @slow
     def test_nothing_runs_that_the_acl_of_a_server_refuses(self):
         operator, app, servers = self.pool_with_users()
         self.assertGreater(self.tamper(app, operator, FORBIDDEN + MISREPORTED), SCRIPTS // 10)
@@ -166,6 +168,7 @@ class Quorum(SandboxTest):
                 self.assertNotIn("gold", repr(app.ask_all([["MULTI"], [*words, count, "secrets", "LEFT"], ["EXEC"]])))
         self.assertEqual(operator.ask("LLEN", "secrets"), 1)
 
+    @slow
     def test_a_script_cannot_hide_a_write_from_the_other_replicas(self):
         member, servers = self.pool_of("redis-server", "redis-server", "redis-server")
         client = self.client(member.proxy.address())
@@ -221,6 +224,7 @@ class Routes(SandboxTest):
             self.assertEqual(client.ask("EVAL", "redis.call('time') return redis.call('incr', KEYS[1])", 1, "app:n"), 1)
             self.assertEqual(client.ask("DEL", "app:n"), 1)
 
+    @slow
     def test_a_script_in_a_pool_without_copies_reaches_only_the_prefix(self):
         for program in ("redis-server", newer_redis("8.8"), valkey()):
             with self.subTest(program):
@@ -235,6 +239,7 @@ class Routes(SandboxTest):
         self.grants_only_the_prefix(address, operator, SCRIPTS // 10)
         self.assertIsInstance(self.client(address).ask("EVAL", "return redis.call('del', '~q:view')", 1, "app:k"), Error)
 
+    @slow
     def test_a_script_in_a_quorum_pool_reaches_only_the_prefix(self):
         address, operator = self.routed({"consistency": "quorum", "backends": [self.redis().address for _ in range(3)]})
         self.grants_only_the_prefix(address, operator, SCRIPTS // 10)

@@ -5,7 +5,7 @@ The same errors still count when the server gives them to a script."""
 import json
 
 import harness
-from harness import HOST, free_port, wait_until
+from harness import HOST, free_port, slow, wait_until
 from hoarders import Neighbour
 from quorum_test import QuorumTest
 from resp import Error, Resp
@@ -73,6 +73,7 @@ class ScriptErrors(ShardsTest, QuorumTest):
         wait_until(lambda: write().startswith(b"READONLY") and proxy.events("backend is read-only, connecting again"),
                    "the connections to be renewed")
 
+    @slow
     def test_a_redis_cluster_redirects_only_what_it_has_not_run(self):
         node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
                           "--cluster-announce-ip", HOST)
@@ -87,6 +88,7 @@ class ScriptErrors(ShardsTest, QuorumTest):
         (member,), _ = self.quorum(proxies="a", close_on_failure=True)
         self.forge(member.proxy, only_eval=True)
 
+    @slow
     def test_a_drain_repeats_the_scripts_that_were_refused_and_no_others(self):
         for mode in "async", "all":
             with self.subTest(mode):

@@ -6,7 +6,7 @@ import signal
 import time
 
 import harness
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from memcached_shards_test import Cache
 from resp import Error, Resp
 from shard_faults import VIEW, FaultsTest, ask, info, restart_empty
@@ -74,6 +74,7 @@ class Shards(IdentityTest):
         self.wait_for_refusal(member, c, f"has the data of {a.address} of pool p")
         return member, a, b, c, d
 
+    @slow
     def test_an_adoption_does_not_take_the_size_of_another_shard_for_a_loss(self):
         (a, b), (c, d) = shards = self.shard_servers(2, options=APPENDS)
         member, = self.found_with_shards(shards)
@@ -93,6 +94,7 @@ class Shards(IdentityTest):
         wait_until(lambda: [one["lost"] == "not known yet" for one in losses()] == [False] * 2, "two records")
         self.assertEqual([one.get("writes", 0) for one in losses()], [0, 0])
 
+    @slow
     def test_servers_at_each_others_addresses_are_left_alone_until_they_are_adopted(self):
         member, a, b, c, d = self.found_and_exchange("all")
         self.wait_for_status(member, "has the data of", "quorate pool adopt -p p")
@@ -106,6 +108,7 @@ class Shards(IdentityTest):
         self.wait_for_copies(member, [[a, c], [b, d]])
         self.assertEqual((keys_at(a, d), keys_at(b, c)), (set(KEYS), set(KEYS)))
 
+    @slow
     def test_they_serve_again_when_each_has_its_own_address(self):
         member, a, b, c, d = self.found_and_exchange("async")
         stop(b, c)
@@ -114,6 +117,7 @@ class Shards(IdentityTest):
         c.start()
         self.assert_serves_keys(member)
 
+    @slow
     def test_the_servers_of_a_lost_cluster_are_refused_until_one_command_adopts_them(self):
         (a, b), (c, d) = shards = self.shard_servers(2)
         member, = self.found_with_shards(shards)
@@ -129,6 +133,7 @@ class Shards(IdentityTest):
         self.assert_serves_keys(member)
         self.wait_for_copies(member, shards)
 
+    @slow
     def test_a_server_of_another_pool_is_not_emptied_by_a_typing_error(self):
         (primary, replica), (other, its_replica) = self.shard_servers(2)
         self.other_pools = {"q": {"consistency": "all", "backends": [[other.address, its_replica.address]]}}
@@ -142,6 +147,7 @@ class Shards(IdentityTest):
         self.wait_for_status(member, f"has the data of {other.address} of pool q", "FLUSHALL deletes 1 key")
         self.assertEqual(keys_at(its_replica), {"k-of-q"})
 
+    @slow
     def test_a_shard_does_not_begin_empty_while_its_data_is_at_another_address(self):
         (a, b), (c, d) = shards = self.shard_servers(2)
         member, = self.found_with_shards(shards)
@@ -164,6 +170,7 @@ class Shards(IdentityTest):
         self.adopt(member)
         self.assert_serves_keys(member)
 
+    @slow
     def test_data_that_returns_after_its_shard_has_begun_empty_is_kept(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -203,6 +210,7 @@ class Shards(IdentityTest):
         self.wait_for_status(member.start(), "lost in a restart", "FLUSHALL deletes 200 keys")
         self.assertEqual(keys_at(replica), set(KEYS))
 
+    @slow
     def test_an_adoption_takes_the_newest_copy(self):
         for options in ((), APPENDS):
             with self.subTest(options):
@@ -234,6 +242,7 @@ class Shards(IdentityTest):
         self.assertEqual(self.through(member, "GET", KEYS[0]), KEYS[0].encode())
         self.assertEqual(ask(primary, "KEYS", "*"), [b"of another pool"])
 
+    @slow
     def test_a_pool_without_copies_does_not_serve_the_server_of_another_cluster(self):
         (primary, _), = shards = self.shard_servers()
         self.write_keys(self.found_with_shards(shards)[0])
@@ -277,6 +286,7 @@ class FirstStart(IdentityTest):
         self.wait_until_replicates(member, empty, full)
         self.assert_serves_keys(member)
 
+    @slow
     def test_a_late_server_does_not_bring_old_keys_into_a_shard_that_has_served(self):
         empty, full = self.empty_and_full()
         stop(full)
@@ -298,6 +308,7 @@ class FirstStart(IdentityTest):
         self.assertEqual(keys_at(full), set(KEYS))
 
 
+@slow
 class Quorum(IdentityTest):
     def found_quorum(self, servers):
         pool = {"consistency": "quorum", "backends": [one.address for one in servers], "busy_timeout": "200ms"}
@@ -341,6 +352,7 @@ class Quorum(IdentityTest):
 
 
 class Memcached(IdentityTest):
+    @slow
     def test_a_server_of_another_cluster_is_not_flushed(self):
         servers = [self.memcached() for _ in range(3)]
         member, = self.found_with_shards([servers[:2]], "async", protocol="memcached")

@@ -2,7 +2,7 @@
 a restart of each server, or `check --online` and `status` both name it."""
 
 import harness
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from shard_faults import FaultsTest, ask, info, restart_empty
 
 KEYS = 50
@@ -79,10 +79,12 @@ class SettingsTest(FaultsTest):
 
 
 class Lines(SettingsTest):
+    @slow
     def test_the_lines_of_helm_charts_work(self):
         self.assert_works([*renamed(("FLUSHDB", ""), ("FLUSHALL", ""), ("DEBUG", "")), "--appendonly", "yes"],
                           MODES)
 
+    @slow
     def test_a_quorum_server_without_flushdb_is_emptied_in_steps(self):
         servers = self.servers("quorum", [*renamed(("FLUSHDB", ""), ("FLUSHALL", "")), "--appendonly", "yes"])
         member = self.configure("quorum", servers).start()
@@ -93,16 +95,19 @@ class Lines(SettingsTest):
         self.wait_until_healthy(member, "quorum", servers)
         self.assertEqual((ask(servers[0], "KEYS", "stale*"), ask(servers[0], "GET", "k")), ([], b"v"))
 
+    @slow
     def test_min_replicas_to_write(self):
         line = ("--min-replicas-to-write", "1")
         self.assert_works(line, SHARDS)
         self.assert_named(line, ("none", "quorum"), "min-replicas-to-write")
 
+    @slow
     def test_eviction(self):
         line = ("--maxmemory", "64mb", "--maxmemory-policy", "allkeys-lru")
         self.assert_works(line, ("none", "all"))
         self.assert_named(line, ("quorum",), "maxmemory-policy")
 
+    @slow
     def test_renamed_commands(self):
         names = [("CONFIG", "c-7f"), ("REPLICAOF", "r-7f"), ("SLAVEOF", "")]
         self.assert_named(renamed(*names), ("all",), "rename_commands")
@@ -114,6 +119,7 @@ class Lines(SettingsTest):
         checked = run(QUORATE, "check", "--online", "--print", member.config)
         self.assertNotIn("c-secret", (status + checked.stdout + checked.stderr + member.proxy.log()).lower())
 
+    @slow
     def test_disabled_commands(self):
         self.assert_named(renamed(("EVAL", "")), SHARDS, "refuses EVAL")
         self.assert_named(renamed(("EVALSHA", "")), ("quorum",), "EVALSHA")
@@ -123,6 +129,7 @@ class Lines(SettingsTest):
 
 
 class Differences(SettingsTest):
+    @slow
     def test_maxmemory_may_differ_by_one_per_cent(self):
         self.assert_works((), ("all",), [self.shard_server("--maxmemory", size) for size in ("65536kb", "65540kb")])
 
@@ -133,6 +140,7 @@ class Differences(SettingsTest):
         self.assertIn("smaller maxmemory", checked.stdout)
         self.assert_named((), ("all",), "smaller maxmemory", [large, small])
 
+    @slow
     def test_replica_priority_orders_the_candidates_and_0_is_never_promoted(self):
         servers = [self.shard_server("--replica-priority", one) for one in ("100", "0", "50", "10")]
         member, = self.found_with_shards([servers])

@@ -6,7 +6,7 @@ import signal
 import socket
 import time
 
-from harness import HOST, QUORATE, Test, free_port, main, run, wait_until
+from harness import HOST, QUORATE, Test, free_port, main, run, slow, wait_until
 from upgrades import UpgradeTest, try_upgrade, upgrade
 
 PTRACE_DETACH, PTRACE_SEIZE, PTRACE_INTERRUPT = 17, 0x4206, 0x4207
@@ -78,6 +78,7 @@ class Notifications(UpgradeTest):
         servers[0].kill()
         self.assertIn("refuses", self.wait_for("STATUS=p "))
 
+    @slow
     def test_the_watchdog_is_not_fed_while_one_worker_hangs(self):
         self.listen(WATCHDOG_USEC="200000")
         proxy, servers = self.redis_pool(1)

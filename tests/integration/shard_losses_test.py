@@ -10,7 +10,7 @@ import shutil
 import stat
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from links import Links
 from resp import Error, Resp, encode
 from shard_faults import FaultsTest, ask, info, restart_empty, setting
@@ -103,6 +103,7 @@ class LossesTest(FaultsTest):
         self.assertIn("errors: 0,", done.stdout)
 
 
+@slow
 class ReadBack(LossesTest):
     def lose_and_replay(self, program):
         self.found_pair(program=program)
@@ -214,6 +215,7 @@ class ReadBack(LossesTest):
 
 
 class Estimates(LossesTest):
+    @slow
     def test_a_killed_primary_has_lost_about_what_the_replica_lacked(self):
         self.found_pair()
         self.add(self.stop_shipping(), range(1000, 2000))
@@ -231,6 +233,7 @@ class Estimates(LossesTest):
         self.assertEqual(proxy.metric("quorate_lost_writes_estimated"), loss["writes"])
         self.assertEqual(proxy.metric("quorate_lost_writes_total"), 0)
 
+    @slow
     def test_a_backlog_that_is_too_small_leaves_the_estimate_and_the_server_joins(self):
         self.found_pair()
         client = self.stop_shipping()
@@ -259,6 +262,7 @@ class Estimates(LossesTest):
         self.assertRegex(loss["lost"], "^about 100 keys .*restarted without its data$")
 
 
+@slow
 class Watching(LossesTest):
     def test_every_page_tells_of_one_copy_and_all_loses_no_acknowledged_write(self):
         (primary, replica), = shards = self.shard_servers()

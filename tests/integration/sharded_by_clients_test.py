@@ -8,7 +8,7 @@ import pylibmc
 
 import harness
 from cluster import ClusterTest
-from harness import HOST, free_port, run, wait_until
+from harness import HOST, free_port, run, slow, wait_until
 
 KEYS = [f"key:{number}" for number in range(300)]
 MODULA = {"distribution": "modula", "hash": "one_at_a_time"}
@@ -72,6 +72,7 @@ class ShardedByClients(ClusterTest):
             self.store_by_pylibmc({"ketama": True})
             self.finds_all_keys(member.proxy)
 
+    @slow
     def test_a_cluster_with_an_older_member_adopts_it_only_after_the_upgrade(self):
         members = self.found("abc", self.pool(WEIGHTED), max_cluster_version=1)
         first = members[0]

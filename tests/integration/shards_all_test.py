@@ -4,7 +4,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from histories import Record
 from resp import Error, Resp, encode
 from shards import ShardsTest
@@ -157,6 +157,7 @@ class WithoutTheGroup(AllTest):
         self.assertRegex(transaction.result(), b"^INDETERMINATE")
         self.assertEqual([read.result() for read in reads], [b"old", b"old"])
 
+    @slow
     def test_a_wait_has_a_deadline(self):
         self.start(request_timeout=f"{int(500 * harness.TIME_FACTOR)}ms")
         self.freeze_replicas()
@@ -164,6 +165,7 @@ class WithoutTheGroup(AllTest):
         self.assertRegex(write, b"^INDETERMINATE")
         self.assertRegex(read, b"^ERR backend")
 
+    @slow
     def test_a_shard_takes_no_commands_while_too_many_replies_wait(self):
         self.top = {"max_memory": "4GiB" if harness.SANITIZED else "128MiB"}
         self.start()
@@ -202,6 +204,7 @@ class WithTheGroup(AllTest):
         stages = [replica["stage"] for replica in self.shards(member)[0]["replicas"]]
         self.assertIn(stages, ([], ["joining"]))
 
+    @slow
     def test_the_replies_of_a_long_pipeline_leave_before_its_last_reply_has_come(self):
         (member,) = self.found_with_shards(self.shard_servers(), busy_timeout="60s")
         client, value = self.client(member), b"x" * 100_000
@@ -254,6 +257,7 @@ class WithTheGroup(AllTest):
         loading.result()
         self.assertGreater(member.proxy.metric("quorate_backend_ack_rounds_total"), 0)
 
+    @slow
     def test_histories_through_three_proxies_are_linearizable_while_primaries_are_killed(self):
         (servers,) = self.shard_servers(copies=3)
         members = self.found_with_shards([servers], names="abc")

@@ -2,11 +2,12 @@
 
 
 import harness
-from harness import run, wait_until
+from harness import run, slow, wait_until
 from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, restart_empty, setting, view_at
 
 
 class Failing(FaultsTest):
+    @slow
     def test_the_replica_is_promoted_when_the_primary_is_killed_and_the_old_primary_rejoins(self):
         (first, second), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -22,6 +23,7 @@ class Failing(FaultsTest):
         self.wait_until_replicates(member, second, first)
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_writes_go_on_when_the_replica_is_killed_and_it_is_filled_again(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -35,6 +37,7 @@ class Failing(FaultsTest):
         self.assert_filled(replica)
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_a_frozen_primary_is_replaced_and_rejoins_when_it_thaws(self):
         (old, new), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, busy_timeout="1s")
@@ -47,6 +50,7 @@ class Failing(FaultsTest):
         self.wait_until_replicates(member, old, new)
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_a_frozen_replica_is_dropped_and_joins_when_it_thaws(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -68,6 +72,7 @@ class Failing(FaultsTest):
         self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
 
+    @slow
     def test_two_replicas_survive_two_primaries(self):
         servers, = shards = self.shard_servers(copies=3)
         member, = self.found_with_shards(shards)
@@ -81,6 +86,7 @@ class Failing(FaultsTest):
             adder.goes_on()
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_a_whole_zone_fails_with_its_servers_and_its_proxy(self):
         shards = self.shard_servers(count=3)
         zones = [["east", "west"], ["west", "east"], ["east", "west"]]
@@ -100,6 +106,7 @@ class Failing(FaultsTest):
         for adder in adders:
             self.assert_nothing_lost(other, adder)
 
+    @slow
     def test_bounded_loss_stops_a_primary_that_has_no_replica_and_no_group(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards, "async", bounded_loss=True)
@@ -162,6 +169,7 @@ class Restarting(FaultsTest):
         self.wait_until_replicates(member, replica, primary)
         self.assert_filled(replica)
 
+    @slow
     def test_a_shard_serves_again_after_all_its_servers_have_restarted(self):
         servers, = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -187,6 +195,7 @@ class Restarting(FaultsTest):
         self.through(member, "SET", "afterwards", 1)
         replica.start()
 
+    @slow
     def test_a_replica_that_returns_with_a_newer_file_than_its_primary_is_not_emptied(self):
         for options in ((), ("--appendonly", "yes", "--appendfsync", "always")):
             with self.subTest(options):
@@ -202,6 +211,7 @@ class Restarting(FaultsTest):
                 self.assert_filled(replica)
                 member.end()
 
+    @slow
     def test_an_empty_primary_waits_for_a_stopped_replica_that_may_have_data(self):
         for mode, *options in ("async", "--save", "3600 1"), ("async", "--appendonly", "yes", "--appendfsync", "always"), ("all",):
             with self.subTest(options):
@@ -222,6 +232,7 @@ class Restarting(FaultsTest):
                 self.wait_until_replicates(member, primary, replica)
                 member.end()
 
+    @slow
     def test_a_replica_that_returns_with_an_older_file_than_its_primary_joins(self):
         (primary, replica), = shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -240,6 +251,7 @@ class Restarting(FaultsTest):
 
 
 class Draining(FaultsTest):
+    @slow
     def test_a_drained_primary_hands_over_without_an_error_at_any_client(self):
         for consistency in ("async", "all"):
             with self.subTest(consistency):
@@ -261,6 +273,7 @@ class Draining(FaultsTest):
             member.end()
 
 
+@slow
 class LosingTheLeader(FaultsTest):
     def test_the_next_leader_ends_a_join(self):
         primary, replica = servers = [self.shard_server("--rdb-key-save-delay", "1000000")

@@ -4,7 +4,7 @@ import os
 from types import SimpleNamespace
 
 import harness
-from harness import HOST, free_port, newer_redis, valkey, wait_until
+from harness import HOST, free_port, newer_redis, slow, valkey, wait_until
 from resp import Error, Resp
 from shard_faults import VIEW, FaultsTest, ask, info, mark_with_view, setting, view_at
 
@@ -64,6 +64,7 @@ class Joining(FaultsTest):
         self.assertEqual(setting(new, "maxmemory"), str(4 << 20))
         self.assertTrue(ask(new, "SET", "k", "v").startswith(b"OOM"))
 
+    @slow
     def test_a_replica_with_a_full_disk_says_so_and_stops_no_write(self):
         primary, replica = self.shard_server(), self.shard_server()
         os.rmdir(replica.folder)
@@ -84,6 +85,7 @@ class Joining(FaultsTest):
         self.through(member, "SET", "k", "v")
 
 
+@slow
 class LargeData(FaultsTest):
     def slow_join(self):
         """Returns (member, primary, replica). The replica takes 2 s to load, and says so."""
@@ -218,6 +220,7 @@ class Meddling(FaultsTest):
         self.assert_repaired()
         self.assert_filled(self.replica)
 
+    @slow
     def test_a_replica_that_an_operator_has_given_another_primary_is_not_promoted(self):
         stranger = self.shard_server()
         ask(stranger, "SET", VIEW, ask(self.primary, "GET", VIEW))
@@ -241,6 +244,7 @@ class Meddling(FaultsTest):
     def wait_for_view(self, least):
         wait_until(lambda: view_at(self.primary) >= least, "the view to return")
 
+    @slow
     def test_a_view_that_swapdb_has_taken_away_or_set_back_is_written_again(self):
         view = view_at(self.primary)
         with Resp(self.primary.address) as client:
@@ -290,15 +294,18 @@ class NewerServers(FaultsTest):
         self.wait_until_replicates(member, second, first)
         self.assert_nothing_lost(member, adder)
 
+    @slow
     def test_redis_7_4_joins_hands_over_and_fails_over(self):
         self.goes_through_all_steps(newer_redis("7.4"))
 
     def test_redis_8_8_joins_hands_over_and_fails_over(self):
         self.goes_through_all_steps(newer_redis("8.8"))
 
+    @slow
     def test_valkey_joins_hands_over_and_fails_over(self):
         self.goes_through_all_steps(valkey())
 
+    @slow
     def test_valkey_with_two_channels_joins_hands_over_and_fails_over(self):
         self.goes_through_all_steps(valkey(), "--dual-channel-replication-enabled", "yes")
 

@@ -4,7 +4,7 @@ removing servers and shards."""
 import threading
 
 import harness
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -51,6 +51,7 @@ class Operating(ShardsTest):
         wait_until(lambda: member.proxy.status()["pools"][0]["settings"]["consistency"] == consistency,
                    "the new consistency")
 
+    @slow
     def test_a_live_pool_gets_replicas_and_changes_its_consistency_without_losing_a_key(self):
         shards = self.shard_servers(2)
         a, = self.found("a", {"backends": [servers[0].address for servers in shards]})
@@ -80,6 +81,7 @@ class Operating(ShardsTest):
             values = client.ask("MGET", *KEYS)
         return sum(one is not None for one in values) if isinstance(values, list) else None
 
+    @slow
     def test_both_servers_of_a_shard_are_replaced_without_a_lost_key_or_an_error(self):
         old, new = self.shard_servers(2)
         a, b, _ = self.found_with_shards([old], names="abc")
@@ -98,6 +100,7 @@ class Operating(ShardsTest):
         self.assertEqual(self.found_keys(b), len(KEYS))
         self.assertIn(f'shard = "{old[0].address}" }}', b.cli("status").stderr)
 
+    @slow
     def test_a_pool_with_keys_gets_or_loses_a_shard_only_with_consent(self):
         first, second, third = self.shard_servers(3)
         a, = self.found_with_shards([first], "async")
@@ -125,6 +128,7 @@ class Operating(ShardsTest):
         wait_until(lambda: self.found_keys(a) < len(KEYS), "the new ring")
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
+    @slow
     def test_a_server_with_other_keys_is_not_added_and_the_command_says_why(self):
         (primary, replica, stranger), = self.shard_servers(copies=3)
         with Resp(stranger.address) as client:

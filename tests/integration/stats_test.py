@@ -14,7 +14,7 @@ import urllib.error
 import urllib.request
 
 import harness
-from harness import QUORATE, connect, run, wait_until
+from harness import QUORATE, connect, run, slow, wait_until
 from resp import Error, Resp
 from shards import ShardsTest
 
@@ -60,6 +60,7 @@ class Counters(ShardsTest):
         self.assertEqual(failures(proxy), {"oom": 12, "unknown": 1, "client_wrongtype": 1, "client_error": 1})
         self.assertEqual(proxy.metric(LATENCY + "_count"), proxy.metric("quorate_commands_total"))
 
+    @slow
     def test_a_quorum_pool_counts_each_command_that_its_clients_see_fail(self):
         servers = [self.redis() for _ in range(3)]
         (member,) = self.found("a", {"backends": [one.address for one in servers],
@@ -143,6 +144,7 @@ class Shown(ShardsTest):
     def pool_in_top(self, proxy):
         return json.loads(self.ok(self.top(proxy, "-o", "json")))["pools"][0]
 
+    @slow
     def test_the_status_and_the_history_show_the_slow_and_the_failing_backend(self):
         proxy, servers = self.redis_pool(3, **LONG_TIMEOUTS)
         (slow,), (full,), _ = self.keys_by_owner(proxy, servers, 1)

@@ -6,7 +6,7 @@ import re
 import threading
 
 import harness
-from harness import TIME_FACTOR, SANITIZED, connect, wait_until
+from harness import TIME_FACTOR, SANITIZED, connect, slow, wait_until
 from resp import Error, Resp, encode
 
 MiB = 1 << 20
@@ -33,6 +33,7 @@ class Streaming(harness.Test):
         client.send_raw(b"\r\n")
         return client.read()
 
+    @slow
     def test_a_redis_value_of_the_largest_size_is_never_held(self):
         proxy, _ = self.redis_pool(1, request_timeout="60s")
         client = self.client(proxy)
@@ -83,6 +84,7 @@ class Streaming(harness.Test):
         stalled.send_raw(b"\r\n")
         self.assertEqual(stalled.read(), b"OK")
 
+    @slow
     def test_a_slow_reader_delays_nobody(self):
         proxy, _ = self.redis_pool(1, workers=1, request_timeout="1h")
         slow, fast = self.client(proxy), self.client(proxy)

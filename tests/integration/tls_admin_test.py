@@ -6,7 +6,7 @@ import ssl
 
 import harness
 from certificates import Authority
-from harness import HOST, TIME_FACTOR, QUORATE, Test, run, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, Test, run, slow, wait_until
 from upgrades import upgrade
 
 
@@ -69,6 +69,7 @@ class AdminTls(Test):
         self.assertEqual(self.ask(https, "/api/v1/reload", "POST")[0], 401)
         self.assertEqual(self.ask(self.connection(proxy)), (400, b"This port speaks only TLS: use https://\n"))
 
+    @slow
     def test_the_proxys_user_needs_no_option_for_any_command(self):
         certificate = self.ca.issue(names=("proxy.example.com",))
         proxy = self.proxy(certificate.profile(clients="required"), certificate)
@@ -84,6 +85,7 @@ class AdminTls(Test):
         upgrade(self, proxy).old.wait(60 * TIME_FACTOR)
         self.ok("health", "--admin", proxy.admin)
 
+    @slow
     def test_the_proxys_user_can_replace_a_certificate_that_has_expired(self):
         certificate = self.ca.issue()
         proxy = self.proxy(certificate.profile())

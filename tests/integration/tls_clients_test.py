@@ -11,7 +11,7 @@ import redis
 
 import harness
 from certificates import Authority
-from harness import HOST, run, wait_until
+from harness import HOST, run, slow, wait_until
 from npm_clients_test import CLIENTS
 from pipelines_test import Binary, Meta, Text, bulk
 from resp import Error, Resp, encode
@@ -66,6 +66,7 @@ class RealClients(ListenerTest):
         client.rpush("jobs", "one")
         self.assertEqual(blocked.read_response(), [b"jobs", b"one"])
 
+    @slow
     @unittest.skipUnless(os.path.isdir(os.path.join(CLIENTS, "node_modules")), "the npm clients are not installed")
     def test_ioredis(self):
         self.serve()

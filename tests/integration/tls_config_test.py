@@ -8,7 +8,7 @@ import tempfile
 import zipfile
 
 from certificates import Authority
-from harness import HOST, QUORATE, Test, connect, free_port, main, run, tls_listener, wait_until
+from harness import HOST, QUORATE, Test, connect, free_port, main, run, slow, tls_listener, wait_until
 from resp import Resp
 
 DAY = 86400
@@ -55,6 +55,7 @@ class Check(WithAuthority):
             self.assertEqual(done.returncode, 3, done.stderr)
             self.assertRegex(done.stderr, r":\d+:\d+: error: .*self-test fails with OpenSSL .*: the records of TLS_\w+ differ")
 
+    @slow
     def test_each_mistake_in_a_profile_is_an_error_in_its_line(self):
         site, issue = self.site, self.ca.issue
         locked = issue(password="right")
@@ -176,6 +177,7 @@ class Running(WithAuthority):
         self.assertEqual(self.shown_names(), {"first"})
         self.assertEqual(plain.ask("PING"), b"PONG")
 
+    @slow
     def test_the_status_warns_before_a_certificate_expires_and_is_down_afterwards(self):
         self.start()
         old = self.client()

@@ -8,7 +8,7 @@ import ssl
 
 import harness
 from certificates import Authority
-from harness import HOST, connect, tls_listener, wait_until
+from harness import HOST, connect, slow, tls_listener, wait_until
 from resp import Resp, encode
 from upgrades import UpgradeTest, upgrade
 
@@ -120,6 +120,7 @@ class Crowd(WithTls):
         self.assertEqual(self.client().ask("PING"), b"PONG")
         self.assertEqual(self.proxy.end(), 0)
 
+    @slow
     def test_strangers_that_keep_their_handshakes_busy_keep_nobody_out(self):
         self.start(top={"handshake_timeout": "10m", "max_memory": "1GiB"})  # room for 2,049
         strangers = [self.stranger(b"\x16\x03\x01\x00\x04\x01\x00\x7f\x00") for _ in range(2100)]
@@ -134,6 +135,7 @@ class Crowd(WithTls):
 
         wait_until(one_is_answered, "an answer to a newcomer")
 
+    @slow
     def test_unfinished_hellos_have_a_bound_in_sum(self):
         self.start(top={"handshake_timeout": "10m", "max_memory": "1GiB"})  # room for 32 MiB
         for _ in range(2200):
@@ -141,6 +143,7 @@ class Crowd(WithTls):
         wait_until(lambda: self.failures("overload") > 0, "a closed stranger")
         self.assertEqual(self.client().ask("PING"), b"PONG")
 
+    @slow
     def test_silent_strangers_leave_descriptors_to_the_clients(self):
         self.start(top={"handshake_timeout": "10m"})
         resource.prlimit(self.proxy.pid, resource.RLIMIT_NOFILE, (256, 256))
@@ -152,6 +155,7 @@ class Crowd(WithTls):
             self.stranger()
         self.assertEqual(self.client().ask("BLPOP", "list", 0.01), None)
 
+    @slow
     def test_a_served_request_goes_before_the_handshakes_of_a_crowd(self):
         self.start(top={"handshake_timeout": "10m"})
         served = self.client()
@@ -178,6 +182,7 @@ class Crowd(WithTls):
 
 
 class Upgrade(WithTls):
+    @slow
     def test_tls_clients_move_with_their_keys(self):
         self.start(workers=2, top={"handshake_timeout": "10m"})
         clients = [self.client(self.ca.client(version=version)) for version in ("1.2", "1.3")]

@@ -9,7 +9,7 @@ import threading
 import harness
 from certificates import Authority
 from cluster import SECRET
-from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, run, wait_until
+from harness import HOST, TIME_FACTOR, QUORATE, connect, free_port, run, slow, wait_until
 from peer import FOLLOW, REQUEST, RESPONSE, Peer, counted
 from quorum_test import QuorumTest
 from resp import Resp
@@ -115,6 +115,7 @@ class TlsCluster(QuorumTest):
 
 
 class Serving(TlsCluster):
+    @slow
     def test_certificates_alone_carry_forwards_and_a_failover_and_nothing_is_readable(self):
         tap = Wiretap(self)
         pool = {"backends": [self.redis().address for _ in range(3)], "consistency": "quorum"}
@@ -205,6 +206,7 @@ class Serving(TlsCluster):
             self.assertIn("keeps its certificates until a restart", self.ok(done) + done.stderr)
             self.assertTrue(voter.proxy.metric("quorate_tls_certificate_expiry_seconds", profile="peers-until-restart"))
 
+    @slow
     def test_a_running_cluster_moves_to_tls_one_member_after_another(self):
         members = self.found("abc", self.pool, tls=None)
         added = self.redis().address
@@ -225,6 +227,7 @@ class Serving(TlsCluster):
         self.leader(members)
         wait_until(lambda: all(one.state(added) for one in members), "the change to be kept")
 
+    @slow
     def test_an_upgrade_keeps_a_member_in_its_cluster(self):
         members = self.found("abc", self.pool)
         leader = self.leader(members)
@@ -292,6 +295,7 @@ class Impostors(TlsCluster):
                 peer.send(FOLLOW, struct.pack("<BQ", 3, 1) + open_session(ord(name)))
                 self.assertEqual(peer.receive(FOLLOW, b"\4")[9] == 1, is_done, name)
 
+    @slow
     def test_silent_strangers_keep_no_member_out(self):
         voter, = self.found("a", self.pool, secret=None)
         for number in range(300):

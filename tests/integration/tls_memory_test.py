@@ -1,11 +1,12 @@
 """The memory that TLS holds for clients stays within max_memory. A sanitizer's build is too large for this test."""
 
 import harness
-from harness import wait_until
+from harness import slow, wait_until
 from resp import encode
 from tls_crowd_test import ByHand, WithTls
 
 
+@slow
 class UnfinishedRecords(WithTls):
     def test_unfinished_records_have_a_bound_in_sum(self):
         self.start(top={"max_memory": "64MiB"})  # room for 504

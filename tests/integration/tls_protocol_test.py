@@ -8,7 +8,7 @@ import subprocess
 
 import harness
 from certificates import Authority
-from harness import HOST, connect, run, wait_until
+from harness import HOST, connect, run, slow, wait_until
 from pipelines_test import bulk
 from resp import encode
 from tls_listening import VERSIONS, ListenerTest, Resuming
@@ -66,6 +66,7 @@ class ProtocolTest(ListenerTest):
 
 
 class Offers(ProtocolTest):
+    @slow
     def test_every_cipher_carries_data_for_openssl_and_gnutls(self):
         self.serve_both_keys()
         for key in self.at:

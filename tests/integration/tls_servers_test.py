@@ -12,7 +12,7 @@ import threading
 import harness
 from certificates import Authority
 from drill_commands import LENIENT, DrillCommandTest, admins
-from harness import HOST, QUORATE, Server, connect, effort, free_port, run, tls_listener, wait_until
+from harness import HOST, QUORATE, Server, connect, effort, free_port, run, slow, tls_listener, wait_until
 from resp import Error, Resp, encode
 from shards import ShardsTest
 
@@ -73,6 +73,7 @@ class TlsTest(ShardsTest):
 
 
 class Traffic(TlsTest):
+    @slow
     def test_each_backend_has_its_own_profile_and_its_password(self):
         mutual, old, plain = self.secured(*MUTUAL, "--requirepass", "word"), self.secured(*ONLY_1_2), self.redis()
         proxy = self.proxy(self.pool({"address": mutual.address, "password": "word"},
@@ -107,6 +108,7 @@ class Traffic(TlsTest):
         self.assertEqual([slow.read() for _ in range(20)][-1], 21 * len(value))
         self.assertTrue(slow.ask("GET", "k") == value * 21)
 
+    @slow
     def test_memcached_and_its_replica(self):
         servers = [self.memcached("-o", "ssl_verify_mode=2", tls=self.server_certificate) for _ in range(2)]
         member, = self.found_with_shards([servers], "async", protocol="memcached", backend_tls="servers",
@@ -137,6 +139,7 @@ class Traffic(TlsTest):
         server.start()
         wait_until(lambda: client.ask("SET", "k", 4) == b"OK", "a new connection")
 
+    @slow
     def test_a_busy_server_that_shakes_no_hands_is_not_ejected(self):
         busy, dead = self.secured(), self.secured()
         busy.freeze()
@@ -172,6 +175,7 @@ class Traffic(TlsTest):
         wait_until(lambda: b"cmd=ping" in watcher.ask("CLIENT", "LIST"), "a probe with the new certificates")
 
 
+@slow
 class Refusals(TlsTest):
     def test_a_failed_handshake_is_explained_and_nothing_is_executed(self):
         cases = {"name": (self.secured(certificate=self.ca.issue(names=["elsewhere"])), "servers", "name"),
@@ -214,6 +218,7 @@ class Refusals(TlsTest):
 
 
 class UnlistedServers(TlsTest):
+    @slow
     def test_an_added_backend_has_tls_and_so_has_the_search_for_orphans(self):
         first, added = self.secured(), self.secured()
         proxy = self.proxy(self.pool(first))
@@ -240,6 +245,7 @@ class UnlistedServers(TlsTest):
         return Server(self, ["redis-server", config, "--sentinel", "--bind", HOST, "--port", "0", "--tls-port", str(port),
                              *self.server_certificate.redis_options()], f"{HOST}:{port}").start()
 
+    @slow
     def test_a_sentinel_and_its_primary(self):
         primary = self.secured(*MUTUAL)
         sentinel = self.sentinel_of(primary)
@@ -250,6 +256,7 @@ class UnlistedServers(TlsTest):
                          {sentinel.address: "ok", primary.address: "ok"})
         self.drill_endpoint(f"rediss+sentinel://{sentinel.address}/main")
 
+    @slow
     def test_a_redis_cluster_and_its_redirections(self):
         buses = [free_port(), free_port()]
         nodes = [self.secured("--cluster-enabled", "yes", "--tls-cluster", "yes", "--cluster-port", str(bus),
@@ -305,6 +312,7 @@ class Copies(TlsTest):
         wait_until(lambda: client.ask("SET", "other", 1) == b"OK", "the failover", 40)
         self.assertEqual(client.ask("GET", "k"), b"kept")
 
+    @slow
     def test_a_former_primary_is_asked_for_its_lost_writes(self):
         servers = [self.secured() for _ in range(2)]
         member, = self.found_with_shards([servers], "async", busy_timeout="1s", **self.SETTINGS)
@@ -359,6 +367,7 @@ class Strangers(TlsTest):
         self.assert_no_stranger_came([living])
         self.assertNotIn("fails its health checks", members[1].proxy.log())
 
+    @slow
     def test_the_slots_of_a_quorum_pool_go_to_the_voters_that_have_it(self):
         servers = [self.secured(*MUTUAL) for _ in range(3)]
         members = self.found_with_strangers({"consistency": "quorum", "backends": [one.address for one in servers]})
@@ -380,6 +389,7 @@ class Strangers(TlsTest):
             wait_until(lambda: bool(self.incident(first, "b")) == (pool is None), "the status to follow")
         self.assert_no_stranger_came(servers)
 
+    @slow
     def test_a_leader_that_lacks_the_pool_transfers_the_leadership_and_the_shard_fails_over(self):
         servers = [self.secured(*MUTUAL) for _ in range(2)]
         members = self.found_with_strangers({"consistency": "async", "backends": [[one.address for one in servers]]})
@@ -393,6 +403,7 @@ class Strangers(TlsTest):
         wait_until(lambda: "no replica is promoted" in self.incident(members[1], self.leader(members).name), "the warning")
         self.assert_no_stranger_came(servers)
 
+    @slow
     def test_no_stranger_connects_to_a_memcached(self):
         servers = [self.memcached(tls=self.server_certificate) for _ in range(2)]
         members = self.found_with_strangers({"protocol": "memcached", "consistency": "async",
@@ -411,6 +422,7 @@ class Commands(TlsTest, DrillCommandTest):
         self.flags = ["--cacert", self.ca.ca, "--cert", self.own.certificate, "--key", self.own.key]
         return self.proxy(self.pool(*servers, listen=[tls_listener("site")], **settings))
 
+    @slow
     def test_a_drill_hits_a_server_with_tls_and_its_canaries_have_tls(self):
         servers = [self.secured(), self.secured()]
         proxy = self.secured_proxy(*servers)
@@ -440,6 +452,7 @@ class Commands(TlsTest, DrillCommandTest):
                    "--cacert", self.ca.ca, env=self.env)
         self.assertIn("192.0.2.1:6379 has no TLS", done.stderr)
 
+    @slow
     def test_import_backup_and_restore(self):
         source, target = self.secured(*MUTUAL), self.secured()
         proxy = self.secured_proxy(target)

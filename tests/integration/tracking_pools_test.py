@@ -7,7 +7,7 @@ import os
 import harness
 from caches import Cache, Load, MgetCache, RedirectedCache, Rueidis
 from discovery_test import RedisNodes, slot_of
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from quorum_test import QuorumTest
 from resp import Error, Resp
 
@@ -112,6 +112,7 @@ class InQuorumPool(AnyPool, QuorumTest):
     def redis(self, *options, **others):
         return super().redis("--enable-debug-command", "yes", *options, **others)
 
+    @slow
     def test_every_mode_and_rueidis_hear_of_writes_through_another_proxy(self):
         members, _ = self.quorum()
         address, writer = members[0].proxy.address(), self.client(members[1].proxy.address())
@@ -124,6 +125,7 @@ class InQuorumPool(AnyPool, QuorumTest):
         writer.ask("SET", "{m}2", "x")
         cache.wait_for(b"{m}2")
 
+    @slow
     def test_options_and_transactions_of_reads_are_answered_as_by_a_server(self):
         members, _ = self.quorum(proxies="a", emulate_cluster=True)
         address, server = members[0].proxy.address(), self.redis()
@@ -171,6 +173,7 @@ class InQuorumPool(AnyPool, QuorumTest):
             self.assertNotIn(key, cache.told)  # the reply comes first
             cache.wait_for(key)
 
+    @slow
     def test_a_client_with_too_many_keys_loses_its_oldest(self):
         members, _ = self.quorum(proxies="a")
         greedy, modest = (Cache(self, members[0].proxy.address()) for _ in range(2))
@@ -182,6 +185,7 @@ class InQuorumPool(AnyPool, QuorumTest):
         self.assertTrue(1000 < len(greedy.kept) <= 2100, len(greedy.kept))
         self.assertEqual((modest.ask("PING"), modest.kept), (b"PONG", {b"k": None}))
 
+    @slow
     def test_no_cache_differs_from_the_pool_after_races_and_faults(self):
         members, servers = self.quorum()
         load = Load(self.caches(members[0].proxy.address()), KEYS, SEED)
@@ -235,6 +239,7 @@ class InQuorumPool(AnyPool, QuorumTest):
         self.check_that_values_are_kept(load)
 
 
+@slow
 class InFrontOfRedisCluster(AnyPool, RedisNodes):
     server = "redis-server"
 

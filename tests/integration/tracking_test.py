@@ -5,7 +5,7 @@ import random
 import select
 
 import harness
-from harness import effort, wait_until
+from harness import effort, slow, wait_until
 from resp import Error, Push, Resp, encode
 
 ALLOWED = "user default on nopass ~* &* +@all"
@@ -83,6 +83,7 @@ class Waiting(Resp):
             self.socket.settimeout(30)
 
 
+@slow
 class Ordering(harness.Test):
     """In each round one backend is slow and holds up the other replies, while all keys change."""
 
@@ -280,6 +281,7 @@ class Monitor(harness.Test):
         with Resp(proxy.address()) as client:
             self.assertIn(b"NOPERM", client.ask("MONITOR"))
 
+    @slow
     def test_a_monitor_that_does_not_read_is_closed(self):
         proxy, servers = self.redis_pool(1, workers=1, users=ALLOWED, max_client_output="8MiB")
         with Resp(proxy.address()) as monitor, Resp(proxy.address()) as client:

@@ -7,7 +7,7 @@ import threading
 import harness
 from cluster import SECRET
 from fakes import FakeRedis
-from harness import QUORATE, connect, run, wait_until
+from harness import QUORATE, connect, run, slow, wait_until
 from peer import (FOLLOW, FORWARD, FORWARD_REPLY, MEMBER, PIECE, REQUEST, RESPONSE, Peer, counted,
                   frame)
 from quorum_test import QuorumTest
@@ -135,6 +135,7 @@ class Observers(QuorumTest):
         wait_until(lambda: refused(observer, "secret"), "the impostor to be refused")
         self.assertFalse(observer.member_status()["has_leader"])
 
+    @slow
     def test_a_holder_forwards_what_clients_may_send_and_nothing_else(self):
         voter = self.voter(backends=[self.redis().address for _ in range(3)], consistency="quorum")
         observer = self.join("o", [voter], self.pool, **RESTRICTED)
@@ -156,6 +157,7 @@ class Observers(QuorumTest):
 
 
 class SlotTerms(QuorumTest):
+    @slow
     def test_a_forward_with_an_absurd_term_leaves_its_slot_in_service(self):
         (voter,), _ = self.quorum(proxies="a")
         with Peer(voter.peer, SECRET) as peer:

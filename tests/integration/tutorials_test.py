@@ -9,7 +9,7 @@ import re
 import time
 
 from guides import DOCS, Guide
-from harness import HOST, QUORATE, REPORTS, Test, main, run, wait_until
+from harness import HOST, QUORATE, REPORTS, Test, main, run, slow, wait_until
 
 
 def on_own_host(text):
@@ -67,12 +67,14 @@ class Tutorials(Test):
     def test_each_tutorial_has_a_test(self):
         self.assertEqual(sorted(os.listdir(os.path.join(DOCS, "tutorials"))), ["failover.md", "sidecars.md", "twemproxy.md"])
 
+    @slow
     def test_one_redis_gets_a_replica_and_failover(self):
         self.follow("failover.md")
 
     def test_twemproxy_is_replaced_without_a_miss(self):
         self.follow("twemproxy.md")
 
+    @slow
     def test_three_sidecars_share_a_quorum_pool(self):
         self.follow("sidecars.md")
 

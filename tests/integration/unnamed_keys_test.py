@@ -1,7 +1,7 @@
 """Commands that use keys which they do not name: the patterns of SORT, and scripts."""
 
 import harness
-from harness import HOST, free_port, newer_redis, wait_until
+from harness import HOST, free_port, newer_redis, slow, wait_until
 from resp import Error, Resp
 
 DATA = [("RPUSH", "{t}list", 1, 2, 3), ("MSET", "{t}w_1", 30, "{t}w_2", 20, "{t}w_3", 10),
@@ -23,6 +23,7 @@ SORTS = [line.split() for line in """
 
 
 class Sort(harness.Test):
+    @slow
     def test_several_backends_refuse_the_patterns_that_a_redis_cluster_refuses(self):
         node = self.redis("--cluster-enabled", "yes", "--cluster-port", str(free_port()),
                           "--cluster-announce-ip", HOST, program=newer_redis("8.8"))

@@ -14,7 +14,7 @@ import urllib.error
 import urllib.request
 
 import harness
-from harness import HOST, QUORATE, connect, free_port, listens, run, wait_until
+from harness import HOST, QUORATE, connect, free_port, listens, run, slow, wait_until
 from neighbours import listener_of_a_proxy, neighbour_of
 from resp import Error, Resp, encode
 from upgrade_load import Load
@@ -49,6 +49,7 @@ class WithClients(UpgradeTest):
 
 
 class Clients(WithClients):
+    @slow
     def test_sixteen_clients_notice_none_of_ten_upgrades_and_ten_reloads(self):
         proxy, _ = self.redis_pool(2, request_timeout="30s")
         load = Load(proxy.address(), pause=0.005)
@@ -211,6 +212,7 @@ class Clients(WithClients):
         self.assertTrue(blocked.at_end() and subscribed.at_end())
         self.assertEqual(pid_behind(plain), proxy.pid)
 
+    @slow
     def test_nine_hundred_idle_clients_move_although_max_clients_is_lower_now(self):
         proxy, _ = self.redis_pool(1, max_clients=2000)
         clients = [self.client(proxy.address(), ("PING",)) for _ in range(900)]
@@ -260,6 +262,7 @@ class Settings(WithClients):
         done = run(QUORATE, "backend", *words, "--admin", proxy.admin, "--yes", env=self.env)
         self.assertEqual(done.returncode, 0, done.stderr)
 
+    @slow
     def test_changes_at_run_time_stay_until_the_file_changes_their_pool(self):
         proxy, (removed, drained, kept) = self.redis_pool(3)
         added = self.redis()
@@ -375,6 +378,7 @@ class Failures(WithClients):
         self.assertIn(f"cannot listen on {taken}", self.refused())
         self.assertTrue(stat.S_ISSOCK(os.stat(self.socket_file).st_mode) and self.proxy.token())
 
+    @slow
     def test_a_new_process_takes_no_client_until_it_is_ready(self):
         server = self.redis()
         never_ready = {"discovery": "cluster", "backends": [f"{HOST}:{free_port()}"]}
@@ -394,6 +398,7 @@ class Failures(WithClients):
         wait_until(has_ended, "the upgrade to fail")
         self.assertIn("and was killed; it was waiting for: pool lost", command.log())
 
+    @slow
     def test_a_new_process_that_reaches_no_backend_does_not_take_over(self):
         self.rewrite(self.proxy, self.proxy.status()["pools"][0]["backends"][0]["address"], f"{HOST}:{free_port()}")
         self.assertIn("was killed", self.refused("--timeout", f"{int(2 * harness.TIME_FACTOR)}s"))
@@ -497,6 +502,7 @@ os.execve("{QUORATE}", sys.argv[1:], dict(os.environ, LISTEN_FDS="2", LISTEN_PID
         self.assertEqual(proxy.end(), 0)
         self.assertTrue(os.path.exists(path))
 
+    @slow
     def test_the_first_process_of_a_container_refuses(self):
         unshare = ["unshare", "--user", "--map-root-user", "--pid", "--fork", "--kill-child"]
         if subprocess.run([*unshare, "true"], stderr=subprocess.DEVNULL, check=False).returncode != 0:

@@ -2,7 +2,7 @@
 Both programs must refuse the same commands with the same error texts."""
 
 import harness
-from harness import effort
+from harness import effort, slow
 from redis_workload import TYPES, Workload, same
 from resp import Error, Resp
 
@@ -42,6 +42,7 @@ class Users(harness.Test):
                 self.assertEqual(client.ask("AUTH", *auth), b"OK")
         return both
 
+    @slow
     def test_both_servers_refuse_the_same_in_the_same_words(self):
         refused = 0
         for user in ("default", "reader", "limited", "writer", "few"):

@@ -5,7 +5,7 @@ import json
 import urllib.parse
 
 import harness
-from harness import HOST, QUORATE, free_port, run, wait_until
+from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from resp import Resp
 from shards import ShardsTest
 
@@ -56,6 +56,7 @@ class WhereTest(ShardsTest):
                               ("pool=q&key=k", 404), ("", 400)]:
             self.assertEqual(proxy.get(f"/api/v1/where?{query}")[0], status, query)
 
+    @slow
     def test_with_rehash_the_keys_go_where_it_was_said(self):
         for distribution in ("ring", "ketama", "modula"):
             with self.subTest(distribution):
@@ -83,6 +84,7 @@ class WhereTest(ShardsTest):
         self.assertEqual((answer["pool"], answer["by_rule_of"], addresses(answer)), ("q", "p", [other.address]))
         self.assertEqual(addresses(where(proxy, "r:1")), [own.address])
 
+    @slow
     def test_the_replica_that_was_named_is_promoted(self):
         shards = self.shard_servers(2)
         (member,) = self.found_with_shards(shards)
