@@ -45,19 +45,33 @@ set(SHARED_UNITS
   "tests/unit/proxy/cli.*"
   "tests/unit/proxy/process.*")
 
-# Precompiles the headers in ARGN, on top of those that `below` names.
+# Precompiles the headers in ARGN, on top of those that `below` names. The code of their inline
+# functions and templates is generated once, into the library NAME_code, and not again in each unit.
 function(quorate_precompile name below)
   if(NOT QUORATE_PCH)
     return()
   endif()
-  set(folder ${CMAKE_BINARY_DIR}/CMakeFiles)
+  set(prefix ${CMAKE_BINARY_DIR}/CMakeFiles/${name}_headers.dir/cmake_pch.hxx)
   file(CONFIGURE OUTPUT empty.cpp CONTENT "")
   add_library(${name}_headers OBJECT ${CMAKE_BINARY_DIR}/empty.cpp)
   target_precompile_headers(${name}_headers PRIVATE ${ARGN})
+  target_compile_options(${name}_headers PRIVATE "SHELL:-Xclang -fmodules-codegen")
+
+  get_directory_property(options COMPILE_OPTIONS)
+  list(FILTER options INCLUDE REGEX "^-f")
+  separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS_DEBUG} -Qunused-arguments")
+  add_custom_command(OUTPUT ${name}_code.o DEPENDS ${prefix}.pch COMMAND_EXPAND_LISTS
+    COMMAND ${CMAKE_CXX_COMPILER} ${flags} ${options} -c ${prefix}.pch -o ${name}_code.o)
+  add_library(${name}_code STATIC ${name}_code.o)
+  set_target_properties(${name}_code PROPERTIES LINKER_LANGUAGE CXX)
+  # A program does not have all that the functions call. The linker drops those that it does not use.
+  target_link_options(${name}_code INTERFACE LINKER:--gc-sections)
+
   if(below)
-    set(lower ${folder}/${below}_headers.dir/cmake_pch.hxx.pch)
-    set_source_files_properties(${folder}/${name}_headers.dir/cmake_pch.hxx.cxx PROPERTIES
+    set(lower ${CMAKE_BINARY_DIR}/CMakeFiles/${below}_headers.dir/cmake_pch.hxx.pch)
+    set_source_files_properties(${prefix}.cxx PROPERTIES
       COMPILE_FLAGS "-Xclang -include-pch -Xclang ${lower}" OBJECT_DEPENDS ${lower})
+    target_link_libraries(${name}_code PUBLIC ${below}_code)
   endif()
 endfunction()
 
@@ -72,6 +86,7 @@ function(quorate_units target)
     set(headers ${ARGN} standard)
     list(GET headers 0 headers)
     target_precompile_headers(${target} REUSE_FROM ${headers}_headers)
+    target_link_libraries(${target} PUBLIC ${headers}_code)
   endif()
   if(NOT QUORATE_UNITS)
     return()
