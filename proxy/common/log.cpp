@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <pthread.h>
 #include <spdlog/sinks/base_sink.h>
 #include <spdlog/spdlog.h>
 #include <unistd.h>
@@ -72,7 +73,9 @@ class LogWriter {
   };
 
   LogWriter() {
-    std::thread([this] { run(); }).detach();
+    std::thread thread([this] { run(); });
+    ::pthread_setname_np(thread.native_handle(), "log");
+    thread.detach();
     std::atexit([] {
       std::unique_lock lock(instance().mutex_);
       instance().wait_until_empty(lock, kWaitAtExit);

@@ -26,6 +26,7 @@ import time
 import unittest
 import urllib.error
 import urllib.request
+from pathlib import Path
 
 QUORATE = os.path.abspath(os.environ.get("QUORATE", "build-unoptimized/quorate"))
 TIME_FACTOR = float(os.environ.get("QUORATE_TIME_FACTOR", "1"))
@@ -197,7 +198,17 @@ class Child:
             self.process.kill()
         self.process.wait()
 
+    def is_writing_log(self):
+        """quorate writes its log on a thread, which can fall behind on a busy machine."""
+        try:
+            return any(re.search(r"\(log\) [RD]", stat.read_text()) for stat in Path(f"/proc/{self.pid}/task").glob("*/stat"))
+        except OSError:  # a thread or the process has ended
+            return False
+
     def log(self):
+        deadline = time.monotonic() + TIME_FACTOR
+        while self.is_writing_log() and time.monotonic() < deadline:
+            time.sleep(0.002)
         with open(self.log_path, errors="replace") as file:
             return file.read()
 
