@@ -13,7 +13,7 @@ import threading
 import time
 
 import harness
-from fakes import Speaks
+from fakes import FakeMemcached, Speaks
 from harness import QUORATE, connect, run, slow, wait_until
 from backups import BINARY, LATER, BackupTest, fill, must, picture
 
@@ -382,6 +382,20 @@ class Memcached(Backups):
         self.refused(self.cli(proxy, "backup", "-p", "s", self.file), "`listen`")
         self.assertIn("saved 1 key", self.ok(self.cli(proxy, "backup", "-p", "p", self.file)))
         self.assertIn(b"W", self.meta(proxy.address(), b"mg stale\r\n").split())
+
+    def test_a_server_that_can_list_only_some_keys_is_refused(self):
+        class Old(FakeMemcached):
+            """Has only the dump that may miss items."""
+
+            def execute(self, words):
+                if words[0] == b"lru_crawler":
+                    return b"END\r\n" if words[-1] == b"all" else b"BADCLASS invalid class id\r\n"
+                return b"MN\r\n" if words == [b"mn"] else super().execute(words)
+
+        server = Old()
+        self.addCleanup(server.close)
+        proxy = self.quorate_with(self.config({"p": {"protocol": "memcached", "backends": [server.address]}}))
+        self.refused(self.cli(proxy, "backup", "-p", "p", self.file), "BADCLASS")
 
 
 if __name__ == "__main__":
