@@ -21,7 +21,8 @@ LAYERS = """
 IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|member|admin|process|cli)/")
 # These headers lie in such folders, but do no I/O.
 PURE_HEADERS = re.compile(r"proxy/(common/(untrusted|loose)_json|admin/replies)\.h")
-MAX_FILES_IN_FOLDER = 42
+MAX_FILES_IN_FOLDER = 40
+MAX_LINES_IN_UNIT = 8000
 
 SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("consensus", "backends", "proxy")
                  for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp"))
@@ -56,6 +57,15 @@ class Layers(unittest.TestCase):
     def test_no_folder_is_too_large_to_survey(self):
         sizes = Counter(str(Path(source).parent) for source in SOURCES)
         self.assertEqual({name: size for name, size in sizes.items() if size > MAX_FILES_IN_FOLDER}, {})
+
+    def test_no_unit_is_too_large_for_a_quick_edit(self):
+        shared = re.findall(r'^  "(.*)"', (ROOT / "proxy/units.cmake").read_text(), re.M)
+        lines = Counter()
+        for source in SOURCES:
+            folder = str(Path(source).parent)
+            unit = next((unit for unit in shared if re.fullmatch(unit, folder)), folder)
+            lines[unit] += (ROOT / source).read_text().count("\n")
+        self.assertEqual({unit: size for unit, size in lines.items() if size > MAX_LINES_IN_UNIT}, {})
 
 
 if __name__ == "__main__":
