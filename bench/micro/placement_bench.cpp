@@ -104,8 +104,7 @@ void print_ring(size_t nodes) {
     const auto at = std::ranges::lower_bound(points, places[i], {}, &ring::RingPoint::token);
     return (at == points.end() ? points.begin() : at)->node;
   });
-  std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", nodes, points.size(), indexed, waiting,
-              binary);
+  std::printf("  %7zu %8zu %9.2f %11.2f %12.2f\n", nodes, points.size(), indexed, waiting, binary);
 }
 
 void print_owner(const Keys& keys, HashKind hash, Distribution distribution,

@@ -56,7 +56,8 @@ TEST_CASE("a record counts once, in its place, in its direction and on its conne
   SUBCASE("reflected") { forged = record_from(pair.listener, "1"); }
   SUBCASE("without a tag") { forged = encode_frame(FrameKind::kMember, "1"); }
   SUBCASE("of another connection") {
-    forged = dialers_seal(member_options(3), member_options(2)).close(encode_frame(FrameKind::kMember, "1"));
+    forged = dialers_seal(member_options(3), member_options(2))
+                 .close(encode_frame(FrameKind::kMember, "1"));
   }
   pair.listener.on_bytes(forged, {});
   CHECK_FALSE(pair.listener.next_frame());

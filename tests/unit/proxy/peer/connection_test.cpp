@@ -226,7 +226,8 @@ TEST_CASE("a frame larger than the bound ends an established connection") {
   Pair pair(member_options(1), member_options(2));
   pair.settle();
   std::string header("\xff\xff\xff\x7f\x10", 5);
-  pair.listener.on_bytes(dialers_seal(member_options(1), member_options(2)).close(header), pair.now);
+  pair.listener.on_bytes(dialers_seal(member_options(1), member_options(2)).close(header),
+                         pair.now);
   CHECK(!pair.listener.next_frame());
   CHECK(pair.listener.problem() == "sent a frame that is too long");
 }
