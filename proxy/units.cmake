@@ -72,6 +72,8 @@ function(quorate_precompile name below)
     set_source_files_properties(${prefix}.cxx PROPERTIES
       COMPILE_FLAGS "-Xclang -include-pch -Xclang ${lower}" OBJECT_DEPENDS ${lower})
     target_link_libraries(${name}_code PUBLIC ${below}_code)
+  else()
+    target_link_libraries(${name}_code PRIVATE fmt::fmt)
   endif()
 endfunction()
 

@@ -96,7 +96,7 @@ std::string MoveProgress::text(uint32_t width) const {
 }
 
 int await_moves(const AwaitOptions& options, std::ostream& err) {
-  const JobStatus lost{.exit_code = kExitUnreachable,
+  JobStatus lost{.exit_code = kExitUnreachable,
                        .message = "quorate: " + options.admin +
                                   " no longer reports the progress of pool " + options.pool +
                                   "; data keeps moving in the background\n"};

@@ -23,7 +23,7 @@ class Discoverer : public Component {
   using OnFound = std::function<void(const std::string& pool)>;
 
   Discoverer(uv_loop_t* loop, io::ReadBuffer& buffer, OnFound on_found);
-  ~Discoverer();
+  ~Discoverer() override;
 
   /// Starts discovery for new pools. A known pool takes the new settings but keeps its seeds.
   void set_pools(const config::Settings& settings);
