@@ -97,9 +97,9 @@ std::string MoveProgress::text(uint32_t width) const {
 
 int await_moves(const AwaitOptions& options, std::ostream& err) {
   JobStatus lost{.exit_code = kExitUnreachable,
-                       .message = "quorate: " + options.admin +
-                                  " no longer reports the progress of pool " + options.pool +
-                                  "; data keeps moving in the background\n"};
+                 .message = "quorate: " + options.admin +
+                            " no longer reports the progress of pool " + options.pool +
+                            "; data keeps moving in the background\n"};
   MoveProgress progress;
   std::set<std::string> printed;
   int failed_polls = 0;
