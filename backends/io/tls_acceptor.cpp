@@ -20,6 +20,8 @@ using namespace std::chrono_literals;
 constexpr size_t kStateBytes = 48 * limits::kKiB;
 /// An honest client seldom holds more input.
 constexpr size_t kUsualInput = 8 * limits::kKiB;
+/// An honest handshake seldom takes more steps. A hostile one can take thousands.
+constexpr uint32_t kUsualSteps = 16;
 /// If no more handshakes may begin, one that has lasted this long gives its place to a newcomer.
 /// With few places, the wait must be shorter, or a trickle of connections would keep them all.
 constexpr base::Duration grace_with(size_t places) {
@@ -63,11 +65,11 @@ struct TlsAcceptor::Connection {
   Done done;
   const base::Instant accepted = handshakes_now();
   std::list<Connection>::iterator self;
-  Queue* line = nullptr;  // new_ or ready_
+  Queue* line = nullptr;  // new_, ready_ or slow_
   Queue::iterator place;
   Queue::iterator place_in_begun;
   base::Instant since{};  // the arrival of the first record, and later the first step
-  bool has_begun = false;
+  uint32_t steps = 0;
   size_t input = 0;  // as counted in input_
 };
 
@@ -147,9 +149,11 @@ void TlsAcceptor::count_input(Connection& connection) {
 
 void TlsAcceptor::enqueue(Connection& connection) {
   if (connection.line != nullptr || !connection.shaker.can_step()) return;
-  connection.line = connection.has_begun ? &ready_ : &new_;
+  connection.line = connection.steps == 0            ? &new_
+                    : connection.steps < kUsualSteps ? &ready_
+                                                     : &slow_;
   connection.place = connection.line->insert(connection.line->end(), &connection);
-  if (!connection.has_begun) connection.since = handshakes_now();
+  if (connection.steps == 0) connection.since = handshakes_now();
   wake();
 }
 
@@ -164,7 +168,7 @@ void TlsAcceptor::fail(Connection& connection, const tls::Failure& failure) {
 
 void TlsAcceptor::remove(Connection& connection) {
   dequeue(connection);
-  if (connection.has_begun) begun_.erase(connection.place_in_begun);
+  if (connection.steps > 0) begun_.erase(connection.place_in_begun);
   input_ -= connection.input;
   --connections_of(party_);
   connections_.erase(connection.self);
@@ -203,6 +207,11 @@ void TlsAcceptor::work() {
 
 TlsAcceptor::Connection* TlsAcceptor::next_to_step(base::Instant now) {
   if (!ready_.empty()) return ready_.front();
+  if (Connection* const newest = next_to_begin(now)) return newest;
+  return slow_.empty() ? nullptr : slow_.front();
+}
+
+TlsAcceptor::Connection* TlsAcceptor::next_to_begin(base::Instant now) {
   if (new_.empty()) return nullptr;
   if (begun_.size() > limits_.bytes / 4 * 3 / kStateBytes) {
     Connection& slowest = *begun_.front();
@@ -215,7 +224,7 @@ TlsAcceptor::Connection* TlsAcceptor::next_to_step(base::Instant now) {
 
 void TlsAcceptor::step(Connection& connection) {
   dequeue(connection);
-  if (!std::exchange(connection.has_begun, true)) {
+  if (connection.steps++ == 0) {
     connection.place_in_begun = begun_.insert(begun_.end(), &connection);
     connection.since = handshakes_now();
   }

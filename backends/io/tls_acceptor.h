@@ -9,6 +9,7 @@
 //   and more steps only for as long as the rest of the turn took.
 //
 // Handshakes that have begun go first. Then the newest goes first: its client is still waiting.
+// A handshake that takes more steps than honest ones goes last, so that it keeps nobody out.
 #pragma once
 
 #include <uv.h>
@@ -66,6 +67,7 @@ class TlsAcceptor {
   void enqueue(Connection& connection);
   void dequeue(Connection& connection);
   Connection* next_to_step(base::Instant now);
+  Connection* next_to_begin(base::Instant now);
   void step(Connection& connection);
   void fail(Connection& connection, const tls::Failure& failure);
   void remove(Connection& connection);
@@ -82,6 +84,7 @@ class TlsAcceptor {
   Queue new_;                          // these have a whole first record, and no state of OpenSSL
   Queue begun_;                        // these have that state; the oldest first
   Queue ready_;                        // those of begun_ that have a whole record
+  Queue slow_;                         // as ready_, for those that have taken unusually many steps
   size_t input_ = 0;                   // the bytes that the connections hold
   size_t scarce_max_ = 0;  // the most connections until scarce_until_, for lack of descriptors
   base::Instant scarce_until_{};

@@ -4,6 +4,7 @@ process of an upgrade."""
 import contextlib
 import re
 import resource
+import select
 import ssl
 
 import harness
@@ -134,6 +135,22 @@ class Crowd(WithTls):
             return self.failures("overload") > 0 and newcomers[-1].recv(1) == b"\x16"
 
         wait_until(one_is_answered, "an answer to a newcomer")
+
+    def test_a_newcomer_goes_before_hellos_that_come_in_thousands_of_records(self):
+        self.start(top={"handshake_timeout": "10m"})
+        strangers = [self.stranger(b"\x16\x03\x01\x00\x04\x01\x00\x7f\x00") for _ in range(50)]
+        newcomer = self.stranger()
+        self.assertEqual(self.client().ask("PING"), b"PONG")
+        # The strangers' handshakes have begun. An invalid record ends each, after many steps.
+        self.proxy.freeze()
+        for connection in strangers:
+            connection.sendall(b"\x16\x03\x01\x00\x01\x00" * 15000 + bytes(5))
+        newcomer.sendall(hello_of(self.context))
+        answered = self.enterContext(select.epoll())  # lists sockets in the order of their events
+        for connection in [*strangers, newcomer]:
+            answered.register(connection, select.EPOLLIN)
+        self.proxy.thaw()
+        self.assertEqual(answered.poll(60)[0][0], newcomer.fileno())
 
     @slow
     def test_unfinished_hellos_have_a_bound_in_sum(self):
