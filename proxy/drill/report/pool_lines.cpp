@@ -198,10 +198,11 @@ std::vector<ReportLine> describe_other_pools(const DrillRecord& record,
       lines.push_back({"unplanned", "and more pools"});
       break;
     }
-    lines.push_back({"unplanned",
-                     fmt::format("pool {} was hit too, which does not change the verdict: {}", name,
-                                 traffic_text(all.commands, base::counted(all.errors, "error"),
-                                              all.unknown, all.longest_us))});
+    lines.push_back(
+        {"unplanned",
+         fmt::format("pool {} had errors or pauses too, which do not change the verdict: {}", name,
+                     traffic_text(all.commands, base::counted(all.errors, "error"), all.unknown,
+                                  all.longest_us))});
   }
   return lines;
 }

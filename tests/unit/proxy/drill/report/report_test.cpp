@@ -237,7 +237,8 @@ TEST_CASE("the errors of a pool outside the plan are told, but not a failure of 
   record.observations = encode(observations);
   const std::string text = flat_text(record);
   CHECK(has(text,
-            "pool front was hit too, which does not change the verdict: 100 commands; 7 errors"));
+            "pool front had errors or pauses too, which do not change the verdict: "
+            "100 commands; 7 errors"));
   CHECK_FALSE(has(text, "quiet"));
   CHECK_FALSE(has(text, "proxy c"));
 }
