@@ -157,6 +157,7 @@ void ObserverCore::State::take_map(const std::string& bytes) {
   // Never go back to an older map. The new voter may lag behind the previous voter.
   const bool older = has_map_ && (map.generation < map_.generation ||
                                   (map.generation == map_.generation && map.index < map_.index));
+  if (other && !map.cluster) return leave("the voter has not applied its log yet");
   if (other) return leave("the voter's map belongs to another cluster");
   if (older) return leave("the voter's map is older than this proxy's map");
   if (map.index > map_.index + raft::kMaxCatchUp) {
