@@ -35,7 +35,7 @@ constexpr Requirement kOfShard[] = {
     {"FAILOVER no-option", kForDrain},
     {"CONFIG GET maxmemory", kForReplication},
     {"CONFIG SET no-setting 0", kForReplication},
-    {"ACL SETUSER quorate-follower no-rule", kForReplication},
+    {"ACL SETUSER quorate-replica no-rule", kForReplication},
     {"CLIENT KILL id 0", kForReplication},
     {"REPLCONF capa eof", kForDrain},
     {"PUBLISH ~q:e:trial 0", kForReplication},

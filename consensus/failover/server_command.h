@@ -34,25 +34,25 @@ struct SetLimits {
   cluster::ServerLimits limits;
 };
 
-/// ACL SETUSER quorate-follower reset on >PASSWORD +psync +sync +replconf +ping
+/// ACL SETUSER quorate-replica reset on >PASSWORD +psync +sync +replconf +ping
 struct SetReplicaPassword {
   cluster::Nonce password;  ///< sent as 32 hexadecimal digits
 };
 
-/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
 /// CLIENT KILL TYPE master · REPLICAOF HOST PORT
 struct ReplicaOf {
   cluster::BackendSerial primary{};
   cluster::Nonce password;
 };
 
-/// CONFIG SET masteruser quorate-follower · CONFIG SET masterauth forgotten
+/// CONFIG SET masteruser quorate-replica · CONFIG SET masterauth forgotten
 struct ForgetPassword {};
 
 /// REPLICAOF NO ONE
 struct Detach {};
 
-/// Announce · CONFIG SET masteruser quorate-follower · CONFIG SET masterauth PASSWORD ·
+/// Announce · CONFIG SET masteruser quorate-replica · CONFIG SET masterauth PASSWORD ·
 /// FAILOVER TO HOST PORT TIMEOUT TIMEOUT_MS
 struct FailoverTo {
   cluster::BackendSerial failover_target{};

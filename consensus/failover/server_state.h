@@ -26,7 +26,7 @@ namespace quorate::failover {
 /// The channel of a poll's PUBLISH. Nobody listens: the message only moves the primary's offset.
 inline constexpr std::string_view kLeaderChannel = "~q:e:leader";
 /// The Redis user as which a replica connects to its primary.
-inline constexpr std::string_view kReplicaUser = "quorate-follower";
+inline constexpr std::string_view kReplicaUser = "quorate-replica";
 /// A password that kReplicaUser never has. An empty one would connect as the default user.
 inline constexpr std::string_view kNoPassword = "forgotten";
 

@@ -21,7 +21,7 @@ RETIRED = {
     "census": "version tracker",
     "changeover": "handover",
     "(?:takes?|took|taken|hands?|handed|moves?) the lead|leads its shard": "is promoted, is primary, leadership",
-    "follower (?:lags?|counts|joins)|shard followers?": "replica",
+    "follower (?:lags?|counts|joins)|shard followers?|quorate follower": "replica",
     "rules version|max rules|raise rules": "cluster version",
     "(?:in|out of) touch": "has a leader",
     "quorate no quorum|k exit no quorum|quorum regained": "no leader, majority",
@@ -75,13 +75,10 @@ ALLOWED = {
     "proxy/drill/api/io/drill_agent.cpp": "bulletin",
     "proxy/drill/record/io/collector.cpp": "testify",
     "proxy/drill/record/io/collector.h": "testify|testimony",
-    "proxy/drill/record/observations_json.cpp": "witnesses",
     "proxy/member/joining.cpp": "objection",
     "proxy/member/joining.h": "objection",
     "proxy/member/peers/drill_message.h": "testimony",
     "tests/integration/drill_api_test.py": "bulletin|testimony",
-    "tests/integration/drill_reports_test.py": "witnesses",
-    "tests/unit/proxy/drill/record/observations_test.cpp": "witnesses",
     # Part of the hash of a simulation's trace.
     "tests/simulation/quorum/nemesis.cpp": "wishes",
 }

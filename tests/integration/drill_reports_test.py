@@ -46,7 +46,7 @@ class Reporting:
         """Returns the observations once exactly these proxies have answered."""
         def attempt():
             found = get(proxy, f"/api/v1/drill/observations?number={number}&brief={int(brief)}", token)
-            return found and [one["name"] for one in found["witnesses"]] == reporters and found
+            return found and [one["name"] for one in found["reporters"]] == reporters and found
         return wait_until(attempt, f"{reporters} to answer")
 
     def start_drill(self, proxy, *words):

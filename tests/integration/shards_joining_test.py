@@ -18,7 +18,7 @@ class Joining(FaultsTest):
         ask(primary, "SET", "k", "v")
         member, = self.found_with_shards(shards)
         self.assertEqual(ask(replica, "GET", "k"), b"v")
-        self.assertEqual(setting(replica, "masteruser"), "quorate-follower")
+        self.assertEqual(setting(replica, "masteruser"), "quorate-replica")
         wait_until(lambda: setting(replica, "masterauth") == "forgotten", "the password to be forgotten")
         wait_until(lambda: view_at(replica) == self.shards(member)[0]["view"],
                    "the view of the map")

@@ -78,8 +78,9 @@ class Restore {
     retry_policy_.check();
     ++total_;
     if (pool_.entrance == pool_.name || pool_.holder_of(key) == pool_.name) return;
-    throw Error(fmt::format("no rule of pool {} leads {} to pool {}, which has no `listen` address",
-                            pool_.entrance, named_key(key), pool_.name));
+    throw Error(
+        fmt::format("no prefix rule of pool {} routes {} to pool {}, which has no `listen` address",
+                    pool_.entrance, named_key(key), pool_.name));
   }
 
   void examine_records(Input& input) {

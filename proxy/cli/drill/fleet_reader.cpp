@@ -217,7 +217,7 @@ DrillResult<FleetInfo> read_fleet_info(const AdminPorts& ports) {
     std::ostringstream printed;
     fleet_info.rings = load_rings({.admin = source}, exit_code, printed);
     if (exit_code != kExitOk) {
-      return base::Failure{DrillProblem{exit_code, source + " does not tell its rings"}};
+      return base::Failure{DrillProblem{exit_code, source + " does not report its rings"}};
     }
   }
   size_t index = 0;

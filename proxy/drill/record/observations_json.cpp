@@ -136,7 +136,7 @@ std::string encode_whole(const Observations& observations) {
   common::loose::Json events = common::loose::Json::array();
   for (const ObservedEvent& event : observations.events) events.push_back(event_json(event));
   return common::loose::dump({{"number", observations.drill},
-                              {"witnesses", std::move(reporters)},
+                              {"reporters", std::move(reporters)},
                               {"silent", observations.silent},
                               {"total", totals_json(total)},
                               {"pools", std::move(pools)},
@@ -161,7 +161,7 @@ std::optional<Observations> decode_observations(std::string_view text) {
   if (!pools.is_object()) return std::nullopt;
   Observations observations{.drill = common::loose::count(json, "number"),
                             .lacks_events = common::loose::flag(json, "lacks_events")};
-  for (const common::loose::Json& recorder : common::loose::list(json, "witnesses")) {
+  for (const common::loose::Json& recorder : common::loose::list(json, "reporters")) {
     if (observations.reporters.size() == Observations::kMaxReporters) break;
     observations.reporters[common::loose::text(recorder, "name", kNameBytes)] =
         common::loose::time(recorder, "since_ms");

@@ -248,7 +248,7 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
     const std::string& own = identify(finder.server(), true);
     const std::string address = client::address_of(finder.server()).text();
     std::string& refusal = refusals.emplace_back();
-    if (own.empty()) refusal = "the server does not answer, or does not tell which server it is";
+    if (own.empty()) refusal = "the server does not answer, or does not report its identity";
     for (const ServerInUse& other : others) {
       if (!refusal.empty()) break;
       if (other.server != nullptr && client::address_of(*other.server).text() == address) continue;

@@ -112,7 +112,7 @@ LossTracker::Findings LossTracker::estimate(const cluster::Loss& loss,
   const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
   if (successor == nullptr || !successor->is_primary || successor->is_loading) {
     if (now - measurement.began < kWaitForSuccessor) return std::nullopt;
-    return estimate_stands({}, "the new primary did not tell what it has");
+    return estimate_stands({}, "the new primary did not report what it has");
   }
   cluster::LossFindings findings{.stage = LossStage::kUnread,
                                  .stream = successor->former_stream,

@@ -47,7 +47,7 @@ std::vector<std::string> replies_of_a_replica() {
       "*2\r\n$1\r\nx\r\n:0\r\n",
       as_setting("1000"),
       as_setting("noeviction"),
-      as_setting("quorate-follower"),
+      as_setting("quorate-replica"),
       as_setting("forgotten"),
       as_setting("1"),
       as_setting("3"),

@@ -169,7 +169,7 @@ TEST_CASE("hostile bytes are refused, or give bounded observations") {
     CHECK_FALSE(decode_observations(text));
   }
   const Observations odd =
-      decode_observations(R"({"number":-1,"witnesses":[1,{"name":2}],"events":[{"seen":[]},4],
+      decode_observations(R"({"number":-1,"reporters":[1,{"name":2}],"events":[{"seen":[]},4],
         "pools":{"q":5,"p":{"errors_by_kind":[1],"samples":[1,[1],[1e99,-1,"x",{},[],null,999,1,2],
         [18446744073709551615,18446744073709551615,18446744073709551615,0,0,0]]}}})")
           .value_or(Observations{});
