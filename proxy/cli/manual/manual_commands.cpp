@@ -1,5 +1,7 @@
 #include "proxy/cli/manual/manual_commands.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
@@ -75,6 +77,19 @@ CommandTree tree_of(const CLI::App& app) {
 
 class HelpWithExamples final : public CLI::Formatter {
  public:
+  /// Names an option's value as the man page does, not by its C++ type.
+  std::string make_option_opts(const CLI::Option* option) const override {
+    std::string text = CLI::Formatter::make_option_opts(option);
+    const std::string type = " " + option->get_type_name();
+    if (type == " " || !text.starts_with(type)) return text;
+    const Parameter parameter = parameter_of(*option);
+    const std::string value = parameter.choices.empty()
+                                  ? parameter.value
+                                  : fmt::format("{}", fmt::join(parameter.choices, "|"));
+    const bool repeats_name = option->get_positional() && parameter.choices.empty();
+    return text.replace(0, type.size(), repeats_name ? "" : " " + value);
+  }
+
   std::string make_footer(const CLI::App* app) const override {
     std::string words = app->get_name();
     for (const CLI::App* above = app->get_parent(); above != nullptr; above = above->get_parent()) {
