@@ -2,8 +2,8 @@
 // Bugs are ASSERTed; exceptions stay at the edges, in the libraries that throw them.
 #pragma once
 
+#include <optional>
 #include <utility>
-#include <variant>
 
 #include "consensus/base/assert.h"
 
@@ -20,32 +20,33 @@ Failure(E) -> Failure<E>;
 template <class T, class E>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : state_(std::in_place_index<0>, std::move(value)) {}  // NOLINT
-  Result(Failure<E> failure)
-      : state_(std::in_place_index<1>, std::move(failure.error)) {}  // NOLINT
+  Result(T value) : value_(std::in_place, std::move(value)) {}                     // NOLINT
+  Result(Failure<E> failure) : error_(std::in_place, std::move(failure.error)) {}  // NOLINT
 
-  bool ok() const { return state_.index() == 0; }
+  bool ok() const { return value_.has_value(); }
   explicit operator bool() const { return ok(); }
 
   T& value() & {
     ASSERT(ok());
-    return *std::get_if<0>(&state_);
+    return *value_;
   }
   const T& value() const& {
     ASSERT(ok());
-    return *std::get_if<0>(&state_);
+    return *value_;
   }
   T&& value() && {
     ASSERT(ok());
-    return std::move(*std::get_if<0>(&state_));
+    return std::move(*value_);
   }
   const E& error() const {
     ASSERT(!ok());
-    return *std::get_if<1>(&state_);
+    return *error_;
   }
 
  private:
-  std::variant<T, E> state_;
+  // Exactly one is set. A std::variant for each of the many result types takes longer to compile.
+  std::optional<T> value_;
+  std::optional<E> error_;
 };
 
 }  // namespace quorate::base

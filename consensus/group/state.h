@@ -6,6 +6,7 @@
 #pragma once
 
 #include <set>
+#include <variant>
 
 #include "consensus/base/random.h"
 #include "consensus/group/detector.h"

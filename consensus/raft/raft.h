@@ -27,6 +27,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <variant>
 
 #include "consensus/base/random.h"
 #include "consensus/base/result.h"

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <variant>
 
 #include "backends/redis/quorum/quorum_command.h"
 #include "consensus/base/assert.h"
