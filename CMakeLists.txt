@@ -14,7 +14,7 @@ option(QUORATE_LTO "link the program with link-time optimization" OFF)
 option(QUORATE_TESTS "build the tests" ON)
 option(QUORATE_FUZZ "build the libFuzzer targets (clang only)" OFF)
 option(QUORATE_PCH "precompile the headers that most units include (clang only); no ccache" OFF)
-set(QUORATE_UNITS "" CACHE STRING "compile each \"folder\" or each \"library\" as one unit")
+set(QUORATE_UNITS "" CACHE STRING "compile each \"library\" as one unit; \"folder\" divides the tests further")
 set(QUORATE_SANITIZE "" CACHE STRING "sanitizers, as -fsanitize= takes them")
 
 # With huge pages for its heap, a compiler needs a tenth less time.
@@ -107,11 +107,11 @@ quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
 target_link_libraries(quorate_quorum PUBLIC quorate_backends)
 quorate_library(quorate_relay proxy/session proxy/relay proxy/redis proxy/memcached HEADERS relay)
 target_link_libraries(quorate_relay PUBLIC quorate_quorum fmt::fmt)
-quorate_library(quorate_control proxy/control EXCEPT io HEADERS relay)
+quorate_library(quorate_control proxy/control EXCEPT io HEADERS json)
 target_link_libraries(quorate_control PUBLIC quorate_relay quorate_config)
 quorate_library(quorate_canary proxy/drill/canary HEADERS cluster)
 target_link_libraries(quorate_canary PUBLIC quorate_backends quorate_hiredis)
-quorate_library(quorate_drill proxy/drill EXCEPT "canary|io" HEADERS cluster)
+quorate_library(quorate_drill proxy/drill EXCEPT "canary|io" HEADERS json)
 target_link_libraries(quorate_drill PUBLIC quorate_canary quorate_control)
 # The protocol between cluster members. It is pure, except for OpenSSL's cryptography.
 quorate_library(quorate_peer proxy/peer HEADERS cluster)
@@ -127,14 +127,15 @@ quorate_library(quorate_config proxy/config HEADERS cluster)
 target_link_libraries(quorate_config PUBLIC quorate_backends quorate_tls fmt::fmt yaml-cpp)
 
 # The I/O layer.
-quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys HEADERS relay)
+quorate_library(quorate_io backends/io proxy/common proxy/client proxy/worker EXCEPT keys
+  HEADERS json)
 target_link_libraries(quorate_io PUBLIC quorate_relay quorate_config PkgConfig::LIBUV
   spdlog::spdlog Threads::Threads)
 quorate_library(quorate_keys proxy/client/keys HEADERS relay)
 target_link_libraries(quorate_keys PUBLIC quorate_io)
 quorate_library(quorate_member proxy/member HEADERS control)
 target_link_libraries(quorate_member PUBLIC quorate_io quorate_peer quorate_storage)
-quorate_library(quorate_admin proxy/admin HEADERS cluster)
+quorate_library(quorate_admin proxy/admin HEADERS json)
 target_link_libraries(quorate_admin PUBLIC quorate_io ${HTTP_PARSER})
 quorate_library(quorate_control_io proxy/control proxy/drill ONLY io HEADERS control)
 target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quorate_drill

@@ -1,41 +1,13 @@
 # How sources become units of compilation. Headers and templates take most of the compile time, so
 # several sources are compiled as one unit, and the common headers are compiled once.
 #
-# QUORATE_UNITS=folder gives small units, so that an edit is compiled in seconds. The builds that are
-# made once, such as the release, take `library`. So two sources of a library must not use one name
-# for two things, even in an unnamed namespace.
-
-# Each folder is a unit, but the folders of a line below share one. The first match counts.
-# No unit may have more than 8,000 lines (tests/docs/layers_test.py).
+# A library of the program is one unit. So two of its sources must not use one name for two things,
+# even in an unnamed namespace. Each unit costs about two seconds, so smaller units would make the
+# first build a sixth longer. tests/docs/layers_test.py keeps them small enough for a quick edit.
+#
+# With QUORATE_UNITS=folder, each folder of a test program is a unit, but the folders of a line below
+# share one. The builds that are made once, such as the release, take `library`.
 set(SHARED_UNITS
-  "consensus/(base|ring)"
-  "consensus/cluster.*"
-  "consensus/(raft|failover)"
-  "backends/wire.*"
-  "backends/redis.*"
-  "backends/(link|memcached)"
-  "proxy/quorum/(repair|transactions)"
-  "proxy/quorum.*"
-  "proxy/relay/(backends|clients)"
-  "proxy/(relay.*|session)"
-  "proxy/redis/(connection|pushes)"
-  "proxy/redis/(blocking|busy|quorum)"
-  "proxy/redis.*"
-  "proxy/memcached.*"
-  "proxy/config.*"
-  "backends/io|proxy/(client|common|worker)"
-  "proxy/client/keys"
-  "proxy/member.*"
-  "proxy/admin.*"
-  "proxy/control/(changes|faults|inspection|plan)/io|proxy/drill/.*/io"
-  "proxy/control.*/io"
-  "proxy/control/(incidents|metrics)"
-  "proxy/control.*"
-  "proxy/drill.*"
-  "proxy/process.*"
-  "proxy/cli/drill.*"
-  "proxy/cli/(backup|playground)"
-  "proxy/cli.*"
   "tests/unit/consensus/(cluster|ring|failover).*"
   "tests/unit/backends/redis.*"
   "tests/unit/backends/wire.*"
@@ -62,8 +34,11 @@ function(quorate_precompile name below)
   separate_arguments(flags UNIX_COMMAND "${CMAKE_CXX_FLAGS_DEBUG} -Qunused-arguments")
   add_custom_command(OUTPUT ${name}_code.o DEPENDS ${prefix}.pch COMMAND_EXPAND_LISTS
     COMMAND ${CMAKE_CXX_COMPILER} ${flags} ${options} -c ${prefix}.pch -o ${name}_code.o)
-  add_library(${name}_code STATIC ${name}_code.o)
-  set_target_properties(${name}_code PROPERTIES LINKER_LANGUAGE CXX)
+  add_library(${name}_archive STATIC ${name}_code.o)
+  set_target_properties(${name}_archive PROPERTIES LINKER_LANGUAGE CXX)
+  # The archive is linked by its path. If it were linked as a target, the units would wait for it.
+  add_library(${name}_code INTERFACE)
+  target_link_libraries(${name}_code INTERFACE ${CMAKE_BINARY_DIR}/lib${name}_archive.a)
   # A program does not have all that the functions call. The linker drops those that it does not use.
   target_link_options(${name}_code INTERFACE LINKER:--gc-sections)
 
@@ -71,16 +46,17 @@ function(quorate_precompile name below)
     set(lower ${CMAKE_BINARY_DIR}/CMakeFiles/${below}_headers.dir/cmake_pch.hxx.pch)
     set_source_files_properties(${prefix}.cxx PROPERTIES
       COMPILE_FLAGS "-Xclang -include-pch -Xclang ${lower}" OBJECT_DEPENDS ${lower})
-    target_link_libraries(${name}_code PUBLIC ${below}_code)
+    target_link_libraries(${name}_code INTERFACE ${below}_code)
   else()
-    target_link_libraries(${name}_code PRIVATE fmt::fmt)
+    target_link_libraries(${name}_code INTERFACE $<LINK_ONLY:fmt::fmt>)
   endif()
 endfunction()
 
 quorate_precompile(standard "" proxy/precompiled.h)
 quorate_precompile(cluster standard proxy/precompiled_cluster.h)
 quorate_precompile(relay cluster proxy/relay/relay.h proxy/redis/common/command.h)
-quorate_precompile(control relay proxy/control/health/io/health_checker.h)
+quorate_precompile(json relay proxy/precompiled_json.h)
+quorate_precompile(control json proxy/control/health/io/health_checker.h)
 
 # Divides the sources of `target` into units. A second argument names its precompiled headers.
 function(quorate_units target)
@@ -95,7 +71,7 @@ function(quorate_units target)
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0
     UNITY_BUILD_CODE_BEFORE_INCLUDE "// NOLINTNEXTLINE(bugprone-suspicious-include)")
-  if(QUORATE_UNITS STREQUAL library)
+  if(QUORATE_UNITS STREQUAL library OR CMAKE_CURRENT_SOURCE_DIR STREQUAL CMAKE_SOURCE_DIR)
     return()
   endif()
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)

@@ -22,7 +22,8 @@ IMPURE = re.compile(r".*/io/|consensus/storage/|proxy/(common|client|worker|memb
 # These headers lie in such folders, but do no I/O.
 PURE_HEADERS = re.compile(r"proxy/(common/(untrusted|loose)_json|admin/replies)\.h")
 MAX_FILES_IN_FOLDER = 40
-MAX_LINES_IN_UNIT = 8000
+# A library is compiled as one unit, at about 1,800 of these lines a second.
+MAX_LINES_IN_LIBRARY = 45000
 
 SOURCES = sorted(str(path.relative_to(ROOT)) for top in ("consensus", "backends", "proxy")
                  for path in (ROOT / top).glob("*/**/*") if path.suffix in (".h", ".cpp"))
@@ -58,14 +59,11 @@ class Layers(unittest.TestCase):
         sizes = Counter(str(Path(source).parent) for source in SOURCES)
         self.assertEqual({name: size for name, size in sizes.items() if size > MAX_FILES_IN_FOLDER}, {})
 
-    def test_no_unit_is_too_large_for_a_quick_edit(self):
-        shared = re.findall(r'^  "(.*)"', (ROOT / "proxy/units.cmake").read_text(), re.M)
-        lines = Counter()
-        for source in SOURCES:
-            folder = str(Path(source).parent)
-            unit = next((unit for unit in shared if re.fullmatch(unit, folder)), folder)
-            lines[unit] += (ROOT / source).read_text().count("\n")
-        self.assertEqual({unit: size for unit, size in lines.items() if size > MAX_LINES_IN_UNIT}, {})
+    def test_no_library_is_too_large_for_a_quick_edit(self):
+        for name, arguments in re.findall(r"^quorate_library\((\w+)(.*?)\)", (ROOT / "CMakeLists.txt").read_text(), re.M | re.S):
+            folders = tuple(f"{word}/" for word in arguments.split())
+            lines = sum((ROOT / source).read_text().count("\n") for source in SOURCES if source.startswith(folders))
+            self.assertLessEqual(lines, MAX_LINES_IN_LIBRARY, name)
 
 
 if __name__ == "__main__":
