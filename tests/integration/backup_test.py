@@ -116,7 +116,7 @@ class Redis(Backups):
         content = lambda: run("zstd", "-dc", self.file).stdout.split()[2::2]
         self.assertIn("left out: 1 key of pool ledger", self.ok(self.cli(proxy, "backup", "-p", "p", *login, self.file)))
         self.assertEqual(content(), ["SET", own, "own"])
-        self.refused(self.cli(proxy, "restore", "-p", "ledger", *login, self.file), "no rule", "nothing was written")
+        self.refused(self.cli(proxy, "restore", "-p", "ledger", *login, self.file), "no prefix rule", "nothing was written")
         self.ok(self.cli(proxy, "backup", "-p", "ledger", *login, self.file))
         self.assertEqual(content(), ["SET", "money:1", "ten"])
 
