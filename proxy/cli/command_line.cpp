@@ -283,17 +283,19 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   set->add_option("--consistency", change.consistency, "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
   set->add_option("--bounded-loss", change.bounded_loss,
-                  "async: a primary refuses writes while its replica\nis silent (true or false)");
+                  "async: a primary refuses writes while its replica\nis silent");
   const auto time = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<std::string>(
-        option,
-        [&change, key](const std::string& text) {
-          const auto duration = config::parse_duration(text);
-          if (!duration.ok()) throw CLI::ValidationError(text, duration.error());
-          const auto count = duration.value() / std::chrono::milliseconds(1);
-          change.pool_settings[key] = static_cast<unsigned>(std::min<int64_t>(count, UINT32_MAX));
-        },
-        what);
+           option,
+           [&change, key](const std::string& text) {
+             const auto duration = config::parse_duration(text);
+             if (!duration.ok()) throw CLI::ValidationError(text, duration.error());
+             const auto count = duration.value() / std::chrono::milliseconds(1);
+             change.pool_settings[key] =
+                 static_cast<unsigned>(std::min<int64_t>(count, UINT32_MAX));
+           },
+           what)
+        ->type_name("TIME");
   };
   const auto add_number = [&](const char* option, const char* key, const char* what) {
     set->add_option_function<unsigned>(

@@ -36,11 +36,14 @@ std::string value_name_of(const CLI::Option& option) {
   if (option.get_items_expected_max() == 0) return {};
   if (!option.get_option_text().empty()) return option.get_option_text();
   const std::string type = option.get_type_name();
-  const bool is_plain = type.empty() || type.starts_with("TEXT") || type.starts_with("UINT") ||
-                        type.starts_with("INT") || type.starts_with("BOOLEAN");
+  const bool is_number = type.starts_with("UINT") || type.starts_with("INT");
+  if (option.nonpositional() && is_number) return "N";
+  if (type.starts_with("BOOLEAN")) return "true|false";
+  const bool is_plain = type.empty() || type.starts_with("TEXT") || is_number;
   std::string name = is_plain ? option.get_single_name() : type.substr(0, type.find(':'));
   std::ranges::transform(name, name.begin(),
                          [](unsigned char letter) { return std::toupper(letter); });
+  if (name == "ADMIN") return "ADDRESS";
   return name == "CONFIG" ? "FILE" : name;
 }
 
