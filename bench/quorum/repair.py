@@ -83,6 +83,8 @@ def measure(stale_of, lost):
               "while it was swept", flush=True)
 
     with setting(1) as on:
+        # The first sweep runs in bursts. Under load they would go on while the keys are made stale.
+        wait_until(lambda: sweep_of(on)["sweep"]["in_sync"] == sweep_of(on)["sweep"]["slots"], "the first sweep")
         fill_all(on, stale_of)
         stale = list(range(0, stale_of, 10))
         wait_until(lambda: not is_sweeping(on), "no sweep", 400)

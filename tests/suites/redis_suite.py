@@ -149,6 +149,9 @@ def main():
                     differing.append(f"{target}: {unit}: not run: {name}")
     print("| all | " + " | ".join(str(totals[t]) for t in asked.target) + " |\n")
     print("\n".join(differing))
+    if not totals.total():
+        print("No test has passed: see the transcripts.")
+        return 1
     return expectations.judge(__file__, differing)
 
 
