@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "consensus/base/assert.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/release.h"
 #include "consensus/base/text.h"

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/cluster/cluster_change.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/peer/silence.h"

@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "proxy/quorum/context.h"
+#include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
 #include "proxy/quorum/replica_set.h"
