@@ -22,11 +22,13 @@ def main():
     import beside_cluster
     import cost
     import counted
+    import garbage
     import memory
     import pauses
     import repair
     import report
     import restarts
+    import resync
     import transactions
     import waited
 
@@ -42,7 +44,9 @@ def main():
         "restarts": lambda: restarts.measure(8 if full else 2),
         "backends": lambda: pauses.backends(10 if full else 1),
         "cluster": lambda: beside_cluster.measure(300 if full else 20),
-        "repair": lambda: repair.measure(*(1_000_000, (30_000, 300_000)) if full else (20_000, (5_000,))),
+        "repair": lambda: repair.measure(1_000_000 if full else 20_000),
+        "resync": lambda: resync.measure(1_000_000 if full else 100_000),
+        "garbage": lambda: garbage.measure(*(1_000_000, 5000, 1800) if full else (50_000, 5000, 30)),
     }
     run.measure(parts, report.write)
 

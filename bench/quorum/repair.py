@@ -1,4 +1,4 @@
-"""Measures the resync time of a replica with every tenth key stale, and of an empty replica."""
+"""Measures the repair of a replica on which every tenth key is stale, unnoticed."""
 import threading
 import time
 
@@ -72,9 +72,8 @@ def wait_for_sweep(on, numbers):
     return time.monotonic() - began, time.monotonic() - swept_from
 
 
-def measure(stale_of, lost):
-    """Returns [{what, keys, stale, seconds, sweep}]. `stale_of` is the key count of the stale
-    replica; `lost` lists the key counts for the empty replica."""
+def measure(stale_of):
+    """Returns [{what, keys, stale, seconds, sweep}]. `stale_of` is the key count of the stale replica."""
     rows = []
 
     def note(what, keys, stale, seconds, sweep):
@@ -93,19 +92,6 @@ def measure(stale_of, lost):
         note("every tenth key older on one of three", stale_of, len(stale),
              *wait_for_sweep(on, stale))
         assert are_the_same(on, list(range(stale_of)))
-    for keys in lost:
-        with setting(1) as on:
-            fill_all(on, keys)
-            on.quorum_servers[0].kill()
-            on.quorum_servers[0].start()
-            began = time.monotonic()
-            victim = on.quorum_servers[0].address
-            wait_until(lambda: on.members[0].state(victim) == "joining", "the loss to be noticed", 60)
-            swept_from = time.monotonic()
-            wait_until(lambda: on.members[0].state(victim) == "up", "it to be filled", 900)
-            note("one of three restarted empty, until it is in sync again", keys, keys,
-                 time.monotonic() - began, time.monotonic() - swept_from)
-            assert are_the_same(on, list(range(keys)))
     return rows
 
 

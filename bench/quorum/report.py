@@ -246,6 +246,32 @@ def _repair(_, it):
     return [*lines, ""]
 
 
+def _resync(_, it):
+    found = it.resync
+    lines = [f"One of three servers restarts empty, and gets {found['keys']:,} keys again from one proxy. "
+             f"It is `up` after **{found['seconds']:.0f} s**, at the default `sweep_rate`. A key costs "
+             f"{found['us']:.0f} µs of CPU in proxy and servers, including the comparison after the move: "
+             f"**{found['us'] / found['set_us']:.2f} pipelined SETs** of this run.", "",
+             "| `sweep_rate` | a client's p99 before, ms | during the resync | times |", "|---|---|---|---|"]
+    lines += [f"| {rate} | {usual:.2f} | {during:.2f} | {during / usual:.1f} |"
+              for rate, (usual, during) in found["p99"].items()]
+    return [*lines, ""]
+
+
+def _garbage(_, it):
+    lines = ["A client writes new keys at a fixed rate, and as many keys end. The entries are those of the "
+             "fullest server, divided by those of the live keys. The CPU time is that of proxy and servers "
+             "for a key's whole life: its SET, its end, and the removal of its tombstone.", "",
+             "| | live keys | keys/s | minutes | mean entries in each third of the run | highest | "
+             "longest GC lag, s | µs per key | pipelined SETs |", "|---|---|---|---|---|---|---|---|---|"]
+    for row in it.garbage:
+        cost = f"{row['us']:.0f} | {row['us'] / row['set_us']:.1f}" if row["us"] else " | "
+        lines.append(f"| {row['what']} | {row['live']:,} | {row['rate']:.0f} | {row['seconds'] / 60:.0f} | "
+                     f"{', '.join(f'{one:.3f}' for one in row['thirds'])} | {row['highest']:.3f} | "
+                     f"{row['lag']:.1f} | {cost} |")
+    return [*lines, ""]
+
+
 def _ends(counts):
     return ", ".join(f"{count} {how}" for how, count in sorted(counts.items()))
 
@@ -294,5 +320,7 @@ SECTIONS = {
     "restarts": ("A restart of one of three proxies: the longest pause of a client", _restarts),
     "backends": ("After kill -9 of one of three servers: the longest pause of a client", _backends),
     "cluster": ("The load under which Redis Cluster loses writes", _cluster),
-    "repair": ("Resync time", _repair),
+    "repair": ("Repair of a replica with stale keys", _repair),
+    "resync": ("Resync of an empty server", _resync),
+    "garbage": ("Expired and deleted keys in a steady state", _garbage),
 }

@@ -97,6 +97,14 @@ groups:
           summary: 'Pool {{ $labels.pool }} has lacked copies for 10 minutes'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateCopiesMissing.md
 
+      - alert: QuorateGarbageCollectionLags
+        expr: max by (job, pool) (quorate_replication_gc_lag_seconds) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} frees expired and deleted keys {{ $value | humanizeDuration }} late'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateGarbageCollectionLags.md
+
       - alert: QuorateReplicaLags
         expr: max by (job, pool, backend) (quorate_replica_lag_seconds) > 5
         for: 5m

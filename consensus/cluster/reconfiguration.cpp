@@ -161,7 +161,7 @@ std::vector<Change> Reconfiguration::next(const ClusterMap& map, const Pool& poo
     }
   }
   if (!back.slots.empty()) return {std::move(back)};
-  if (waiting_of.empty() || moving * 2 > moving_slots) return {};
+  if (waiting_of.empty() || (moving_slots < kSlots && moving * 2 > moving_slots)) return {};
   const auto idlest = std::ranges::min_element(
       waiting_of, {}, [&](const auto& one) { return moving_of[one.first]; });
   BeginMove begin{.pool = pool.serial, .slots = std::move(idlest->second)};

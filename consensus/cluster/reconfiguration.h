@@ -49,10 +49,6 @@ struct RebalanceStatus {
   std::map<BackendSerial, BackendSlots> backends;
 };
 
-/// The maximum number of a pool's slots in kJoint. A larger number needs fewer scans of the
-/// backends, but more writes go to an additional server.
-inline constexpr uint32_t kMovingSlots = 512;
-
 class Reconfiguration {
  public:
   /// Returns true if a backend is reachable, so that keys can be copied to it.
@@ -63,7 +59,7 @@ class Reconfiguration {
 
   /// Returns the change that the leader should propose now: one BeginMove or EndMove, or none. The
   /// slots of one owner move together, because one scan of a backend serves them all. The next
-  /// slots start when half of `moving_slots` have arrived.
+  /// slots start when half of `moving_slots` have arrived, or at once if all slots may move.
   /// REQUIRES: `pool` is a quorum pool of `map`; moving_slots > 0.
   std::vector<Change> next(const ClusterMap& map, const Pool& pool, uint32_t moving_slots,
                            const Answers& answers);

@@ -154,6 +154,10 @@ constexpr std::array<std::string_view, kHashKinds> kHashNames = {
 
 }  // namespace
 
+uint64_t seeded_hash_of(uint64_t seed, std::string_view key) {
+  return XXH3_64bits_withSeed(key.data(), key.size(), seed);
+}
+
 uint64_t hash_of(HashKind kind, std::string_view key) {
   if (kind == HashKind::kXxh3) return XXH3_64bits(key.data(), key.size());
   return twemproxy_hash(kind, key);

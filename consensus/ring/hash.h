@@ -38,6 +38,8 @@ inline constexpr uint8_t kHashKinds = 13;
 
 /// Returns 64 bits for XXH3, and 32 bits for twemproxy's hashes.
 uint64_t hash_of(HashKind kind, std::string_view key);
+/// Returns XXH3 with a seed. Clients cannot make keys collide unless they know the seed.
+uint64_t seeded_hash_of(uint64_t seed, std::string_view key);
 
 /// Returns the position of a hash on a ring of 2^64 places. A 32-bit hash fills the high half,
 /// which preserves its order relative to 32-bit tokens.

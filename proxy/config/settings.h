@@ -231,7 +231,7 @@ struct ClusterSettings {
   Duration probe_interval = 200ms;
   Duration probe_timeout = 250ms;
   uint32_t probe_failures = 2;       ///< failures in a row; zero turns ejection off
-  uint32_t moving_slots = 512;       ///< slots that move at once in each quorum pool
+  uint32_t moving_slots = 4096;      ///< slots that move at once in each quorum pool
   uint32_t max_cluster_version = 0;  ///< hides newer versions from the cluster; 0: no limit
 
   SecretKeys secrets{};

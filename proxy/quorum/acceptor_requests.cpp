@@ -2,8 +2,8 @@
 
 namespace quorate::quorum {
 
-AcceptorRequests::AcceptorRequests(const Context& context, Output& output)
-    : context_(context), output_(output) {}
+AcceptorRequests::AcceptorRequests(const Context& context, Output& output, WriteTracker& writes)
+    : context_(context), output_(output), writes_(writes) {}
 
 bool AcceptorRequests::take(RequestId id, AcceptorRequest& request) {
   const auto number = static_cast<uint64_t>(id);

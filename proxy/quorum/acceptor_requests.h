@@ -3,12 +3,16 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <string>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
 #include "consensus/base/version.h"
+#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
@@ -24,25 +28,26 @@ struct AcceptorRequest {
     kFetch,        ///< reads the proposed state, for replicas that lag
     kLazyInstall,  ///< raises a lagging fence before a vote is requested again
     kInstall,
-    kScan,
-    kWatermark,
-    kDropTombstone,
+    kScan,  ///< lists a server's keys, or reads its fences
+    kBulk,  ///< compares, reads or copies a batch of keys
     kPurge,
+    kWatermark,  ///< the last step of a move
+    kCollect,    ///< drops tombstones
     kPart,       ///< reads one part of a large state
     kStage,      ///< writes one part of a large state
     kUnawaited,  ///< nothing waits for the answer
   };
   About about = About::kFree;
   uint8_t replica = 0;
-  bool is_proposal = false;          ///< even a late answer shows whether the replica lags
-  bool is_copy = false;              ///< the request carries a state, or a part of a state
-  bool is_before_watermark = false;  ///< an install that the following kWatermark depends on
+  bool is_copy = false;  ///< the request carries a state, or a part of a state
   uint16_t slot = 0;
   uint32_t generation = 0;
-  uint32_t step = 0;  ///< the operation's step, or the number of the copy or of the sweep's pass
+  uint32_t step = 0;  ///< the operation's step, or the number of the copy or of the bulk request
   OperationRef operation{};
   base::Term term{};
   cluster::BackendSerial backend{};
+  WriteId write = 0;     ///< set if the request carries a proposed version
+  uint64_t counter = 0;  ///< of that version
 };
 using About = AcceptorRequest::About;
 
@@ -54,7 +59,7 @@ inline bool is_applied(const acceptor::Answer* answer) {
 
 class AcceptorRequests {
  public:
-  AcceptorRequests(const Context& context, Output& output);
+  AcceptorRequests(const Context& context, Output& output, WriteTracker& writes);
 
   template <class What>
   void send(const AcceptorRequest& request, cluster::BackendSerial backend,
@@ -75,19 +80,32 @@ class AcceptorRequests {
   void ask(const Operation& operation, uint8_t replica, What&& what, About about, uint32_t step) {
     const ReplicaSet::Replica& to = operation.set.replicas[replica];
     const Key& key = *operation.key;
-    const bool is_copy = about == About::kFetch || about == About::kPart ||
-                         about == About::kStage ||
-                         std::is_same_v<std::decay_t<What>, acceptor::Full>;
+    using Kind = std::decay_t<What>;
+    constexpr bool kIsFull = std::is_same_v<Kind, acceptor::Full>;
+    constexpr bool kIsWrite =
+        kIsFull || std::is_same_v<Kind, acceptor::Delta> || std::is_same_v<Kind, acceptor::Adopt>;
+    const bool is_copy =
+        kIsFull || about == About::kFetch || about == About::kPart || about == About::kStage;
+    if constexpr (kIsWrite) writes_.on_sent(operation.write);
     send({.about = about,
           .replica = replica,
-          .is_proposal = operation.is<Proposing>(),
           .is_copy = is_copy,
           .slot = key.slot,
           .step = step,
           .operation = operation.ref(),
-          .backend = to.serial},
+          .backend = to.serial,
+          .write = kIsWrite ? operation.write : 0,
+          .counter = operation.proposal.version.counter},
          to.serial, {context_.options().pool, key.slot, to.incarnation, key.name},
          std::forward<What>(what));
+  }
+
+  /// Returns a view of the list that stays valid until carried_out().
+  acceptor::Bulks keep(BulkList list) {
+    return {lists_.emplace_back(std::move(list.bytes)), list.count};
+  }
+  void carried_out() {
+    if (!lists_.empty()) lists_.clear();  // clearing even an empty deque has a cost
   }
 
   /// Returns false if `id` is not in flight. Otherwise moves its record into `request`.
@@ -98,7 +116,9 @@ class AcceptorRequests {
 
   const Context& context_;
   Output& output_;
+  WriteTracker& writes_;
 
+  std::deque<std::string> lists_;
   std::vector<AcceptorRequest> records_;
   std::vector<uint32_t> free_;
 };

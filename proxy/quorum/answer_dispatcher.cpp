@@ -1,5 +1,7 @@
 #include "proxy/quorum/answer_dispatcher.h"
 
+#include "proxy/quorum/gc/tombstones.h"
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
@@ -9,28 +11,24 @@
 #include "proxy/quorum/reads/owner_reader.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/large_value_copier.h"
-#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/repair/sweeper.h"
-#include "proxy/quorum/replica_set.h"
 #include "proxy/quorum/reply_validator.h"
 #include "proxy/quorum/servers.h"
 
 namespace quorate::quorum {
 
-AnswerDispatcher::AnswerDispatcher(const Context& context, Counters& counters,
-                                   Operations& operations, AcceptorRequests& requests,
-                                   Servers& servers, SlotOwnership& slots, SweepState& sweep_state,
-                                   CopyErrorTracker& copy_errors, ReplyValidator& validator,
-                                   DirectReader& direct_reader, LargeValueCopier& copier,
-                                   ProposalSender& sender, Proposer& proposer,
-                                   OwnerReader& owner_reader, Sweeper& sweeper)
-    : context_(context),
-      counters_(counters),
+AnswerDispatcher::AnswerDispatcher(Counters& counters, Operations& operations,
+                                   AcceptorRequests& requests, Servers& servers,
+                                   SlotOwnership& slots, CopyErrorTracker& copy_errors,
+                                   ReplyValidator& validator, DirectReader& direct_reader,
+                                   LargeValueCopier& copier, ProposalSender& sender,
+                                   Proposer& proposer, OwnerReader& owner_reader, Sweeper& sweeper,
+                                   WriteTracker& writes, Tombstones& tombstones)
+    : counters_(counters),
       operations_(operations),
       requests_(requests),
       servers_(servers),
       slots_(slots),
-      sweep_state_(sweep_state),
       copy_errors_(copy_errors),
       validator_(validator),
       direct_reader_(direct_reader),
@@ -38,7 +36,9 @@ AnswerDispatcher::AnswerDispatcher(const Context& context, Counters& counters,
       sender_(sender),
       proposer_(proposer),
       owner_reader_(owner_reader),
-      sweeper_(sweeper) {}
+      sweeper_(sweeper),
+      writes_(writes),
+      tombstones_(tombstones) {}
 
 void AnswerDispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
   AcceptorRequest request;
@@ -53,7 +53,7 @@ void AnswerDispatcher::on_answer(RequestId id, const acceptor::Answer& answer) {
   if (answer.kind == acceptor::AnswerKind::kError || answer.kind == acceptor::AnswerKind::kNack) {
     copy_errors_.note_error(request, answer.reply);
   }
-  servers_.note_answer(request.backend);
+  if (servers_.note_answer(request.backend)) sweeper_.on_server_back(request.backend);
   if (validator_.is_plausible(request, answer)) return dispatch(request, &answer, false);
   acceptor::Answer refusal;
   refusal.kind = acceptor::AnswerKind::kNoFence;
@@ -74,15 +74,17 @@ void AnswerDispatcher::on_no_answer(const AcceptorRequest& request, bool certain
 
 void AnswerDispatcher::dispatch(const AcceptorRequest& request, const acceptor::Answer* answer,
                                 bool certainly_not_sent) {
+  if (request.write != 0) writes_.on_answer(request, answer, certainly_not_sent);
   switch (request.about) {
     case About::kVote:
     case About::kFetch:
     case About::kLazyInstall: return dispatch_to_operation(request, answer, certainly_not_sent);
     case About::kInstall: return slots_.on_install_answer(request, answer);
     case About::kScan:
-    case About::kWatermark:
-    case About::kDropTombstone:
-    case About::kPurge: return sweeper_.on_answer(request, answer);
+    case About::kBulk:
+    case About::kPurge:
+    case About::kWatermark: return sweeper_.on_answer(request, answer);
+    case About::kCollect: return tombstones_.on_answer(request, answer);
     case About::kPart: return copier_.on_part_answer(request, answer);
     case About::kStage: return copier_.on_stage_answer(request, answer);
     case About::kUnawaited:
@@ -93,10 +95,11 @@ void AnswerDispatcher::dispatch(const AcceptorRequest& request, const acceptor::
 void AnswerDispatcher::dispatch_to_operation(const AcceptorRequest& request,
                                              const acceptor::Answer* answer,
                                              bool certainly_not_sent) {
-  if (answer == nullptr && request.is_proposal) note_missed(request);
   Operation* operation = operations_.find(request.operation);
   if (operation == nullptr || operation->step != request.step) {
-    if (answer != nullptr) on_late_answer(request, *answer);
+    if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
+      slots_.note_seen(request.slot, answer->fence_term);
+    }
   } else if (request.about == About::kFetch) {
     proposer_.on_fetch_answer(*operation, request.replica, answer);
   } else if (request.about == About::kLazyInstall) {
@@ -108,14 +111,6 @@ void AnswerDispatcher::dispatch_to_operation(const AcceptorRequest& request,
   } else if (operation->is<Proposing>() || operation->is<Repairing>()) {
     proposer_.on_answer(*operation, request.replica, answer, certainly_not_sent);
   }
-}
-
-void AnswerDispatcher::on_late_answer(const AcceptorRequest& request,
-                                      const acceptor::Answer& answer) {
-  if (answer.kind == acceptor::AnswerKind::kStale)
-    slots_.note_seen(request.slot, answer.fence_term);
-  const bool has_accepted = request.about == About::kVote && is_applied(&answer);
-  if (request.is_proposal && !has_accepted) note_missed(request);
 }
 
 void AnswerDispatcher::on_lazy_install(Operation& operation, uint8_t replica,
@@ -132,11 +127,6 @@ void AnswerDispatcher::on_lazy_install(Operation& operation, uint8_t replica,
   operation.votes[replica].kind = answer == nullptr ? Vote::Kind::kUnsent : Vote::Kind::kRefused;
   if (operation.is<OwnerReading>()) return owner_reader_.judge(operation);
   proposer_.judge(operation);
-}
-
-void AnswerDispatcher::note_missed(const AcceptorRequest& request) {
-  const ReplicaSet set(context_.table(), request.slot);
-  sweep_state_.note_missed(request.slot, set.mask_of(request.backend));
 }
 
 }  // namespace quorate::quorum

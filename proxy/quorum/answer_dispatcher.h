@@ -5,7 +5,6 @@
 #include <cstdint>
 
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
 
@@ -21,17 +20,17 @@ class Proposer;
 class ReplyValidator;
 class Servers;
 class SlotOwnership;
-class SweepState;
 class Sweeper;
+class WriteTracker;
+class Tombstones;
 
 class AnswerDispatcher {
  public:
-  AnswerDispatcher(const Context& context, Counters& counters, Operations& operations,
-                   AcceptorRequests& requests, Servers& servers, SlotOwnership& slots,
-                   SweepState& sweep_state, CopyErrorTracker& copy_errors,
+  AnswerDispatcher(Counters& counters, Operations& operations, AcceptorRequests& requests,
+                   Servers& servers, SlotOwnership& slots, CopyErrorTracker& copy_errors,
                    ReplyValidator& validator, DirectReader& direct_reader, LargeValueCopier& copier,
                    ProposalSender& sender, Proposer& proposer, OwnerReader& owner_reader,
-                   Sweeper& sweeper);
+                   Sweeper& sweeper, WriteTracker& writes, Tombstones& tombstones);
 
   void on_answer(RequestId id, const acceptor::Answer& answer);
   void on_request_lost(RequestId id, bool certainly_not_sent);
@@ -42,18 +41,14 @@ class AnswerDispatcher {
                 bool certainly_not_sent);
   void dispatch_to_operation(const AcceptorRequest& request, const acceptor::Answer* answer,
                              bool certainly_not_sent);
-  void on_late_answer(const AcceptorRequest& request, const acceptor::Answer& answer);
   /// Repeats the request that a lagging fence refused, if the fence is now raised.
   void on_lazy_install(Operation& operation, uint8_t replica, const acceptor::Answer* answer);
-  void note_missed(const AcceptorRequest& request);
 
-  const Context& context_;
   Counters& counters_;
   Operations& operations_;
   AcceptorRequests& requests_;
   Servers& servers_;
   SlotOwnership& slots_;
-  SweepState& sweep_state_;
   CopyErrorTracker& copy_errors_;
   ReplyValidator& validator_;
   DirectReader& direct_reader_;
@@ -62,6 +57,8 @@ class AnswerDispatcher {
   Proposer& proposer_;
   OwnerReader& owner_reader_;
   Sweeper& sweeper_;
+  WriteTracker& writes_;
+  Tombstones& tombstones_;
 };
 
 }  // namespace quorate::quorum

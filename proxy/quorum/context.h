@@ -20,12 +20,14 @@ struct Options {
   base::Duration request_timeout{};
   uint64_t seed = 0;
   cluster::PoolSerial pool{};
-  uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep checks per second
+  uint32_t sweep_rate = limits::kSweepRate;  ///< the most keys that a sweep repairs per second
   base::Duration sweep_pause = limits::kSweepPause;  ///< between two passes that are not urgent
   uint64_t part_size = limits::kPartSize;      ///< approximate bytes per part of a large state
   uint16_t record_keys = limits::kRecordKeys;  ///< how many of them are used
-  /// The bound of each table that only saves work: known keys, spare buffers, a sweep's notes.
+  /// The bound of each table that only saves work: known keys, spare buffers, tombstones,
+  /// a sweep's notes.
   size_t cache_bytes = SIZE_MAX;
+  size_t expiry_bytes = SIZE_MAX;  ///< the bound of the expiry index
   /// The approximate bound of the values that reads keep until a quorum has confirmed them.
   size_t value_bytes = SIZE_MAX;
 

@@ -11,7 +11,7 @@ Coordinator::Coordinator(const Options& options)
     : context_(options),
       operations_(context_, output_, counters_, *this),
       timers_(context_, operations_),
-      requests_(context_, output_),
+      requests_(context_, output_, writes_),
       servers_(context_),
       peers_(context_),
       slots_(context_, output_, counters_, requests_, *this),
@@ -19,34 +19,41 @@ Coordinator::Coordinator(const Options& options)
       router_(context_, output_, counters_, operations_, timers_, peers_, slots_, handover_, *this),
       transactions_(context_, output_, counters_, operations_, timers_, servers_, slots_, router_),
       schedule_(context_),
-      sweep_state_(context_, slots_, schedule_),
+      sweep_state_(context_, servers_, slots_, schedule_),
       copy_errors_(context_, counters_, operations_, servers_, sweep_state_),
       validator_(context_, output_, slots_, sweep_state_, suspects_),
-      scanner_(context_, counters_, operations_, requests_, slots_, schedule_, sweep_state_),
-      tombstones_(context_, counters_, operations_, requests_, slots_, schedule_, sweep_state_),
+      writes_(context_, slots_, sweep_state_),
+      tombstones_(context_, counters_, operations_, requests_, slots_, schedule_, sweep_state_,
+                  writes_),
+      expirer_(context_, operations_, timers_, slots_, schedule_, transactions_.lock_waits()),
+      checks_(context_, operations_, schedule_, sweep_state_),
+      bulk_(context_, counters_, requests_, servers_, schedule_, sweep_state_, checks_, expirer_,
+            tombstones_, copy_errors_),
+      scanner_(context_, counters_, requests_, slots_, schedule_, sweep_state_, bulk_, checks_),
       direct_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                      router_),
-      copier_(context_, counters_, operations_, requests_, slots_, scanner_, proposer_),
+      copier_(context_, counters_, operations_, requests_, slots_, checks_, proposer_),
       sender_(context_, counters_, requests_, servers_, copier_),
-      repairer_(operations_, slots_, sweep_state_, scanner_, copier_, sender_, proposer_,
-                owner_reader_),
-      proposer_(context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_),
+      repairer_(operations_, slots_, checks_, copier_, sender_, proposer_, owner_reader_),
+      proposer_(context_, counters_, operations_, timers_, slots_, sender_, repairer_, executor_,
+                writes_),
       reconciler_(context_, counters_, operations_, timers_, servers_, copy_errors_, suspects_,
                   proposer_),
-      checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, schedule_,
-               sweep_state_, scanner_, tombstones_, copier_, proposer_, reconciler_,
-               transactions_.lock_waits(), copy_errors_),
+      checker_(context_, counters_, operations_, timers_, servers_, slots_, router_, sweep_state_,
+               checks_, tombstones_, copier_, proposer_, reconciler_, transactions_.lock_waits(),
+               copy_errors_, expirer_),
       owner_reader_(context_, counters_, operations_, timers_, requests_, servers_, slots_,
                     proposer_, reconciler_, checker_, executor_, transactions_.lock_waits()),
-      executor_(context_, output_, counters_, operations_, servers_, slots_, router_, sweep_state_,
-                copy_errors_, repairer_, proposer_, owner_reader_, transactions_.lock_waits()),
-      sweeper_(context_, output_, counters_, operations_, slots_, schedule_, sweep_state_,
-               copy_errors_, scanner_, tombstones_, copier_),
+      executor_(context_, output_, counters_, operations_, servers_, slots_, router_, copy_errors_,
+                repairer_, proposer_, owner_reader_, transactions_.lock_waits(), expirer_,
+                tombstones_),
+      sweeper_(context_, output_, counters_, writes_, slots_, schedule_, sweep_state_, copy_errors_,
+               scanner_, bulk_, requests_, copier_),
       scheduler_(counters_, operations_, timers_, slots_, handover_, router_, direct_reader_,
                  proposer_, checker_, owner_reader_, transactions_),
-      dispatcher_(context_, counters_, operations_, requests_, servers_, slots_, sweep_state_,
-                  copy_errors_, validator_, direct_reader_, copier_, sender_, proposer_,
-                  owner_reader_, sweeper_) {
+      dispatcher_(counters_, operations_, requests_, servers_, slots_, copy_errors_, validator_,
+                  direct_reader_, copier_, sender_, proposer_, owner_reader_, sweeper_, writes_,
+                  tombstones_) {
   ASSERT(options.workers > 0 && options.worker < options.workers);
 }
 
@@ -114,13 +121,16 @@ void Coordinator::on_time(Now now) {
   slots_.on_time();
   handover_.on_time();
   sweeper_.on_time();
+  tombstones_.on_time();
+  expirer_.on_time();
   transactions_.on_time();
   finish_event();
 }
 
 base::Instant Coordinator::next_deadline() const {
   return std::min({timers_.next_deadline(), slots_.next_deadline(), handover_.next_deadline(),
-                   schedule_.next_deadline(), transactions_.next_deadline()});
+                   schedule_.next_deadline(), tombstones_.next_deadline(), expirer_.next_deadline(),
+                   transactions_.next_deadline()});
 }
 
 void Coordinator::set_drain_stage(DrainStage drain_stage, Now now) {
@@ -137,11 +147,12 @@ bool Coordinator::is_idle() const {
 void Coordinator::carried_out() {
   output_.clear();
   if (operations_.has_any_ended()) operations_.recycle();
-  scanner_.carried_out();
+  requests_.carried_out();
 }
 
 Alarms Coordinator::alarms() const {
-  return {slots_.count_unowned(), suspects_.damage(context_.now()), transactions_.locked_key()};
+  return {slots_.count_unowned(), suspects_.damage(context_.now()), transactions_.locked_key(),
+          std::max({expirer_.lag(), tombstones_.lag(), schedule_.lag()})};
 }
 
 void Coordinator::begin_event(Now now) {
@@ -176,8 +187,9 @@ void Coordinator::execute(Operation& operation) {
   executor_.start(operation);
 }
 
-void Coordinator::on_sweep_operation_finished(const Operation& operation) {
-  scanner_.on_operation_finished(operation);
+void Coordinator::on_operation_finished(Operation& operation) {
+  writes_.on_finished(operation);
+  if (operation.is_sweep()) checks_.on_operation_finished(operation);
 }
 
 }  // namespace quorate::quorum

@@ -30,6 +30,9 @@
 #include "proxy/quorum/answer_dispatcher.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/executor.h"
+#include "proxy/quorum/gc/expirer.h"
+#include "proxy/quorum/gc/tombstones.h"
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/operations.h"
@@ -43,6 +46,8 @@
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/direct_reader.h"
 #include "proxy/quorum/reads/owner_reader.h"
+#include "proxy/quorum/repair/bulk_checker.h"
+#include "proxy/quorum/repair/check_queue.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/key_checker.h"
 #include "proxy/quorum/repair/large_value_copier.h"
@@ -52,7 +57,6 @@
 #include "proxy/quorum/repair/sweep_schedule.h"
 #include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/repair/sweeper.h"
-#include "proxy/quorum/repair/tombstones.h"
 #include "proxy/quorum/reply_validator.h"
 #include "proxy/quorum/scheduler.h"
 #include "proxy/quorum/servers.h"
@@ -134,7 +138,7 @@ class Coordinator final : private Operations::Listener,
   void on_slot_owned(uint16_t slot) override;
   void on_slot_lost(uint16_t slot) override;
   void execute(Operation& operation) override;
-  void on_sweep_operation_finished(const Operation& operation) override;
+  void on_operation_finished(Operation& operation) override;
 
   Context context_;
   Output output_;
@@ -159,8 +163,14 @@ class Coordinator final : private Operations::Listener,
   CopyErrorTracker copy_errors_;
   SuspectServers suspects_;
   ReplyValidator validator_;
-  SweepScanner scanner_;
+
+  // Garbage collection, and the keys of a sweep.
+  WriteTracker writes_;
   Tombstones tombstones_;
+  Expirer expirer_;
+  CheckQueue checks_;
+  BulkChecker bulk_;
+  SweepScanner scanner_;
 
   // The steps of an operation. They pass the operation to each other (executor.h).
   DirectReader direct_reader_;

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "consensus/base/version.h"
+#include "proxy/quorum/gc/expirer.h"
+#include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/mutation.h"
 #include "proxy/quorum/operations.h"
@@ -13,7 +15,6 @@
 #include "proxy/quorum/reads/owner_reader.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/repairer.h"
-#include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/replica_set.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/transactions/lock_waits.h"
@@ -23,9 +24,9 @@ namespace quorate::quorum {
 
 Executor::Executor(const Context& context, Output& output, Counters& counters,
                    Operations& operations, const Servers& servers, SlotOwnership& slots,
-                   OwnerRouter& router, SweepState& sweep_state, CopyErrorTracker& copy_errors,
-                   Repairer& repairer, Proposer& proposer, OwnerReader& owner_reader,
-                   LockWaits& lock_waits)
+                   OwnerRouter& router, CopyErrorTracker& copy_errors, Repairer& repairer,
+                   Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits,
+                   Expirer& expirer, Tombstones& tombstones)
     : context_(context),
       output_(output),
       counters_(counters),
@@ -33,16 +34,20 @@ Executor::Executor(const Context& context, Output& output, Counters& counters,
       servers_(servers),
       slots_(slots),
       router_(router),
-      sweep_state_(sweep_state),
       copy_errors_(copy_errors),
       repairer_(repairer),
       proposer_(proposer),
       owner_reader_(owner_reader),
-      lock_waits_(lock_waits) {}
+      lock_waits_(lock_waits),
+      expirer_(expirer),
+      tombstones_(tombstones) {}
 
 void Executor::start(Operation& operation) {
   const uint16_t slot = operation.key->slot;
   operation.attempt = {.term = slots_[slot].term};
+  if (operation.caller.origin == Origin::kExpiry && is_known_to_have_expired(operation)) {
+    return proposer_.propose_deleted(operation, Purpose::kExpire);
+  }
   if (operation.command.is_read()) return owner_reader_.start(operation);
   if (!is_base_cached(operation) &&
       (operation.command.needs_base() || may_be_locked(*operation.key))) {
@@ -58,6 +63,9 @@ void Executor::reply_to_read(Operation& operation, acceptor::Meta meta, std::str
   if (!meta.present() && operation.command.id() == wire::RedisCommand::kWatch) {
     meta.version = {operation.attempt.term, slots_.counter()};
     absent_keys_.note_absent(operation.key->hash, meta.version);
+  }
+  if (operation.caller.origin == Origin::kExpiry) {
+    expirer_.note_state(*operation.key, meta.present(), meta.expires_at_ms, false);
   }
   operation.reply.clear();
   operation.command.finish_read(meta, value, context_.wall_ms(), operation.reply);
@@ -122,6 +130,8 @@ void Executor::on_chosen(Operation& operation) {
     key.is_known = true;
     const bool is_locked = key.base.holder() != nullptr && !mutated(Mutation::kLockedNamesNotKept);
     slots_.locked_keys().note(key.slot, key.name, is_locked);
+    expirer_.note_state(key, key.base.present(), key.base.expires_at_ms, is_locked);
+    if (!key.base.present() && !is_locked) tombstones_.add(key.slot, key.name, proposal.version);
   } else {
     key.is_known = false;
   }
@@ -129,20 +139,17 @@ void Executor::on_chosen(Operation& operation) {
   if (operation.is_sweep()) return repairer_.start(operation, lagging);
   if (proposal.purpose != Purpose::kClient) {
     if (operation.attempt.is_withdrawing_command) return on_withdrawn(operation);
+    if (operation.caller.origin == Origin::kExpiry) operation.caller.is_answered = true;
     if (operation.caller.is_answered) return operations_.finish(operation);
     if (slots_.is_term_over(operation)) return give_up(operation);
     operation.attempt.has_owner_read = true;
-    if (operation.command.is_read()) {
-      sweep_state_.note_missed(key.slot, lagging);
-      return owner_reader_.start(operation);
-    }
+    if (operation.command.is_read()) return owner_reader_.start(operation);
     operation.attempt.is_plan_made = false;
     return make_plan(operation);
   }
   ++counters_.writes;
   if (operation.plan.may_make_key) absent_keys_.note_made(key.hash);
   if (!operation.plan.messages.empty()) output_.published.push_back(operation.plan.messages);
-  if (!slots_.is_term_over(operation)) sweep_state_.note_write(operation);
   if (!operation.caller.is_answered) {
     if (proposal.has_reply) {
       operations_.succeed(operation);
@@ -178,7 +185,6 @@ void Executor::give_up(Operation& operation) {
 
 void Executor::withdraw(Operation& operation, ReplicaMask full) {
   operation.key->is_known = false;
-  sweep_state_.note_missed(operation.key->slot, full);  // a sweep ends what the withdrawal leaves
   // A replica may have the command's result, so the command must not run again.
   if (operation.proposal.purpose == Purpose::kClient) {
     operation.attempt.is_withdrawing_command = true;
@@ -191,7 +197,6 @@ void Executor::withdraw(Operation& operation, ReplicaMask full) {
 
 void Executor::on_withdrawn(Operation& operation) {
   if (!operation.caller.is_answered) operations_.fail(operation, operation.refusal);
-  sweep_state_.note_missed(operation.key->slot, operation.behind());
   operations_.finish(operation);
 }
 
@@ -215,6 +220,13 @@ bool Executor::is_base_cached(const Operation& operation) {
   const Key& key = *operation.key;
   return key.is_known &&
          (key.known_term == operation.attempt.term || mutated(Mutation::kKeepCache));
+}
+
+bool Executor::is_known_to_have_expired(const Operation& operation) const {
+  const redis::BaseState& base = operation.key->base;
+  return mutated(Mutation::kExpireUnread) ||
+         (is_base_cached(operation) && base.present() && base.holder() == nullptr &&
+          context_.has_expired(base.expires_at_ms));
 }
 
 bool Executor::may_be_locked(const Key& key) const {

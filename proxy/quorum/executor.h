@@ -23,14 +23,16 @@ class Repairer;
 class OwnerRouter;
 class Servers;
 class SlotOwnership;
-class SweepState;
+class Expirer;
+class Tombstones;
 
 class Executor {
  public:
   Executor(const Context& context, Output& output, Counters& counters, Operations& operations,
            const Servers& servers, SlotOwnership& slots, OwnerRouter& router,
-           SweepState& sweep_state, CopyErrorTracker& copy_errors, Repairer& repairer,
-           Proposer& proposer, OwnerReader& owner_reader, LockWaits& lock_waits);
+           CopyErrorTracker& copy_errors, Repairer& repairer, Proposer& proposer,
+           OwnerReader& owner_reader, LockWaits& lock_waits, Expirer& expirer,
+           Tombstones& tombstones);
 
   /// REQUIRES: the operation is first in its key's queue, and this worker owns the slot.
   void start(Operation& operation);
@@ -55,6 +57,7 @@ class Executor {
   void on_withdrawn(Operation& operation);
   /// Answers the caller if the withdrawal of its write has begun, but will not succeed.
   void abandon_withdrawal(Operation& operation);
+  bool is_known_to_have_expired(const Operation& operation) const;
   bool may_be_locked(const Key& key) const;
   void read_torn_key(Operation& operation);
 
@@ -65,12 +68,13 @@ class Executor {
   const Servers& servers_;
   SlotOwnership& slots_;
   OwnerRouter& router_;
-  SweepState& sweep_state_;
   CopyErrorTracker& copy_errors_;
   Repairer& repairer_;
   Proposer& proposer_;
   OwnerReader& owner_reader_;
   LockWaits& lock_waits_;
+  Expirer& expirer_;
+  Tombstones& tombstones_;
 
   AbsentKeys absent_keys_;
 };

@@ -16,8 +16,7 @@ size_t bytes_of(const Key& key) { return sizeof(Key) + key.name.capacity(); }
 }  // namespace
 
 Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
-  for (Key* key = buckets_[hash & (buckets_.size() - 1)]; key != nullptr; key = key->chain) {
-    if (key->hash != hash || key->name != name) continue;
+  if (Key* key = find(name, hash)) {
     if (key->is_idle) {
       unlink_idle(*key);
       key->newest_read = {};
@@ -31,6 +30,12 @@ Key& KeyTable::use(std::string_view name, uint64_t hash, uint16_t slot) {
   key.chain = bucket;
   bucket = &key;
   ++size_;
+  return key;
+}
+
+Key* KeyTable::find(std::string_view name, uint64_t hash) const {
+  Key* key = buckets_[hash & (buckets_.size() - 1)];
+  while (key != nullptr && (key->hash != hash || key->name != name)) key = key->chain;
   return key;
 }
 

@@ -48,6 +48,8 @@ class KeyTable {
 
   /// Returns the key, which is created or taken out of the LRU list if necessary.
   Key& use(std::string_view name, uint64_t hash, uint16_t slot);
+  /// Returns nullptr if the key is neither in use nor cached.
+  Key* find(std::string_view name, uint64_t hash) const;
   /// Returns a key that is not in the table, so that its queue is apart from that of its name.
   Key& make_private(std::string_view name, uint16_t slot);
   /// Releases a key without operations. The key stays cached if its state is known and its name is

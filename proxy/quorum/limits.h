@@ -105,22 +105,33 @@ inline constexpr size_t kListedKeys = 4'000'000;
 
 // ---- Sweeps.
 
-/// Keys per second, for each worker and pool.
+/// The most keys in a request about many keys, and about the most bytes of their names.
+inline constexpr uint32_t kBulkKeys = 256;
+inline constexpr size_t kBulkNameBytes = size_t{64} * 1024;
+/// Repaired keys per second, for each worker and pool.
 inline constexpr uint32_t kSweepRate = 20'000;
-/// The most keys that a sweep works on at a time.
+/// What the work on one key takes from that rate, roughly in proportion to its CPU time.
+inline constexpr double kListCost = 1.0 / 64;
+inline constexpr double kCompareCost = 1.0 / 8;
+inline constexpr double kRepairCost = 1 - kCompareCost;
+/// The rate is spent in about so many batches per second. So a low rate has small batches, and a
+/// client's command never waits long behind one.
+inline constexpr uint32_t kBatchesPerSecond = 200;
+inline constexpr uint32_t kSmallestBatch = 8;
+/// The most batches that a sweep works on at a time.
+inline constexpr uint32_t kSweepBatches = 4;
+/// One request lists so many entries of a server for each key of a batch.
+inline constexpr uint32_t kListedPerBatch = 4;
+/// The most keys that a sweep checks one by one at a time.
 inline constexpr uint32_t kSweepKeys = 64;
-/// The approximate number of keys in one answer to a scan.
-inline constexpr uint32_t kScanCount = 100;
-/// The most keys that a pass remembers as checked. Further keys are checked once for each replica
-/// that lists them.
-inline constexpr uint32_t kCheckedKeys = 1'000'000;
-/// The most tombstones that a pass drops. The next pass drops the rest.
-inline constexpr uint32_t kTombstones = 65'536;
+/// The bound of the hashes of the keys that a pass has found, at 16 bytes each. Further keys are
+/// checked once for each replica that lists them.
+inline constexpr size_t kFoundKeyBytes = size_t{128} << 20;
 /// The most attempts to repair one key in a pass.
 inline constexpr uint8_t kSweepRounds = 6;
 /// A key is left to the next pass after this many errors from servers.
 inline constexpr uint8_t kFailedCopies = 2;
-/// A server is left out of the pass after this many failed scans in a row.
+/// A server is left out of the pass after this many failed requests in a row.
 inline constexpr uint8_t kScanFailures = 3;
 /// A check waits this long for a replica's answer.
 inline constexpr base::Duration kSweepTimeout = std::chrono::milliseconds(250);
@@ -128,12 +139,33 @@ inline constexpr base::Duration kSweepTimeout = std::chrono::milliseconds(250);
 inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
 /// The default pause before other passes. The pause grows while a replica stays incomplete.
 inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
-/// The longest pause between passes, even if no difference is known.
+/// A pass waits at most this long for further slots, while slots keep arriving.
+inline constexpr base::Duration kLongestSweepDelay = std::chrono::seconds(2);
+/// The longest pause before a pass that is needed, and the shortest before a routine pass, which
+/// looks for unnoticed differences.
 inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);
 /// The rest after a pass, as a multiple of its duration. Full passes thus run at most about a tenth
 /// of the time. kLongestSweepPause caps the rest.
 inline constexpr int kSweepRest = 9;
-/// A pass waits this long for earlier proposals, then leaves their slots out.
-inline constexpr base::Duration kDrainTime = std::chrono::seconds(2);
+/// The same before a routine pass, without a cap.
+inline constexpr int kRoutineSweepRest = 30;
+
+// ---- Garbage collection.
+
+/// The resolution of the expiry index.
+inline constexpr std::chrono::milliseconds kExpiryTick{20};
+/// The index holds no key that expires later than this. A sweep finds such a key in time.
+inline constexpr std::chrono::milliseconds kExpiryHorizon = std::chrono::minutes(15);
+/// The bound of the index. A key takes about 45 bytes and one and a half times its name.
+inline constexpr size_t kExpiryIndexBytes = size_t{256} << 20;
+/// The keys that are checked for expiry at a time: normally, and while keys are overdue.
+inline constexpr uint32_t kExpiryChecks = 128;
+inline constexpr uint32_t kMostExpiryChecks = 8192;
+/// A slot drops its tombstones so often during Options::sweep_pause.
+inline constexpr int kCollectionsPerSweepPause = 4;
+/// No further slot begins to drop its tombstones while so many such requests are in flight.
+inline constexpr uint32_t kCollectRequests = 128;
+/// The bound of the tombstones that wait. Each takes 16 bytes and its name.
+inline constexpr size_t kTombstoneBytes = size_t{128} << 20;
 
 }  // namespace quorate::quorum::limits

@@ -53,8 +53,16 @@ enum class Mutation : uint8_t {
   kSkipSweep,               // M20
   kWatermarkThoughLacking,  // M5
   kDropWithoutWatermark,    // M10
-  kWatermarkBeforeDrained,  // M12: an open proposal may be below the watermark
   kEndMoveBeforeComplete,
+  kListBeforeFence,
+  kListWithoutConfirmation,
+  kCopyUnchosen,
+  // Garbage collection.
+  kWatermarkThoughMissed,
+  kWatermarkOverOpenWrite,  // M12
+  kCompleteWithUnchosenWrite,
+  kExpireUnread,
+  kExpireAtFixedPace,
   // Transactions.
   kCommitUnderAnyTerm,
   kRecoverWithoutWriting,
@@ -88,6 +96,8 @@ enum class Mutation : uint8_t {
   kForgetLock,
   kKeepHalfOfEffects,
   kEffectsOnAnyBase,
+  kCopyOverNewer,
+  kCopyBelowWatermark,
   // The servers (in the simulator's world).
   kNoProcessCheck,  // M22: a new connection does not check the server's identity
   kAdmitEvicting,

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <variant>
 
 #include "backends/redis/quorum/quorum_command.h"
@@ -33,7 +34,11 @@ enum class Origin : uint8_t {
   kForwarded,  ///< another worker or proxy has forwarded the command
   kSweep,      ///< a sweep checks the key; no client waits for a reply
   kStep,       ///< a transaction of this worker needs the step (transactions/steps.h)
+  kExpiry,     ///< the key is read because it may have expired (gc/expirer.h)
 };
+
+/// Names an open write (gc/write_tracker.h). 0 names none.
+using WriteId = uint32_t;
 
 struct Operation {
   struct Caller {
@@ -78,6 +83,8 @@ struct Operation {
   size_t command_room = 0;    ///< the largest command since `command` was last freed
   size_t value_bytes = 0;     ///< see Operations::take_value()
   size_t spare_bytes = 0;     ///< the size of its buffers while the operation is free
+
+  WriteId write = 0;  ///< WriteTracker maintains this field
 
   // enter() sets these fields.
   bool is_retry_armed = false;
@@ -165,6 +172,9 @@ struct Operation {
     return static_cast<ReplicaMask>(voted(Vote::Kind::kAccepted) & ~fetch().tried);
   }
 };
+
+/// Returns false if the key's name is reserved. Otherwise makes `command` an EXISTS of the key.
+bool assign_exists(redis::QuorumCommand& command, std::string_view key);
 
 /// Returns true if only one replica may run the command under the proposed version.
 bool runs_on_one(const Operation& operation);

@@ -92,6 +92,7 @@ void Operations::answer(Operation& operation, End end) {
   operation.caller.is_answered = true;
   if (operation.caller.origin == Origin::kStep) [[unlikely]]
     return step_results_.push_back({&operation, end, reply});
+  if (operation.caller.origin == Origin::kExpiry) return;
   if (end == End::kFailed) ++counters_.failed_outcomes;
   if (end == End::kUnknown) ++counters_.unknown_outcomes;
   if (operation.caller.origin == Origin::kClient) {
@@ -126,7 +127,7 @@ void Operations::answer_unknown(Operation& operation) {
 
 void Operations::finish(Operation& operation) {
   ASSERT(operation.caller.is_answered);
-  if (operation.is_sweep()) listener_.on_sweep_operation_finished(operation);
+  listener_.on_operation_finished(operation);
   operation.enter<Ready>();
   wake(*operation.key);
 }
@@ -236,11 +237,18 @@ void Operations::drop_unstarted(Key& key) {
   end(gone);
 }
 
-void Operations::forget_state(std::string_view name, uint16_t slot) {
-  Key& key = keys_.use(name, ring::hash_of(ring::HashKind::kXxh3, name), slot);
-  if (key.has_operations() || key.is_woken) return;
-  key.is_known = false;
-  keys_.rest(key);
+bool Operations::is_in_use(std::string_view name) const {
+  const Key* key = keys_.find(name, ring::hash_of(ring::HashKind::kXxh3, name));
+  return key != nullptr && !key->is_idle;
+}
+
+bool Operations::forget_tombstone(std::string_view name, base::Term term, uint64_t counter) {
+  Key* key = keys_.find(name, ring::hash_of(ring::HashKind::kXxh3, name));
+  if (key == nullptr) return true;
+  if (key->base.version > base::Version{term, counter}) return false;
+  keys_.use(name, key->hash, key->slot).is_known = false;
+  keys_.rest(*key);
+  return true;
 }
 
 Key& Operations::key_of(std::string_view name) {

@@ -34,7 +34,7 @@ class Operations {
  public:
   class Listener {
    public:
-    virtual void on_sweep_operation_finished(const Operation& operation) = 0;
+    virtual void on_operation_finished(Operation& operation) = 0;
 
    protected:
     ~Listener() = default;
@@ -110,11 +110,15 @@ class Operations {
   void pop_front(Key& key);
   /// Ends the key's first unstarted operation, without waiting for the operations before it.
   void drop_unstarted(Key& key);
-  /// Drops the cached state of a key, unless the key is in use.
-  void forget_state(std::string_view name, uint16_t slot);
+  /// Returns true if the key has operations.
+  bool is_in_use(std::string_view name) const;
+  /// Returns false if the cache shows that the key was written under `term` after `counter`.
+  /// Otherwise drops its cached state, so that the next write starts from a blank key.
+  /// REQUIRES: the key is not in use.
+  bool forget_tombstone(std::string_view name, base::Term term, uint64_t counter);
 
  private:
-  using Counts = std::array<uint32_t, 4>;  // by Origin
+  using Counts = std::array<uint32_t, 5>;  // by Origin
 
   Key& key_of(std::string_view name);
   void enqueue(Operation& operation, Key& key);

@@ -13,6 +13,7 @@
 
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/quorum/quorum_command.h"
+#include "consensus/base/time.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/replica_table.h"
 #include "proxy/quorum/repair/copy_problems.h"
@@ -134,11 +135,11 @@ struct Counters {
   uint64_t lock_waits = 0;              ///< operations that have met a transaction's lock
   uint64_t sweeps = 0;                  ///< completed passes
   uint64_t keys_checked = 0;            ///< keys that sweeps have checked
-  uint64_t keys_repaired = 0;           ///< checked keys written again because a replica differed
-  uint64_t failed_copies = 0;           ///< errors from servers while a sweep repaired a key
-  uint64_t lost_keys = 0;               ///< keys whose newest value had no whole copy
-  uint64_t tombstones_dropped = 0;      ///< tombstones dropped, counted per replica
-  uint64_t purged = 0;  ///< keys dropped from servers that no longer hold their slot
+  uint64_t keys_repaired = 0;  ///< checked keys copied or written again because a replica differed
+  uint64_t failed_copies = 0;  ///< errors from servers while a sweep repaired a key
+  uint64_t lost_keys = 0;      ///< keys whose newest value had no whole copy
+  uint64_t tombstones_dropped = 0;  ///< tombstones dropped, counted per replica
+  uint64_t purged = 0;              ///< keys dropped from servers that no longer hold their slot
 };
 
 /// An answer that no correct server can give.
@@ -155,6 +156,8 @@ struct Alarms {
   std::vector<ServerDamage> damage;  ///< at most one entry per server
   /// A key that a committed transaction cannot write, and the reason, as printable text; or empty.
   std::string locked_key{};
+  /// The longest time for which an expired key or a tombstone has been waiting to be freed.
+  base::Duration gc_lag{};
 };
 
 /// The progress of the sweeps over this worker's slots.

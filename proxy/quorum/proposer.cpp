@@ -8,6 +8,7 @@
 #include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "proxy/quorum/executor.h"
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
@@ -87,7 +88,7 @@ std::string as_one_line(std::string_view error) {
 
 Proposer::Proposer(const Context& context, Counters& counters, Operations& operations,
                    Timers& timers, SlotOwnership& slots, ProposalSender& sender, Repairer& repairer,
-                   Executor& executor)
+                   Executor& executor, WriteTracker& writes)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -95,7 +96,8 @@ Proposer::Proposer(const Context& context, Counters& counters, Operations& opera
       slots_(slots),
       sender_(sender),
       repairer_(repairer),
-      executor_(executor) {}
+      executor_(executor),
+      writes_(writes) {}
 
 void Proposer::propose_deleted(Operation& operation, Purpose purpose, std::string_view mark) {
   operation.state.form = acceptor::Form::kDeleted;
@@ -322,6 +324,7 @@ void Proposer::begin_proposal(Operation& operation, Purpose purpose) {
   operation.votes.fill({});
   if (!mutated(Mutation::kReuseVersion) || slots_.counter() == 0) slots_.next_counter();
   proposal.version = {operation.attempt.term, slots_.counter()};
+  writes_.on_proposal(operation);
   // The key's state is unknown until the proposal is chosen. The proposal keeps the base.
   if (purpose != Purpose::kClient || !operation.command.needs_base()) {
     operation.key->is_known = false;

@@ -31,11 +31,13 @@ class ProposalSender;
 class Repairer;
 class SlotOwnership;
 class Timers;
+class WriteTracker;
 
 class Proposer {
  public:
   Proposer(const Context& context, Counters& counters, Operations& operations, Timers& timers,
-           SlotOwnership& slots, ProposalSender& sender, Repairer& repairer, Executor& executor);
+           SlotOwnership& slots, ProposalSender& sender, Repairer& repairer, Executor& executor,
+           WriteTracker& writes);
 
   /// `mark` is what the tombstone records (backends/redis/quorum/lock_mark.h).
   void propose_deleted(Operation& operation, Purpose purpose, std::string_view mark = {});
@@ -69,6 +71,7 @@ class Proposer {
   ProposalSender& sender_;
   Repairer& repairer_;
   Executor& executor_;
+  WriteTracker& writes_;
 };
 
 }  // namespace quorate::quorum

@@ -22,7 +22,10 @@ ReplyValidator::ReplyValidator(const Context& context, Output& output, SlotOwner
 bool ReplyValidator::is_plausible(const AcceptorRequest& request, const acceptor::Answer& answer) {
   using Kind = acceptor::AnswerKind;
   const About about = request.about;
-  if (about == About::kUnawaited || about == About::kPurge || about == About::kScan) return true;
+  if (about == About::kUnawaited || about == About::kPurge || about == About::kScan ||
+      about == About::kBulk) {
+    return true;
+  }
   if (answer.kind == Kind::kOtherConfiguration && mutated(Mutation::kReaderIgnoresConfiguration)) {
     return true;
   }

@@ -47,11 +47,15 @@ bool Servers::is_gone(cluster::BackendSerial serial) const {
 bool Servers::seems_without_quorum(uint16_t slot) const {
   if (silent_since_.empty()) return false;
   const ReplicaSet set(context_.table(), slot);
-  unsigned answering = 0;
+  return !set.can_serve(static_cast<ReplicaMask>(set.all() & ~silent_of(set)));
+}
+
+ReplicaMask Servers::silent_of(const ReplicaSet& set) const {
+  ReplicaMask silent = 0;
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (!silent_since_.contains(set.replicas[i].serial)) answering |= 1u << i;
+    if (silent_since_.contains(set.replicas[i].serial)) silent |= bit_of(i);
   }
-  return !set.can_serve(static_cast<ReplicaMask>(answering));
+  return silent;
 }
 
 uint32_t Servers::release_of(const ReplicaSet::Replica& replica) const {

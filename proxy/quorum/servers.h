@@ -20,9 +20,12 @@ class Servers {
   /// Follows a new table: forgets the servers that were removed.
   void adopt();
 
-  void note_answer(cluster::BackendSerial backend) {
-    if (!silent_since_.empty()) silent_since_.erase(backend);
+  /// Returns true if the server was silent until now.
+  bool note_answer(cluster::BackendSerial backend) {
+    return !silent_since_.empty() && silent_since_.erase(backend) != 0;
   }
+  /// Returns the replicas that have not answered since they lost a request.
+  ReplicaMask silent_of(const ReplicaSet& set) const;
   void note_lost_request(cluster::BackendSerial backend);
   /// Returns true if the server has lost a request recently.
   bool is_avoided(const ReplicaSet::Replica& replica) const;

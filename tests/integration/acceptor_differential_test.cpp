@@ -13,6 +13,7 @@
 #include <map>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "backends/redis/quorum/acceptor.h"
@@ -197,8 +198,12 @@ class Comparison {
          {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kOld, AnswerKind::kNeedState,
           AnswerKind::kNack}},
         {"watermark", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNack}},
-        {"forget", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kNeedState}},
-        {"purge", {AnswerKind::kOk, AnswerKind::kStale}},
+        {"fences", {AnswerKind::kOk, AnswerKind::kNoFence}},
+        {"list", {AnswerKind::kOk, AnswerKind::kNoFence}},
+        {"metas", {AnswerKind::kOk, AnswerKind::kNoFence, AnswerKind::kTorn}},
+        {"dumpkeys", {AnswerKind::kOk, AnswerKind::kNoFence}},
+        {"copykeys", {AnswerKind::kOk, AnswerKind::kNoFence, AnswerKind::kNack}},
+        {"purge", {AnswerKind::kOk, AnswerKind::kNoFence}},
         {"scan", {AnswerKind::kOk, AnswerKind::kNoFence}},
     };
     bool all = true;
@@ -324,6 +329,8 @@ class Comparison {
       const std::string_view own = rest.substr(0, rest.size() - cursor.rest().size());
       const Answer real = decode(expected, own);
       if (auto* full = std::get_if<Full>(&one.request.what)) full->payload = one.other_payload;
+      if (auto* copy = std::get_if<CopyKeys>(&one.request.what))
+        copy->keys.bytes = one.other_payload;
       const Answer modelled = model_.handle(one.request);
       compare(one, real, modelled, own);
     }
@@ -440,17 +447,65 @@ class Comparison {
       asked.unordered = true;
     } else if (kind < 870) {
       draw_copy(asked);
-    } else if (kind < 900) {
-      asked.request.what = RaiseWatermark{likely_term(target.slot), random_.below(counter_ + 3)};
-    } else if (kind < 980) {
-      asked.request.what = DropTombstone{likely_term(target.slot)};
-    } else if (kind < 985) {
-      if (random_.chance_ppm(300'000)) asked.key.clear();
-      asked.request.what = Purge{likely_term(target.slot)};
+    } else if (kind < 990) {
+      draw_bulk(asked);
     } else {
       asked.request.what = Scan{.cursor = "0", .count = 1000};
       asked.unordered = true;
     }
+  }
+  /// Draws a request about many keys. bind() sets its list.
+  void draw_bulk(Asked& asked) {
+    const uint16_t slot = asked.request.target.slot;
+    const uint64_t kind = random_.below(20);
+    for (size_t number = random_.below(kKeys); number < kKeys; number += 1 + random_.below(4)) {
+      const std::string key = "k" + std::to_string(number);
+      const auto its_slot = static_cast<uint16_t>(key[1] % kSlotsUsed);
+      const std::string slot_text = std::to_string(its_slot);
+      const std::string term = to_string(likely_term(its_slot));
+      if (kind < 6) {
+        draw_copied_key(asked, its_slot, term, key);
+      } else if (kind == 6) {
+        add(asked, {slot_text, term, key});
+      } else {
+        add(asked, {kind == 7 ? slot_text : key});
+      }
+    }
+    auto& what = asked.request.what;
+    if (kind < 6) return void(what = CopyKeys{});
+    switch (kind) {
+      case 6: what = Purge{}; break;
+      case 7: what = ReadFences{}; break;
+      case 8:
+        what = ListKeys{.count = 1000};
+        asked.unordered = true;
+        break;
+      case 9:
+      case 10: what = ReadMetas{}; break;
+      case 11:
+      case 12: what = DumpKeys{.largest = 1 + random_.below(4)}; break;  // too small for a dump
+      default: what = RaiseWatermark{likely_term(slot), random_.below(counter_ + 3)};
+    }
+  }
+  void draw_copied_key(Asked& asked, uint16_t slot, std::string_view term, std::string_view key) {
+    Meta meta{
+        .version = random_.chance_ppm(200'000) ? likely_base(std::string(key)) : next_version(slot),
+        .type = random_.chance_ppm(300'000) ? Type::kNone : Type::kString,
+        .reply = random_.chance_ppm(500'000) ? kUnlock : ""};
+    meta.version = std::min(meta.version, {model_.fence_term_of(slot), base::kMaxCounter});
+    std::string real = meta.present() ? std::to_string(random_.below(1000)) : "";
+    std::string modelled = real;
+    if (!dumps_.empty() && random_.chance_ppm(300'000)) {
+      const Dump& dump = dumps_[random_.below(dumps_.size())];
+      std::tie(real, modelled, meta.type) = std::tie(dump.real, dump.modelled, dump.type);
+    }
+    std::string stored;
+    append_meta(meta, stored);
+    const size_t begin = asked.arguments.size();
+    add(asked, {std::to_string(slot), term, key, stored});
+    asked.other_payload += asked.arguments.substr(begin);
+    add(asked, {real});
+    wire::append_bulk(asked.other_payload, modelled);
   }
   Term some_later_term(uint16_t slot) {
     const Term installed = model_.fence_term_of(slot);
@@ -631,14 +686,23 @@ class Comparison {
       read->arguments = asked.arguments;
       read->argument_count = count_;
     }
+    const Bulks list{asked.arguments, count_};
+    std::visit(
+        [&](auto& what) {
+          if constexpr (requires { what.keys; }) what.keys = list;
+          if constexpr (requires { what.slots; }) what.slots = list;
+          if constexpr (requires { what.tombstones; }) what.tombstones = list;
+        },
+        asked.request.what);
   }
 
   // ---- Answers.
 
   static std::string name_of(const Request& request) {
-    constexpr const char* kNames[] = {"admit",  "install", "full", "delta", "read",
-                                      "adopt",  "dumpat",  "part", "stage", "watermark",
-                                      "forget", "purge",   "scan", "piece"};
+    constexpr const char* kNames[] = {"admit", "install",  "full",    "delta",  "read",
+                                      "adopt", "dumpat",   "part",    "stage",  "watermark",
+                                      "purge", "scan",     "piece",   "fences", "list",
+                                      "metas", "dumpkeys", "copykeys"};
     const auto* delta = std::get_if<Delta>(&request.what);
     if (Writes::takes(request)) {
       return delta != nullptr                             ? "lock"

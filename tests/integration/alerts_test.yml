@@ -168,6 +168,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_replication_gc_lag_seconds{job="quorate",instance="a:9180",pool="p"}', values: 0 120x9}
+      - {series: 'quorate_replication_gc_lag_seconds{job="quorate",instance="a:9180",pool="q"}', values: 0 90 0x8}
+    alert_rule_test:
+      - {alertname: QuorateGarbageCollectionLags, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateGarbageCollectionLags
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p frees expired and deleted keys 2m 0s late'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateGarbageCollectionLags.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_replica_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r1:6379"}', values: 0 8x9}
       - {series: 'quorate_replica_lag_seconds{job="quorate",instance="a:9180",pool="p",backend="r2:6379"}', values: 2x10}
     alert_rule_test:

@@ -42,13 +42,13 @@ class HintsTest(IncidentTest):
         wait_until(lambda: set(self.answers(proxy, [("SET", key, key) for key in KEYS], pool)) == {b"OK"},
                    "the keys to be written")
 
-    def hint(self, proxy, name, advice):
+    def hint(self, proxy, name, advice, seconds=30):
         """Returns the incident `name`, once its hint has the words that the case then obeys."""
         def found():
             return next((one for one in proxy.status()["incidents"]["active"]
                          if re.fullmatch(name, one["id"]) and advice in one["next"]), None)
         try:
-            return wait_until(found, f"the incident {name} with the hint '{advice}'", 30)
+            return wait_until(found, f"the incident {name} with the hint '{advice}'", seconds)
         except AssertionError as error:
             raise AssertionError(f"{error}: {proxy.status()['incidents']}") from None
 
@@ -383,6 +383,23 @@ class Copies(HintsTest):
             wait_until(lambda: self.answers(member.proxy, [("SCRIPT", "KILL")]) == [b"OK"], "the kill")
         self.obey(self.hint(member.proxy, "script_refused:p", "correct the script"))
         self.assert_repaired(member.proxy)
+
+    @slow
+    @covers("gc_lags")
+    def test_a_higher_sweep_rate_frees_the_tombstones(self):
+        servers = [self.redis() for _ in range(3)]
+        member = self.one_member(servers, consistency="quorum", replicas=3, sweep_rate=1)
+        self.answers(member.proxy, [("SET", f"gone{i}", 1) for i in range(3000)])
+        member.proxy.kill()
+        member.start()  # its sweep would now take several minutes
+        wait_until(lambda: self.answers(member.proxy, [("SET", "gone", 1)]) == [b"OK"], "writes", 30)
+        self.answers(member.proxy, [("DEL", f"gone{i}") for i in range(3000)] + [("DEL", "gone")])
+        self.hint(member.proxy, "gc_lags:p", "raise the pool's sweep_rate", 90)
+        self.assertGreater(member.proxy.metric("quorate_replication_gc_lag_seconds"), 60)
+        member.pools["p"]["sweep_rate"] = 20_000
+        self.reload(member)
+        self.assert_repaired(member.proxy)
+        wait_until(lambda: not any(ask(one, "KEYS", "*gone*") for one in servers), "no tombstones")
 
     @slow
     @covers("key_locked")

@@ -65,7 +65,6 @@ def values_at(server, keys=KEYS):
 
 
 class VersionsTest(MovesTest):
-    TIMES = {**MovesTest.TIMES, "moving_slots": 4096}  # speeds up the resync
 
     def write(self, member, *commands):
         with Resp(member.proxy.address()) as client:

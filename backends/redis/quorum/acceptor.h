@@ -26,6 +26,7 @@
 #include <string_view>
 #include <variant>
 
+#include "backends/redis/quorum/bulk_requests.h"
 #include "backends/wire/redis_commands.h"
 #include "consensus/base/version.h"
 #include "consensus/cluster/topology.h"
@@ -229,19 +230,6 @@ struct Adopt {
   uint64_t elements = 0;
   bool is_dump = false;  ///< the staged value is a list of the pieces of a dump
 };
-/// Declares that blank means deleted, up to `counter` of this term. Only complete replicas get it.
-struct RaiseWatermark {
-  Term term;
-  uint64_t counter = 0;
-};
-/// Drops a tombstone at or below the watermark, unless it is locked.
-struct DropTombstone {
-  Term term;
-};
-/// Drops the slot's watermark from a former replica, and also the key if the target has a key.
-struct Purge {
-  Term term;
-};
 /// Lists the next keys with their metas, from all slots of the pool.
 struct Scan {
   std::string_view cursor = "0";
@@ -250,8 +238,8 @@ struct Scan {
 
 struct Request {
   Target target;
-  std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseWatermark,
-               DropTombstone, Purge, Scan, Piece>
+  std::variant<Admit, Install, Full, Delta, Read, Adopt, DumpAt, Part, Stage, RaiseWatermark, Purge,
+               Scan, Piece, ReadFences, ListKeys, ReadMetas, DumpKeys, CopyKeys>
       what;
 };
 
@@ -318,10 +306,11 @@ struct Answer {
   ///   Install        bulks: the names of the slot's locked keys; `elements` counts them
   ///   kOk of Scan    the input of ScannedKeys
   ///   kOk of Part    bulks: each member or field, followed by its score or value
+  ///   kOk of a request about many keys   see bulk_requests.h; `elements` counts the elements
   ///   kError, kNack, kForeign, kBroken   the error line, if any, without '-' and CR LF
   std::string_view reply;
   std::string_view state;   ///< kOk of DumpAt, or has_result: the state, encoded as `form`
-  std::string_view cursor;  ///< kOk of Scan and Part; "0" after the last part
+  std::string_view cursor;  ///< kOk of Scan, ListKeys and Part; "0" after the last part
 };
 
 /// Iterates over the keys that a Scan has found.
@@ -353,16 +342,19 @@ struct Expected {
     kDumpAt,
     kPart,
     kStage,
-    kRaiseWatermark,
-    kDropTombstone,
-    kPurge,
     kScan,
+    kCount,  ///< RaiseWatermark, Purge
+    kList,   ///< DumpKeys, CopyKeys
+    kFences,
+    kKeys,
+    kMetas,
   };
   Question question{};
   uint8_t replies = 1;         ///< the number of RESP replies that make up the answer
   uint32_t configuration = 0;  ///< Read
   Term term;                   ///< Read; zero accepts any term of the configuration
-  cluster::Nonce incarnation;  ///< Read
+  cluster::Nonce incarnation;  ///< requests without a script
+  uint32_t elements = 0;       ///< ReadFences, ReadMetas
 };
 
 Expected expected_of(const Request& request);
@@ -461,11 +453,12 @@ enum class Script : uint8_t {
   kPiece,
   kStage,
   kRaiseWatermark,
-  kDropTombstone,
+  kDumpKeys,
+  kCopyKeys,
   kPurge,
   kScan,
 };
-inline constexpr size_t kScripts = 18;
+inline constexpr size_t kScripts = 19;
 /// The format version of the scripts, the metas and the fence. A fence of another format is
 /// refused.
 inline constexpr std::string_view kFormat = "2";

@@ -136,6 +136,10 @@ class ScriptReply {
       case Question::kDumpAt: return dumped(answer);
       case Question::kPart: return told(answer);
       case Question::kScan: return scanned(answer);
+      case Question::kList: return listed(answer);
+      case Question::kCount:
+        answer.elements = must(base::parse_integer<uint64_t>(text()));
+        return answer;
       default: return answer;
     }
   }
@@ -147,6 +151,9 @@ class ScriptReply {
   Answer installed(Answer answer) {
     answer.high_water = must(base::parse_integer<uint64_t>(text()));
     answer.gc_watermark = version();
+    return listed(answer);
+  }
+  Answer listed(Answer answer) {
     answer.reply = cursor_.rest();
     answer.elements = static_cast<uint64_t>(left_);
     while (left_ > 0 && !broken_) text();
@@ -368,6 +375,47 @@ class ReadReply {
   bool torn_ = false;
 };
 
+/// Decodes the replies to ReadFences, ListKeys or ReadMetas: a list, and last the incarnation.
+Answer decode_list(const Expected& expected, std::string_view bytes) {
+  RespElement element;
+  for (RespCursor replies(bytes); !replies.at_end();) {
+    if (!RespCursor(replies.skip()).read(element)) return broken();
+    if (element.is_error()) return refused(element.text);
+  }
+  Answer answer;
+  const auto incarnation = parse_nonce(element.text);
+  if (!incarnation || !*incarnation || *incarnation != expected.incarnation) {
+    answer.kind = AnswerKind::kNoFence;
+    return answer;
+  }
+  RespCursor cursor(bytes);
+  const bool has_cursor = expected.question == Question::kKeys;
+  if (has_cursor) {
+    if (!cursor.read(element) || element.count != 2 || !cursor.read(element)) return broken();
+    answer.cursor = element.text;
+  }
+  if (!cursor.read(element) || !element.is_array()) return broken();
+  answer.elements = static_cast<uint64_t>(element.count);
+  if (!has_cursor && answer.elements != expected.elements) return broken();
+  const std::string_view list = cursor.rest();
+  uint64_t values = 0;  // that the metas promise
+  for (uint64_t i = 0; i < answer.elements; ++i) {
+    if (!cursor.read(element) || !(element.is_bulk() || element.is_nil())) return broken();
+    const size_t type = element.text.find('|');
+    values += type != std::string_view::npos && !element.text.substr(type).starts_with("|-");
+  }
+  answer.reply = list.substr(0, list.size() - cursor.rest().size());
+  answer.kind = AnswerKind::kOk;
+  if (expected.question != Question::kMetas) return answer;
+  if (cursor.read(element) && base::parse_integer<uint64_t>(element.text) == values) return answer;
+  return {.kind = AnswerKind::kTorn};
+}
+
+bool is_list(Question question) {
+  return question == Question::kFences || question == Question::kKeys ||
+         question == Question::kMetas;
+}
+
 bool is_read(Question question) {
   return question == Question::kReadMeta || question == Question::kReadString ||
          question == Question::kReadCommand;
@@ -401,6 +449,7 @@ Answer WriteAnswers::next() {
 Answer decode(const Expected& expected, std::string_view replies) {
   if (expected.question == Question::kWrite) return WriteAnswers(replies, 1).next();
   if (is_read(expected.question)) return ReadReply(expected, replies).read();
+  if (is_list(expected.question)) return decode_list(expected, replies);
   return ScriptReply(replies).read(expected.question);
 }
 

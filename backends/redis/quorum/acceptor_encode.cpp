@@ -7,6 +7,7 @@
 #include <span>
 
 #include "backends/redis/quorum/acceptor.h"
+#include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
 
@@ -290,28 +291,55 @@ class Encoder {
     add(Digits(it.offset));
     out_.append(it.elements);
   }
-  void operator()(const RaiseWatermark& it) {
-    about_slot(Script::kRaiseWatermark, 2);
-    add_term(it.term);
-    add(Digits(it.counter));
-  }
-  void operator()(const DropTombstone& it) {
-    about_key(Script::kDropTombstone, 1);
-    add_term(it.term);
-  }
-  void operator()(const Purge& it) {
-    if (target_.key.empty()) {
-      about_slot(Script::kPurge, 1);
-    } else {
-      about_key(Script::kPurge, 1);
-    }
-    add_term(it.term);
-  }
   void operator()(const Scan& it) {
     about_slot(Script::kScan, 3);
     add(it.cursor);
     add(Digits(uint64_t{it.count}));
     add(kMetaPrefix);
+  }
+  void operator()(const ReadFences& it) {
+    wire::append_array(out_, 2 + it.slots.count);
+    add("HMGET");
+    add(FenceKey(target_.pool));
+    out_.append(it.slots.bytes);
+    add_get_incarnation();
+  }
+  void operator()(const ListKeys& it) {
+    wire::append_command(out_, {"SCAN", it.cursor, "MATCH", std::string(kMetaPrefix) + "*", "COUNT",
+                                Digits(uint64_t{it.count})});
+    add_get_incarnation();
+  }
+  void operator()(const ReadMetas& it) {
+    wire::append_array(out_, 1 + it.keys.count);
+    add("MGET");
+    wire::RespCursor keys(it.keys.bytes);
+    for (wire::RespElement key; keys.read(key);) {
+      begin_bulk(kMetaPrefix.size() + key.text.size());
+      out_.append(kMetaPrefix).append(key.text).append("\r\n");
+    }
+    wire::append_array(out_, 1 + it.keys.count);
+    add("EXISTS");
+    out_.append(it.keys.bytes);
+    add_get_incarnation();
+  }
+  void operator()(const DumpKeys& it) {
+    about_slot(Script::kDumpKeys, 1 + it.keys.count);
+    add(Digits(it.largest));
+    out_.append(it.keys.bytes);
+  }
+  void operator()(const CopyKeys& it) {
+    about_slot(Script::kCopyKeys, it.keys.count);
+    out_.append(it.keys.bytes);
+  }
+  void operator()(const Purge& it) {
+    about_slot(Script::kPurge, it.keys.count);
+    out_.append(it.keys.bytes);
+  }
+  void operator()(const RaiseWatermark& it) {
+    about_slot(Script::kRaiseWatermark, 2 + it.tombstones.count);
+    add_term(it.term);
+    add(Digits(it.counter));
+    out_.append(it.tombstones.bytes);
   }
 
  private:
@@ -376,6 +404,7 @@ class Encoder {
     end = std::to_chars(end, text + sizeof text, version.counter).ptr;
     add({text, static_cast<size_t>(end - text)});
   }
+  void add_get_incarnation() { wire::append_command(out_, {"HGET", FenceKey(target_.pool), "i"}); }
   void add_get_meta() {
     wire::append_array(out_, 2);
     add("GET");
@@ -423,6 +452,11 @@ class Encoder {
   std::string& out_;
 };
 
+template <class... What>
+bool is_one_of(const Request& request) {
+  return (std::holds_alternative<What>(request.what) || ...);
+}
+
 struct Questions {
   using Question = Expected::Question;
   Question operator()(const Admit&) const { return Question::kAdmit; }
@@ -443,10 +477,14 @@ struct Questions {
   Question operator()(const Part&) const { return Question::kPart; }
   Question operator()(const Piece&) const { return Question::kPart; }
   Question operator()(const Stage&) const { return Question::kStage; }
-  Question operator()(const RaiseWatermark&) const { return Question::kRaiseWatermark; }
-  Question operator()(const DropTombstone&) const { return Question::kDropTombstone; }
-  Question operator()(const Purge&) const { return Question::kPurge; }
   Question operator()(const Scan&) const { return Question::kScan; }
+  Question operator()(const ReadFences&) const { return Question::kFences; }
+  Question operator()(const ListKeys&) const { return Question::kKeys; }
+  Question operator()(const ReadMetas&) const { return Question::kMetas; }
+  Question operator()(const DumpKeys&) const { return Question::kList; }
+  Question operator()(const CopyKeys&) const { return Question::kList; }
+  Question operator()(const Purge&) const { return Question::kCount; }
+  Question operator()(const RaiseWatermark&) const { return Question::kCount; }
 };
 
 }  // namespace
@@ -460,8 +498,16 @@ Expected expected_of(const Request& request) {
     expected.replies = read->form == ReadForm::kCommand ? 6 : 2;
     expected.configuration = read->configuration;
     expected.term = read->term;
-    expected.incarnation = request.target.incarnation;
+  } else if (const auto* fences = std::get_if<ReadFences>(&request.what)) {
+    expected.replies = 2;
+    expected.elements = fences->slots.count;
+  } else if (const auto* metas = std::get_if<ReadMetas>(&request.what)) {
+    expected.replies = 3;
+    expected.elements = metas->keys.count;
+  } else if (expected.question == Expected::Question::kKeys) {
+    expected.replies = 2;
   }
+  expected.incarnation = request.target.incarnation;
   return expected;
 }
 
@@ -470,9 +516,7 @@ void encode(const Request& request, std::string& out) {
 }
 
 bool only_reads(const Request& request) {
-  return std::holds_alternative<Read>(request.what) ||
-         std::holds_alternative<DumpAt>(request.what) ||
-         std::holds_alternative<Part>(request.what) || std::holds_alternative<Scan>(request.what);
+  return is_one_of<Read, DumpAt, Part, Scan, ReadFences, ListKeys, ReadMetas, DumpKeys>(request);
 }
 
 bool Writes::takes(const Request& request) {

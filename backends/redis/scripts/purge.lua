@@ -1,8 +1,13 @@
--- Drops the slot's GC watermark and one key from a server that has left the slot. ARGV: …, T:S.
-if fence_term ~= ARGV[3] then return {'STALE', fence_term} end
-redis.call('HDEL', KEYS[1], 'g' .. slot)
-if KEYS[3] then
-  redis.call('UNLINK', KEYS[2], KEYS[3])
-  redis.call('SREM', locks, KEYS[3])
+-- Drops keys and their slots' GC watermarks from a server that has left these slots.
+-- ARGV: …, and per key its slot, T:S and its name.
+local purged = 0
+for i = 3, #ARGV, 3 do
+  local its_slot, term, key = unpack(ARGV, i, i + 2)
+  if string.find(redis.call('HGET', KEYS[1], its_slot) or '0:0|', term .. '|', 1, true) == 1 then
+    redis.call('HDEL', KEYS[1], 'g' .. its_slot)
+    redis.call('UNLINK', '~q:m:' .. key, key)
+    redis.call('SREM', '~q:l:' .. its_slot, key)
+    purged = purged + 1
+  end
 end
-return {'OK'}
+return {'OK', tostring(purged)}

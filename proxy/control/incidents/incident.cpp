@@ -22,6 +22,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"one_copy", "only one copy", "second copy in sync"},
     {"fewer_copies", "pool lacks copies", "pool has all copies again"},
     {"damage", "backend has damaged data", "damage is repaired"},
+    {"gc_lags", "garbage collection lags", "garbage collection has caught up"},
     {"server_setup", "servers are not set up for the pool", "servers are set up for the pool"},
     {"silent", "pool waits for a backend", "pool waits no longer"},
     {"backends_out", "pool lacks backends", "pool lacks no more backends"},

@@ -26,6 +26,7 @@ enum class IncidentKind : uint8_t {
   kOneCopy,           ///< shards would not survive the loss of a server
   kFewerCopies,       ///< slots have fewer copies than the pool's `replicas`
   kDamage,            ///< servers have damaged data
+  kGcLags,            ///< expired keys or tombstones are not freed in time
   kServerSetup,       ///< servers are in use, but their configuration will make something fail
   kSilent,            ///< servers do not answer, but may only be busy
   kBackendsOut,       ///< backends are not in use, and no key depends on them

@@ -49,6 +49,7 @@ void PoolAssessment::run() {
   if (pool_.replica_table != nullptr) {
     assess_slots(*situation_.map.find_pool(pool_.name));
     assess_damage();
+    assess_gc();
   } else {
     assess_members();
   }

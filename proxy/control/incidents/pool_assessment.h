@@ -34,6 +34,7 @@ class PoolAssessment {
   void assess_owner_links(const cluster::Pool& agreed);
   void assess_write_errors();
   void assess_damage();
+  void assess_gc();
   void assess_setup();
   void assess_other_backends();
   void assess_failed_commands();

@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <utility>
 #include <vector>
@@ -12,6 +13,12 @@
 #include "proxy/control/incidents/pool_assessment.h"
 
 namespace quorate::control {
+
+namespace {
+
+constexpr base::Duration kLongestGcLag = std::chrono::minutes(1);
+
+}  // namespace
 
 /// Returns false also for a server that should serve and is not in use, such as a silent one. A
 /// server that is being filled is a copy of the slots that it has got.
@@ -189,6 +196,17 @@ void PoolAssessment::assess_owner_links(const cluster::Pool& agreed) {
   incident.advice = condition.has_leader
                         ? "start that member again, or check the network between it and this proxy"
                         : kRestoreLeader;
+}
+
+void PoolAssessment::assess_gc() {
+  const base::Duration lag = situation_.workers.gc_lag(pool_.id);
+  if (lag < kLongestGcLag) return;
+  Incident& incident = add(IncidentKind::kGcLags, Severity::kDegraded,
+                           "does not free expired and deleted keys in time", Ids())
+                           .incident;
+  incident.why = "they have been waiting for over a minute, and fill the servers' memory";
+  incident.advice =
+      "if all servers answer, raise the pool's sweep_rate or this proxy's max_memory in the file";
 }
 
 void PoolAssessment::assess_damage() {

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "consensus/base/format.h"
@@ -38,11 +39,13 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
                                 const relay::ServingPlan& plan, const BackendTracker& tracker,
                                 uint64_t now_ms) {
   damage_.clear();
+  gc_lags_.clear();
   for (auto& [pool, unowned] : unowned_) unowned.slots = 0;
   std::map<cluster::BackendId, Counts> sums;
   for (const relay::WorkerReport& report : reports) {
     for (const relay::WorkerReport::Pool& pool : report.pools) {
       unowned_[pool.id].slots += pool.alarms.unowned_slots;
+      gc_lags_[pool.id] = std::max(gc_lags_[pool.id], pool.alarms.gc_lag);
       for (const quorum::ServerDamage& one : pool.alarms.damage) {
         damage_.try_emplace(one.backend, damage_text(one));
       }
@@ -120,6 +123,11 @@ std::string WorkerSymptoms::connection_problem(cluster::BackendId id) const {
 std::string WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {
   const auto found = damage_.find(serial);
   return found != damage_.end() ? found->second : std::string();
+}
+
+base::Duration WorkerSymptoms::gc_lag(cluster::PoolId pool) const {
+  const auto found = gc_lags_.find(pool);
+  return found != gc_lags_.end() ? found->second : base::Duration{};
 }
 
 uint32_t WorkerSymptoms::unowned_slots(cluster::PoolId pool) const {

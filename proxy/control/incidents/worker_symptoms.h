@@ -1,5 +1,6 @@
 // WorkerSymptoms: the problems that only the workers see, because the health checks pass: refused
-// writes, refused connections, damaged data and slots without an owner. Pure.
+// writes, refused connections, damaged data, slots without an owner, and garbage that is not freed.
+// Pure.
 //
 // The workers report about once a second. A refusal shows only while clients send commands, so it
 // is kept for kKeptMs after the last one.
@@ -41,6 +42,8 @@ class WorkerSymptoms {
   std::string connection_problem(cluster::BackendId id) const;
   std::string damage_at(cluster::BackendSerial serial) const;
   uint32_t unowned_slots(cluster::PoolId pool) const;
+  /// Returns the highest quorum::Alarms::gc_lag of the workers.
+  base::Duration gc_lag(cluster::PoolId pool) const;
 
  private:
   static constexpr size_t kWriteErrors = 5;
@@ -73,6 +76,7 @@ class WorkerSymptoms {
   std::map<cluster::BackendId, Backend> backends_;
   std::map<cluster::BackendSerial, std::string> damage_;
   std::map<cluster::PoolId, Unowned> unowned_;
+  std::map<cluster::PoolId, base::Duration> gc_lags_;
 };
 
 }  // namespace quorate::control

@@ -107,6 +107,7 @@ struct PoolSum {
   uint32_t owned_slots = 0;
   uint32_t unowned_slots = 0;
   uint32_t slots_in_sync = 0;
+  base::Duration gc_lag{};
   const cluster::RebalanceStatus* motion = nullptr;  ///< only for a quorum pool
 };
 struct BackendSum {
@@ -233,6 +234,7 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
       pools[pool.id].owned_slots += pool.owned_slots;
       pools[pool.id].unowned_slots += pool.alarms.unowned_slots;
       pools[pool.id].slots_in_sync += pool.sweep.slots_in_sync;
+      pools[pool.id].gc_lag = std::max(pools[pool.id].gc_lag, pool.alarms.gc_lag);
       for (const QuorumCounter& metric : kQuorumCounters) {
         pools[pool.id].replication.*metric.counter += pool.replication.*metric.counter;
       }
@@ -394,6 +396,11 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   each("quorate_replication_slots_in_sync", "gauge",
        "Slots of this proxy whose replicas were all in sync at the last sweep.",
        [&](const PoolSum& pool) { page.sample(pool.labels, pool.slots_in_sync); });
+  each("quorate_replication_gc_lag_seconds", "gauge",
+       "The longest time for which an expired key or a tombstone of this proxy's slots is overdue.",
+       [&](const PoolSum& pool) {
+         page.sample(pool.labels, std::chrono::duration<double>(pool.gc_lag).count());
+       });
   for (const QuorumCounter& metric : kQuorumCounters) {
     const std::string name = fmt::format("quorate_replication_{}_total", metric.name);
     each(name, "counter", metric.help,

@@ -37,6 +37,7 @@ void OwnerRouter::route(Operation& operation) {
   operation.enter<Routing>();
   if (is_bound_to_term(operation)) [[unlikely]]
     return run_under_term(operation);
+  if (operation.caller.origin == Origin::kExpiry) return run_here(operation);
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
   cluster::SessionId to = slots_.owner_of(slot);
@@ -73,6 +74,11 @@ void OwnerRouter::run_here(Operation& operation) {
     return run_under_term(operation);
   const uint16_t slot = operation.key->slot;
   const Slot& state = slots_[slot];
+  const bool keeps = state.stage == Slot::Stage::kOwned && !state.is_released;
+  if (operation.caller.origin == Origin::kExpiry && (!keeps || context_.is_leaving())) {
+    operation.caller.is_answered = true;  // an expiry is no reason to take or to keep a slot
+    return operations_.finish(operation);
+  }
   if (state.stage == Slot::Stage::kOwned) {
     if (context_.is_leaving()) {  // the slot's next owner executes the command
       operations_.set_executing(operation, false);

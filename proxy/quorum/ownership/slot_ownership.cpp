@@ -409,6 +409,13 @@ void SlotOwnership::check_ownership() {
   }
 }
 
+void SlotOwnership::check_fence(uint16_t slot, cluster::BackendSerial backend) {
+  const ReplicaSet set(context_.table(), slot);
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (set.replicas[i].serial == backend) send_install(slot, set.replicas[i]);
+  }
+}
+
 void SlotOwnership::check_fences(uint16_t slot) {
   const ReplicaSet set(context_.table(), slot);
   for (uint8_t i = 0; i < set.count; ++i) send_install(slot, set.replicas[i]);

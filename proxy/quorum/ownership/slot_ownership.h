@@ -107,6 +107,8 @@ class SlotOwnership {
   /// and the request is repeated afterwards.
   bool on_stale(Operation& operation, uint8_t replica, base::Term fence_term);
 
+  /// Installs the current term again on one replica. This raises the fence if it lags.
+  void check_fence(uint16_t slot, cluster::BackendSerial backend);
   void hurry_ownership_check() { ownership_check_.hurry(context_.now()); }
   void on_time();
   base::Instant next_deadline() const {

@@ -29,7 +29,7 @@ void CopyErrorTracker::note_error(const AcceptorRequest& request, std::string_vi
     if (held == sweep_state_.pass_slots().end()) return;
     return problems_.note_failure(request.backend, *held, sweep_state_.pass(), {}, error);
   }
-  if (request.about == About::kWatermark || request.is_before_watermark) {
+  if (request.about == About::kWatermark) {
     if (!sweep_state_.in_pass(request.slot)) return;
     return problems_.note_failure(request.backend, request.slot, sweep_state_.pass(), {}, error);
   }
@@ -65,6 +65,12 @@ void CopyErrorTracker::note_given_up(const Operation& operation, ReplicaMask lag
     problems_.note_failure(operation.set.replicas[i].serial, operation.key->slot,
                            sweep_state_.pass(), operation.key->name, {});
   }
+}
+
+void CopyErrorTracker::note_lost_copy(cluster::BackendSerial backend, uint16_t slot,
+                                      std::string_view key) {
+  if (sweep_state_.in_pass(slot))
+    problems_.note_failure(backend, slot, sweep_state_.pass(), key, {});
 }
 
 void CopyErrorTracker::note_lost_key(std::string_view key) {

@@ -30,6 +30,8 @@ class CopyErrorTracker {
   void note_missing_value(const Operation& operation, ReplicaMask torn);
   /// Records that a sweep has given up on a key that the replicas in `lagging` still lack.
   void note_given_up(const Operation& operation, ReplicaMask lagging);
+  /// Records that a batch of copies, which began with this key, got no answer.
+  void note_lost_copy(cluster::BackendSerial backend, uint16_t slot, std::string_view key);
   void note_lost_key(std::string_view key);
 
   void on_slot_lost(uint16_t slot) { problems_.forget_slot(slot); }

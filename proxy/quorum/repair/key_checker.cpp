@@ -1,6 +1,7 @@
 #include "proxy/quorum/repair/key_checker.h"
 
-#include "consensus/cluster/record_keys.h"
+#include "proxy/quorum/gc/expirer.h"
+#include "proxy/quorum/gc/tombstones.h"
 #include "proxy/quorum/key_table.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/operations.h"
@@ -8,13 +9,11 @@
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/agreement.h"
+#include "proxy/quorum/repair/check_queue.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/large_value_copier.h"
 #include "proxy/quorum/repair/reconciler.h"
-#include "proxy/quorum/repair/sweep_scanner.h"
-#include "proxy/quorum/repair/sweep_schedule.h"
 #include "proxy/quorum/repair/sweep_state.h"
-#include "proxy/quorum/repair/tombstones.h"
 #include "proxy/quorum/servers.h"
 #include "proxy/quorum/timers.h"
 #include "proxy/quorum/transactions/lock_waits.h"
@@ -23,10 +22,10 @@ namespace quorate::quorum {
 
 KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& operations,
                        Timers& timers, const Servers& servers, const SlotOwnership& slots,
-                       OwnerRouter& router, SweepSchedule& schedule, const SweepState& sweep_state,
-                       SweepScanner& scanner, Tombstones& tombstones,
-                       const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
-                       LockWaits& lock_waits, CopyErrorTracker& copy_errors)
+                       OwnerRouter& router, const SweepState& sweep_state, CheckQueue& checks,
+                       Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
+                       Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors,
+                       Expirer& expirer)
     : context_(context),
       counters_(counters),
       operations_(operations),
@@ -34,15 +33,15 @@ KeyChecker::KeyChecker(const Context& context, Counters& counters, Operations& o
       servers_(servers),
       slots_(slots),
       router_(router),
-      schedule_(schedule),
       sweep_state_(sweep_state),
-      scanner_(scanner),
+      checks_(checks),
       tombstones_(tombstones),
       copier_(copier),
       proposer_(proposer),
       reconciler_(reconciler),
       lock_waits_(lock_waits),
-      copy_errors_(copy_errors) {}
+      copy_errors_(copy_errors),
+      expirer_(expirer) {}
 
 void KeyChecker::start(Operation& operation) {
   if (!sweep_state_.in_pass(operation.key->slot)) return operations_.finish(operation);
@@ -103,7 +102,7 @@ void KeyChecker::judge(Operation& operation) {
     return operations_.finish(operation);  // retried later
   const bool may_be_large =
       vote.type != acceptor::Type::kNone && vote.type != acceptor::Type::kString;
-  if (may_be_large && copier_.is_copying()) return scanner_.postpone(operation);
+  if (may_be_large && copier_.is_copying()) return checks_.postpone(operation);
   ++counters_.keys_repaired;
   reconciler_.reconcile(operation);
 }
@@ -111,19 +110,16 @@ void KeyChecker::judge(Operation& operation) {
 void KeyChecker::conclude(Operation& operation, uint8_t newest, ReplicaMask in_sync) {
   const Vote& vote = operation.votes[newest];
   operation.check.in_sync = in_sync;
-  scanner_.note_checked(operation.key->name, vote.version);
+  const Key& key = *operation.key;
   const redis::TransactionId* holder = operation.holder_at(newest);
-  if (holder != nullptr &&
-      !(mutated(Mutation::kForgetLock) && vote.type == acceptor::Type::kNone)) {
-    lock_waits_.ask_about(operation.key->name, *holder);
-    schedule_.want_pass_soon();  // the record key may have to be recovered first
-  } else if (vote.type != acceptor::Type::kNone) {
-    schedule_.expect_expiry(vote.expires_at_ms);
-    lock_waits_.ask_about_record(operation.key->name);
-    // The recovery of a record key may fail, and is repeated only after another question.
-    if (cluster::is_record_key(operation.key->name)) schedule_.want_pass_soon();
+  const bool is_present = vote.type != acceptor::Type::kNone;
+  expirer_.note_state(key, is_present, vote.expires_at_ms, holder != nullptr);
+  if (holder != nullptr && (is_present || !mutated(Mutation::kForgetLock))) {
+    lock_waits_.ask_about(key.name, *holder);
+  } else if (is_present) {
+    lock_waits_.ask_about_record(key.name);
   } else {
-    tombstones_.add(*operation.key, vote.version);
+    tombstones_.add(key.slot, key.name, vote.version);
   }
   operations_.finish(operation);
 }

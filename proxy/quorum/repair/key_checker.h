@@ -1,6 +1,7 @@
-// KeyChecker: checks one key for a sweep. The check is an operation of its own, and queues with the
-// clients' commands. All replicas are read under the owner's term. If they differ, the newest state
-// is proposed to all of them. A replica that does not answer counts as lacking until a later pass.
+// KeyChecker: checks one key for a sweep, if BulkChecker cannot. The check is an operation of its
+// own, and queues with the clients' commands. All replicas are read under the owner's term. If they
+// differ, the newest state is proposed to all of them. A replica that does not answer counts as
+// lacking until a later pass.
 #pragma once
 
 #include <cstdint>
@@ -19,21 +20,21 @@ class Operations;
 class Proposer;
 class Reconciler;
 class OwnerRouter;
-class SweepScanner;
+class CheckQueue;
 class Servers;
 class SlotOwnership;
 class SweepState;
-class SweepSchedule;
 class Timers;
 class Tombstones;
+class Expirer;
 
 class KeyChecker {
  public:
   KeyChecker(const Context& context, Counters& counters, Operations& operations, Timers& timers,
              const Servers& servers, const SlotOwnership& slots, OwnerRouter& router,
-             SweepSchedule& schedule, const SweepState& sweep_state, SweepScanner& scanner,
-             Tombstones& tombstones, const LargeValueCopier& copier, Proposer& proposer,
-             Reconciler& reconciler, LockWaits& lock_waits, CopyErrorTracker& copy_errors);
+             const SweepState& sweep_state, CheckQueue& checks, Tombstones& tombstones,
+             const LargeValueCopier& copier, Proposer& proposer, Reconciler& reconciler,
+             LockWaits& lock_waits, CopyErrorTracker& copy_errors, Expirer& expirer);
 
   void start(Operation& operation);
   /// Decides the next step after a vote has changed.
@@ -49,15 +50,15 @@ class KeyChecker {
   const Servers& servers_;
   const SlotOwnership& slots_;
   OwnerRouter& router_;
-  SweepSchedule& schedule_;
   const SweepState& sweep_state_;
-  SweepScanner& scanner_;
+  CheckQueue& checks_;
   Tombstones& tombstones_;
   const LargeValueCopier& copier_;
   Proposer& proposer_;
   Reconciler& reconciler_;
   LockWaits& lock_waits_;
   CopyErrorTracker& copy_errors_;
+  Expirer& expirer_;
 };
 
 }  // namespace quorate::quorum

@@ -9,19 +9,19 @@
 #include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
 #include "proxy/quorum/proposer.h"
-#include "proxy/quorum/repair/sweep_scanner.h"
+#include "proxy/quorum/repair/check_queue.h"
 
 namespace quorate::quorum {
 
 LargeValueCopier::LargeValueCopier(const Context& context, Counters& counters,
                                    Operations& operations, AcceptorRequests& requests,
-                                   SlotOwnership& slots, SweepScanner& scanner, Proposer& proposer)
+                                   SlotOwnership& slots, CheckQueue& checks, Proposer& proposer)
     : context_(context),
       counters_(counters),
       operations_(operations),
       requests_(requests),
       slots_(slots),
-      scanner_(scanner),
+      checks_(checks),
       proposer_(proposer) {}
 
 void LargeValueCopier::send(Operation& operation, uint8_t replica) {
@@ -135,7 +135,7 @@ Operation* LargeValueCopier::check_operation() {
   const bool is_waited_for = is_repair && operation->next != nullptr;
   if (!is_waited_for || copies_given_up_ == limits::kCopiesGivenUp) return operation;
   ++copies_given_up_;
-  scanner_.postpone(*operation);
+  checks_.postpone(*operation);
   return nullptr;
 }
 
@@ -205,7 +205,7 @@ void LargeValueCopier::end_copy() {
   if (operation != nullptr) waiting_.push_back(copy_.operation);
   copy_.number = 0;
   if (copy_.elements.capacity() > limits::kWarmBytes) base::release(copy_.elements);
-  scanner_.on_copy_ended();
+  checks_.on_copy_ended();
 }
 
 }  // namespace quorate::quorum

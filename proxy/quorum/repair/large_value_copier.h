@@ -30,13 +30,13 @@ namespace quorate::quorum {
 
 class Operations;
 class Proposer;
-class SweepScanner;
+class CheckQueue;
 class SlotOwnership;
 
 class LargeValueCopier {
  public:
   LargeValueCopier(const Context& context, Counters& counters, Operations& operations,
-                   AcceptorRequests& requests, SlotOwnership& slots, SweepScanner& scanner,
+                   AcceptorRequests& requests, SlotOwnership& slots, CheckQueue& checks,
                    Proposer& proposer);
 
   /// Queues a copy of the proposed state to this replica, or lets it adopt the parts that it has.
@@ -85,7 +85,7 @@ class LargeValueCopier {
   Operations& operations_;
   AcceptorRequests& requests_;
   SlotOwnership& slots_;
-  SweepScanner& scanner_;
+  CheckQueue& checks_;
   Proposer& proposer_;
 
   Copy copy_;

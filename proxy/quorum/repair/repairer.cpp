@@ -8,19 +8,17 @@
 #include "proxy/quorum/proposal_sender.h"
 #include "proxy/quorum/proposer.h"
 #include "proxy/quorum/reads/owner_reader.h"
+#include "proxy/quorum/repair/check_queue.h"
 #include "proxy/quorum/repair/large_value_copier.h"
-#include "proxy/quorum/repair/sweep_scanner.h"
-#include "proxy/quorum/repair/sweep_state.h"
 
 namespace quorate::quorum {
 
-Repairer::Repairer(Operations& operations, const SlotOwnership& slots, SweepState& sweep_state,
-                   SweepScanner& scanner, const LargeValueCopier& copier, ProposalSender& sender,
-                   Proposer& proposer, OwnerReader& owner_reader)
+Repairer::Repairer(Operations& operations, const SlotOwnership& slots, CheckQueue& checks,
+                   const LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
+                   OwnerReader& owner_reader)
     : operations_(operations),
       slots_(slots),
-      sweep_state_(sweep_state),
-      scanner_(scanner),
+      checks_(checks),
       copier_(copier),
       sender_(sender),
       proposer_(proposer),
@@ -55,17 +53,11 @@ void Repairer::judge(Operation& operation) {
   const bool is_left_to_sweep = proposal.is_state_known && !operation.is_sweep() &&
                                 operation.state.form == acceptor::Form::kParts;
   if (lagging == 0 || is_left_to_sweep || proposal.attempts == UINT8_MAX) {
-    sweep_state_.note_missed(
-        operation.key->slot,
-        static_cast<ReplicaMask>(lagging | operation.voted(Vote::Kind::kRefused) |
-                                 operation.voted(Vote::Kind::kErrored) |
-                                 operation.voted(Vote::Kind::kUnsent) |
-                                 operation.voted(Vote::Kind::kMissing)));
     return end(operation);
   }
   const bool is_large = operation.state.form == acceptor::Form::kParts;
   if (is_large && copier_.is_copying() && (lagging & ~proposal.staged) != 0) {
-    return scanner_.postpone(operation);
+    return checks_.postpone(operation);
   }
   proposal.attempts = UINT8_MAX;  // the state is sent only once
   sender_.transfer(operation, lagging);
@@ -74,7 +66,6 @@ void Repairer::judge(Operation& operation) {
 void Repairer::on_fetch_failed(Operation& operation) {
   const ReplicaMask sources = operation.untried_sources();
   if (sources != 0) return sender_.fetch(operation, sources);
-  sweep_state_.note_missed(operation.key->slot, operation.voted(Vote::Kind::kLagging));
   operations_.finish(operation);
 }
 

@@ -12,15 +12,14 @@ class Operations;
 class OwnerReader;
 class ProposalSender;
 class Proposer;
-class SweepScanner;
+class CheckQueue;
 class SlotOwnership;
-class SweepState;
 
 class Repairer {
  public:
-  Repairer(Operations& operations, const SlotOwnership& slots, SweepState& sweep_state,
-           SweepScanner& scanner, const LargeValueCopier& copier, ProposalSender& sender,
-           Proposer& proposer, OwnerReader& owner_reader);
+  Repairer(Operations& operations, const SlotOwnership& slots, CheckQueue& checks,
+           const LargeValueCopier& copier, ProposalSender& sender, Proposer& proposer,
+           OwnerReader& owner_reader);
 
   /// Repairs the lagging replicas, if there are any. Then finishes the operation, or lets a sweep
   /// read the key again. REQUIRES: the proposal is chosen.
@@ -34,8 +33,7 @@ class Repairer {
 
   Operations& operations_;
   const SlotOwnership& slots_;
-  SweepState& sweep_state_;
-  SweepScanner& scanner_;
+  CheckQueue& checks_;
   const LargeValueCopier& copier_;
   ProposalSender& sender_;
   Proposer& proposer_;

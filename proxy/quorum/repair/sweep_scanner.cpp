@@ -1,203 +1,207 @@
 #include "proxy/quorum/repair/sweep_scanner.h"
 
 #include <algorithm>
-#include <array>
-#include <chrono>
 #include <utility>
 
+#include "backends/wire/resp_cursor.h"
 #include "consensus/base/assert.h"
 #include "consensus/ring/hash.h"
-#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
-#include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
+#include "proxy/quorum/repair/bulk_checker.h"
+#include "proxy/quorum/repair/check_queue.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
 #include "proxy/quorum/repair/sweep_state.h"
 #include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
-namespace {
-
-/// Returns a hash of the key and the version.
-uint64_t mark_of(std::string_view key, const base::Version& version) {
-  uint64_t mark = ring::hash_of(ring::HashKind::kXxh3, key);
-  for (const uint64_t part :
-       {version.term.number, uint64_t{version.term.session}, version.counter}) {
-    mark = (mark ^ part) * 0x9e3779b97f4a7c15u;
-    mark ^= mark >> 29;
-  }
-  return mark;
-}
-
-}  // namespace
-
-SweepScanner::SweepScanner(const Context& context, Counters& counters, Operations& operations,
-                           AcceptorRequests& requests, const SlotOwnership& slots,
-                           SweepSchedule& schedule, SweepState& sweep_state)
+SweepScanner::SweepScanner(const Context& context, Counters& counters, AcceptorRequests& requests,
+                           SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
+                           BulkChecker& bulk, CheckQueue& checks)
     : context_(context),
       counters_(counters),
-      operations_(operations),
       requests_(requests),
       slots_(slots),
       schedule_(schedule),
-      sweep_state_(sweep_state) {}
+      sweep_state_(sweep_state),
+      bulk_(bulk),
+      checks_(checks),
+      random_(~context.options().seed) {}
 
 void SweepScanner::begin_pass() {
+  seed_ = random_.next();
   scans_.clear();
   for (const cluster::ReplicaBackend& backend : context_.table().backends()) {
-    if (!backend.admitted()) continue;
-    scans_.push_back({.backend = backend.serial,
-                      .incarnation = backend.incarnation,
-                      .is_done = mutated(Mutation::kSkipSweep)});
+    scans_.push_back({.backend = backend.serial, .incarnation = backend.incarnation});
   }
-  found_.clear();
-  postponed_.clear();
-  checked_.clear();
-  under_way_ = 0;
-  budget_at_ = context_.now();
-  budget_ = 0;
+  for (const uint16_t slot : sweep_state_.pass_slots()) {
+    const ReplicaSet set(context_.table(), slot);
+    for (uint8_t i = 0; i < set.count; ++i) scans_[set.replicas[i].index].slots.push_back(slot);
+  }
+  std::erase_if(scans_, [](const Scan& scan) { return !scan.incarnation; });
+  for (Scan& scan : scans_) {
+    if (scan.slots.empty() || mutated(Mutation::kListBeforeFence)) scan.stage = Stage::kListing;
+    if (mutated(Mutation::kSkipSweep)) scan.stage = Stage::kDone;
+  }
 }
 
 bool SweepScanner::advance(bool is_copying) {
-  start_checks(is_copying);
-  bool is_done = found_.empty() && postponed_.empty() && under_way_ == 0;
+  const bool is_listed = !is_any_before(Stage::kListed);
+  const bool are_compared = bulk_.advance(is_listed);
+  const bool are_checked = checks_.advance(is_copying) && are_compared;
+  // Batches must know which servers answer, and must find the term there.
+  const bool may_list = !is_any_before(Stage::kListing);
+  bool is_waiting = false;
   for (Scan& scan : scans_) {
-    if (scan.is_done || scan.has_failed()) continue;
-    is_done = false;
-    const bool has_room = found_.size() < limits::kScanCount * scans_.size();
-    if (scan.is_asked || !has_room) continue;
+    if (scan.stage == Stage::kListed && is_listed && are_checked) {
+      const bool is_done = scan.slots.empty() || mutated(Mutation::kListWithoutConfirmation);
+      scan.stage = is_done ? Stage::kDone : Stage::kConfirming;
+    }
+    const bool is_busy = scan.is_asked || scan.purging != 0;
+    is_waiting |= is_busy;
+    if (is_busy || sweep_state_.has_failed(scan.backend)) continue;
     if (scan.not_before > context_.now()) {
       schedule_.wake_at(scan.not_before);
-      continue;
+    } else if (scan.stage == Stage::kFencing || scan.stage == Stage::kConfirming ||
+               (scan.stage == Stage::kListing && may_list && bulk_.has_room() &&
+                schedule_.may_work())) {
+      ask(scan);
     }
-    ask_scan(scan);
   }
-  return is_done;
+  return are_checked && !is_waiting && !is_any_before(Stage::kDone);
 }
 
 void SweepScanner::record_results() {
-  if (std::ranges::any_of(scans_, &Scan::has_failed)) sweep_state_.note_partial();
-  for (const uint16_t slot : sweep_state_.pass_slots()) {
-    if (!sweep_state_.in_pass(slot)) continue;
-    const ReplicaSet set(context_.table(), slot);
-    ReplicaMask scanned = 0;
-    for (const Scan& scan : scans_) {
-      if (scan.is_done) scanned |= set.mask_of(scan.backend);
+  std::vector<ReplicaMask> scanned(cluster::kSlots);
+  for (const Scan& scan : scans_) {
+    if (sweep_state_.has_failed(scan.backend)) {
+      sweep_state_.note_partial();
+      continue;
     }
-    sweep_state_.note_scanned(slot, set, scanned);
+    for (const uint16_t slot : scan.slots) {
+      scanned[slot] |= ReplicaSet(context_.table(), slot).mask_of(scan.backend);
+    }
   }
+  for (const uint16_t slot : sweep_state_.pass_slots()) {
+    if (sweep_state_.in_pass(slot)) sweep_state_.note_scanned(slot, scanned[slot]);
+  }
+  scans_.clear();
+  found_ = {};
 }
 
-bool SweepScanner::on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
-  const auto found = std::ranges::find(scans_, request.backend, &Scan::backend);
-  ASSERT(found != scans_.end() && found->is_asked);
-  Scan& scan = *found;
+void SweepScanner::on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
+  Scan& scan = scan_of(request.backend);
   scan.is_asked = false;
-  if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {
-    ++scan.failures;
-    scan.not_before = context_.now() + limits::kRetryDelay * (1 << scan.failures);
-    schedule_.wake_now();
-    return false;
+  schedule_.wake_now();
+  if (!is_applied(answer)) {
+    const uint8_t failures = sweep_state_.note_failure(scan.backend);
+    scan.not_before = context_.now() + limits::kRetryDelay * (1 << failures);
+    return;
   }
-  scan.failures = 0;
-  std::string_view key;
-  acceptor::Meta meta;
-  acceptor::ScannedKeys keys(*answer);
-  while (keys.next(key, meta)) on_scanned(scan, key, meta);
-  scan.cursor.assign(answer->cursor);
-  scan.is_done = answer->cursor == "0";
-  return true;
+  sweep_state_.note_success(scan.backend);
+  if (scan.stage == Stage::kListing) return on_names(scan, *answer);
+  on_fences(scan, answer->reply);
 }
 
-void SweepScanner::on_purge_answer(const acceptor::Answer* answer) {
-  --under_way_;
-  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kOk) {
-    ++counters_.purged;
-  } else {
-    sweep_state_.note_partial();
-  }
+void SweepScanner::on_purge_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
+  const uint64_t purged = is_applied(answer) ? answer->elements : 0;
+  counters_.purged += purged;
+  if (purged != std::exchange(scan_of(request.backend).purging, 0)) sweep_state_.note_partial();
   schedule_.wake_now();
 }
 
-void SweepScanner::note_checked(std::string_view key, const base::Version& version) {
-  constexpr size_t kBytesOfMark = 40;
-  const size_t max =
-      std::min<size_t>(limits::kCheckedKeys, context_.options().cache_bytes / kBytesOfMark);
-  if (checked_.size() < max) checked_.insert(mark_of(key, version));
+SweepScanner::Scan& SweepScanner::scan_of(cluster::BackendSerial backend) {
+  const auto found = std::ranges::find(scans_, backend, &Scan::backend);
+  ASSERT(found != scans_.end());
+  return *found;
 }
 
-void SweepScanner::postpone(Operation& operation) {
-  postponed_.emplace_back(operation.key->name);
-  operation.check.in_sync = operation.set.all();  // no replica counts as lacking yet
-  operations_.finish(operation);
+bool SweepScanner::is_any_before(Stage stage) const {
+  return std::ranges::any_of(scans_, [&](const Scan& scan) {
+    return scan.stage < stage && !sweep_state_.has_failed(scan.backend);
+  });
 }
 
-void SweepScanner::on_copy_ended() {
-  if (!postponed_.empty()) schedule_.wake_now();
-}
-
-void SweepScanner::on_operation_finished(const Operation& operation) {
-  --under_way_;
-  const uint16_t slot = operation.key->slot;
-  const ReplicaSet set(context_.table(), slot);
-  sweep_state_.note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~operation.check.in_sync));
-  schedule_.wake_now();
-}
-
-void SweepScanner::ask_scan(Scan& scan) {
+void SweepScanner::ask(Scan& scan) {
   scan.is_asked = true;
-  requests_.send({.about = About::kScan, .step = sweep_state_.pass(), .backend = scan.backend},
-                 scan.backend, {context_.options().pool, 0, scan.incarnation, {}},
-                 acceptor::Scan{scan.cursor, limits::kScanCount});
+  const AcceptorRequest request{.about = About::kScan, .backend = scan.backend};
+  const acceptor::Target target{context_.options().pool, 0, scan.incarnation, {}};
+  if (scan.stage == Stage::kListing) {
+    const uint32_t count = schedule_.batch_size() * limits::kListedPerBatch;
+    schedule_.charge(limits::kListCost * count);
+    return requests_.send(request, scan.backend, target, acceptor::ListKeys{scan.cursor, count});
+  }
+  BulkList slots;
+  for (const uint16_t slot : scan.slots) slots.add(std::to_string(slot));
+  requests_.send(request, scan.backend, target,
+                 acceptor::ReadFences{requests_.keep(std::move(slots))});
 }
 
-void SweepScanner::on_scanned(const Scan& scan, std::string_view key, const acceptor::Meta& meta) {
-  const uint16_t slot = context_.table().slot_of(key);
-  if (!sweep_state_.in_pass(slot)) return;
-  if (ReplicaSet(context_.table(), slot).mask_of(scan.backend) == 0) return purge(scan, slot, key);
-  if (checked_.contains(mark_of(key, meta.version))) return;
-  found_.emplace_back(key);
+void SweepScanner::on_fences(Scan& scan, std::string_view fences) {
+  uint32_t installs = 0;
+  std::vector<uint16_t> without_term;
+  wire::RespCursor cursor(fences);
+  wire::RespElement fence;
+  for (size_t i = 0; i < scan.slots.size() && cursor.read(fence); ++i) {
+    const uint16_t slot = scan.slots[i];
+    const auto term = base::parse_term(fence.text.substr(0, fence.text.find('|')));
+    if (!sweep_state_.in_pass(slot) || term == sweep_state_[slot].term) continue;
+    without_term.push_back(slot);
+    if (scan.stage != Stage::kFencing || i < scan.installed || installs == limits::kBulkKeys) {
+      continue;
+    }
+    slots_.check_fence(slot, scan.backend);
+    scan.installed = i + 1;
+    ++installs;
+  }
+  if (installs != 0) return;  // the fences are read again
+  for (const uint16_t slot : without_term) {
+    sweep_state_.note_lacking(slot, ReplicaSet(context_.table(), slot).mask_of(scan.backend));
+  }
+  scan.stage = scan.stage == Stage::kFencing ? Stage::kListing : Stage::kDone;
 }
 
-void SweepScanner::purge(const Scan& scan, uint16_t slot, std::string_view key) {
+void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
+  const size_t max_bytes = std::min(limits::kFoundKeyBytes, context_.options().cache_bytes);
+  BulkList purge;
+  wire::RespCursor names(answer.reply);
+  for (wire::RespElement name; names.read(name);) {
+    if (!name.text.starts_with(acceptor::kMetaPrefix)) continue;
+    const std::string_view key = name.text.substr(acceptor::kMetaPrefix.size());
+    const uint16_t slot = context_.table().slot_of(key);
+    if (!sweep_state_.in_pass(slot)) continue;
+    if (!std::ranges::binary_search(scan.slots, slot)) {
+      add_to_purge(scan, slot, key, purge);
+      continue;
+    }
+    const uint64_t hash = ring::seeded_hash_of(seed_, key);
+    if (found_.bytes() < max_bytes ? found_.insert(hash) : found_.find(hash) == nullptr) {
+      bulk_.add(key);
+    }
+  }
+  scan.cursor.assign(answer.cursor);
+  if (scan.cursor == "0") scan.stage = Stage::kListed;
+  if (scan.purging == 0) return;
+  schedule_.charge(limits::kCompareCost * scan.purging);
+  requests_.send({.about = About::kPurge, .backend = scan.backend}, scan.backend,
+                 {context_.options().pool, 0, scan.incarnation, {}},
+                 acceptor::Purge{requests_.keep(std::move(purge))});
+}
+
+void SweepScanner::add_to_purge(Scan& scan, uint16_t slot, std::string_view key, BulkList& keys) {
   if (context_.table().slot(slot).phase != cluster::SlotPhase::kStable) return;
-  // The server is not a replica of the slot, so its fence must first receive this term.
-  purged_.emplace_back(key);
-  const base::Term term = slots_[slot].term;
-  const acceptor::Target target{context_.options().pool, slot, scan.incarnation, purged_.back()};
-  requests_.send({.about = About::kUnawaited, .step = sweep_state_.pass()}, scan.backend,
-                 {target.pool, slot, target.incarnation, {}}, acceptor::Install{term, 0});
-  ++under_way_;
-  requests_.send({.about = About::kPurge, .step = sweep_state_.pass()}, scan.backend, target,
-                 acceptor::Purge{term});
-}
-
-void SweepScanner::start_checks(bool is_copying) {
-  if (!is_copying && !postponed_.empty()) {  // one key at a time, because it may start a copy
-    found_.push_front(std::move(postponed_.front()));
-    postponed_.pop_front();
+  const base::Term term = sweep_state_[slot].term;
+  scan.purged.resize(cluster::kSlots);
+  if (!scan.purged[slot]) {  // the term stops proxies with an old map from reading this server
+    scan.purged[slot] = true;
+    requests_.send({.about = About::kUnawaited}, scan.backend,
+                   {context_.options().pool, slot, scan.incarnation, {}},
+                   acceptor::Install{term, 0});
   }
-  const std::chrono::duration<double> passed = context_.now() - budget_at_;
-  budget_at_ = context_.now();
-  budget_ = std::min<double>(budget_ + passed.count() * context_.options().sweep_rate,
-                             limits::kSweepKeys + context_.options().sweep_rate / 100.0);
-  while (!found_.empty() && under_way_ < limits::kSweepKeys && budget_ >= 1) {
-    const std::string key = std::move(found_.front());
-    found_.pop_front();
-    budget_ -= 1;
-    const auto& exists =
-        wire::redis_command_table()[static_cast<size_t>(wire::RedisCommand::kExists)];
-    const std::array<std::string_view, 2> words{exists.name, key};
-    if (exists_.assign(exists, words, {})) continue;  // the key's name is reserved
-    Operation& operation = operations_.add(Origin::kSweep, 0, exists_);
-    operation.caller.is_answered = true;  // no client waits for a reply
-    ++under_way_;
-    ++counters_.keys_checked;
-  }
-  if (!found_.empty() && under_way_ < limits::kSweepKeys) {
-    schedule_.wake_at(context_.now() + limits::kRetryDelay / 4);
-  }
+  ++scan.purging;
+  keys.add(std::to_string(slot), base::to_string(term), key);
 }
 
 }  // namespace quorate::quorum

@@ -1,35 +1,39 @@
-// SweepScanner: the scanning stage of a sweep. Lists the keys of every server, and starts an
-// operation for each key at a limited rate (key_checker.h). Purges keys from servers that are no
-// longer replicas of their slot.
+// SweepScanner: lists the keys of every server for a sweep, and hands each key once to BulkChecker.
+// Purges keys from servers that are no longer replicas of their slot.
+//
+// A server's list counts for a slot only if the server has the owner's term both before and after
+// it. Before: an earlier owner cannot add a key behind the scan. After: no later owner has purged
+// the slot from that server.
+//
+//   kFencing ─► kListing ─► kListed ── all keys are checked ──► kConfirming ─► kDone
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <string>
 #include <string_view>
-#include <unordered_set>
+#include <vector>
 
-#include "backends/redis/quorum/quorum_command.h"
+#include "consensus/base/flat_map.h"
+#include "consensus/base/random.h"
 #include "consensus/base/time.h"
-#include "consensus/base/version.h"
 #include "proxy/quorum/acceptor_requests.h"
+#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
-#include "proxy/quorum/limits.h"
-#include "proxy/quorum/operation.h"
 #include "proxy/quorum/output.h"
 
 namespace quorate::quorum {
 
-class Operations;
+class BulkChecker;
+class CheckQueue;
 class SlotOwnership;
 class SweepState;
 class SweepSchedule;
 
 class SweepScanner {
  public:
-  SweepScanner(const Context& context, Counters& counters, Operations& operations,
-               AcceptorRequests& requests, const SlotOwnership& slots, SweepSchedule& schedule,
-               SweepState& sweep_state);
+  SweepScanner(const Context& context, Counters& counters, AcceptorRequests& requests,
+               SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
+               BulkChecker& bulk, CheckQueue& checks);
 
   void begin_pass();
   /// Returns true once all scans have ended and all keys are checked. Otherwise starts more work.
@@ -37,54 +41,46 @@ class SweepScanner {
   /// Records in SweepState which replicas have listed all their keys.
   void record_results();
 
-  /// Returns false if the request has failed.
-  bool on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
-  void on_purge_answer(const acceptor::Answer* answer);
-
-  /// Records that the replicas agree on this version, so that other servers' scans skip the key.
-  void note_checked(std::string_view key, const base::Version& version);
-  /// Finishes the operation. Its key is checked again when no large state is being copied.
-  void postpone(Operation& operation);
-  void on_copy_ended();
-  void on_operation_finished(const Operation& operation);
-  void carried_out() {
-    if (!purged_.empty()) purged_.clear();  // clearing even an empty deque has a cost
-  }
+  void on_scan_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
+  void on_purge_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
 
  private:
+  enum class Stage : uint8_t { kFencing, kListing, kListed, kConfirming, kDone };
   struct Scan {
     cluster::BackendSerial backend{};
     cluster::Nonce incarnation;
-    std::string cursor = "0";
+    Stage stage = Stage::kFencing;
     bool is_asked = false;
-    bool is_done = false;
-    uint8_t failures = 0;
     base::Instant not_before{};
-    bool has_failed() const { return failures >= limits::kScanFailures; }
+    std::vector<uint16_t> slots{};  ///< the slots of the pass that the server is a replica of
+    size_t installed = 0;           ///< so many of `slots` have had their install, if needed
+    std::string cursor = "0";
+    std::vector<bool> purged{};  ///< by slot: the fence has been raised for a purge
+    uint32_t purging = 0;        ///< the keys of the purge that is in flight
   };
 
-  void ask_scan(Scan& scan);
-  void on_scanned(const Scan& scan, std::string_view key, const acceptor::Meta& meta);
-  void purge(const Scan& scan, uint16_t slot, std::string_view key);
-  void start_checks(bool is_copying);
+  Scan& scan_of(cluster::BackendSerial backend);
+  /// Returns true if a server that has not failed is in an earlier stage.
+  bool is_any_before(Stage stage) const;
+  void ask(Scan& scan);
+  void on_fences(Scan& scan, std::string_view fences);
+  void on_names(Scan& scan, const acceptor::Answer& answer);
+  void add_to_purge(Scan& scan, uint16_t slot, std::string_view key, BulkList& keys);
 
   const Context& context_;
   Counters& counters_;
-  Operations& operations_;
   AcceptorRequests& requests_;
-  const SlotOwnership& slots_;
+  SlotOwnership& slots_;
   SweepSchedule& schedule_;
   SweepState& sweep_state_;
+  BulkChecker& bulk_;
+  CheckQueue& checks_;
 
-  std::deque<Scan> scans_;
-  std::deque<std::string> found_;         // keys to check
-  std::deque<std::string> postponed_;     // keys to check whose state may be large
-  std::deque<std::string> purged_;        // keys that the output holds views of
-  std::unordered_set<uint64_t> checked_;  // hashes of key and version
-  uint32_t under_way_ = 0;                // checks and purges
-  double budget_ = 0;                     // the number of checks that may start now
-  base::Instant budget_at_{};             // the last update of `budget_`
-  redis::QuorumCommand exists_;           // a reused buffer
+  std::vector<Scan> scans_;
+  struct Found {};
+  base::FlatMap<Found> found_;  // the hashes of the keys that BulkChecker has received
+  base::Random random_;
+  uint64_t seed_ = 0;  // of these hashes
 };
 
 }  // namespace quorate::quorum

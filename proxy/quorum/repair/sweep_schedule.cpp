@@ -1,6 +1,7 @@
 #include "proxy/quorum/repair/sweep_schedule.h"
 
 #include <chrono>
+#include <utility>
 
 #include "proxy/quorum/limits.h"
 
@@ -18,26 +19,63 @@ void SweepSchedule::hurry(base::Instant at) {
   wake_for_next_pass();
 }
 
-void SweepSchedule::expect_expiry(int64_t expires_at_ms) {
-  if (expires_at_ms == 0) return;
-  const auto left =
-      std::chrono::milliseconds(std::max<int64_t>(0, expires_at_ms - context_.wall_ms()));
-  // A later pass finds a distant expiry. The comparison uses milliseconds to avoid an overflow.
-  if (left > std::chrono::ceil<std::chrono::milliseconds>(limits::kLongestSweepPause)) return;
-  want_pass(context_.now() + std::max<base::Duration>(left, context_.options().sweep_pause));
+void SweepSchedule::expect_slots() {
+  slots_settle_at_ = context_.now() + limits::kSweepSoon;
+  hurry(slots_settle_at_);
+}
+
+void SweepSchedule::expect_garbage(int64_t at_ms) {
+  // The limit avoids an overflow. The pass asks again for a key that is still far away.
+  constexpr int64_t kDayMs = 86'400'000;
+  const std::chrono::milliseconds left(std::clamp<int64_t>(at_ms - context_.wall_ms(), 0, kDayMs));
+  garbage_at_ = std::min(garbage_at_, context_.now() + left);
+  // The pass should put a distant key into the expiry index before the key expires.
+  const base::Duration lead = left > limits::kExpiryHorizon ? limits::kExpiryHorizon / 2 : left * 0;
+  want_pass(context_.now() + std::max(left - lead, context_.options().sweep_pause));
+}
+
+base::Duration SweepSchedule::lag() const {
+  return context_.now() - std::min({context_.now(), garbage_at_, garbage_of_pass_at_});
+}
+
+bool SweepSchedule::may_work() {
+  const double rate = context_.options().sweep_rate;
+  const std::chrono::duration<double> passed = context_.now() - budget_at_;
+  budget_at_ = context_.now();
+  budget_ = std::min<double>(budget_ + passed.count() * rate, 2.0 * batch_size());
+  if (budget_ >= 0) return true;
+  const std::chrono::duration<double> debt(-budget_ / rate);
+  // The rate may be raised meanwhile.
+  wake_at(context_.now() +
+          std::min(std::chrono::ceil<base::Duration>(debt), limits::kSweepTimeout));
+  return false;
+}
+
+uint32_t SweepSchedule::batch_size() const {
+  return std::clamp(context_.options().sweep_rate / limits::kBatchesPerSecond,
+                    limits::kSmallestBatch, limits::kBulkKeys);
+}
+
+base::Instant SweepSchedule::pass_at() const {
+  if (next_pass_ >= slots_settle_at_) return next_pass_;
+  return std::min(slots_settle_at_, next_pass_ + limits::kLongestSweepDelay);
 }
 
 bool SweepSchedule::take_due_pass() {
   const bool is_full = next_full_ <= context_.now();
-  if (is_full) next_full_ = base::kNever;
+  if (is_full) {
+    next_full_ = base::kNever;
+    garbage_of_pass_at_ = std::exchange(garbage_at_, base::kNever);
+  }
   next_pass_ = next_full_;
   return is_full;
 }
 
 void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
   is_resting_ = true;
-  const base::Duration rest = (context_.now() - began_) * limits::kSweepRest;
-  rests_until_ = context_.now() + std::min(rest, limits::kLongestSweepPause);
+  garbage_of_pass_at_ = base::kNever;
+  const base::Duration length = context_.now() - began_;
+  rests_until_ = context_.now() + std::min(length * limits::kSweepRest, limits::kLongestSweepPause);
   // The pause grows while slots stay urgent.
   if (is_any_urgent) {
     pause_ = std::clamp(pause_ * 2, limits::kSweepSoon,
@@ -55,7 +93,8 @@ void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
                          std::max(limits::kLongestSweepPause, context_.options().sweep_pause)));
   } else {
     lacking_since_ = base::kNever;
-    want_pass(context_.now() + limits::kLongestSweepPause);  // to find unnoticed differences
+    want_pass(context_.now() +
+              std::max(length * limits::kRoutineSweepRest, limits::kLongestSweepPause));
   }
   wake_for_next_pass();
 }

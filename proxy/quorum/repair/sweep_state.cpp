@@ -1,54 +1,78 @@
 #include "proxy/quorum/repair/sweep_state.h"
 
-#include "proxy/quorum/key_table.h"
+#include <algorithm>
+
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
+#include "proxy/quorum/mutation.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/servers.h"
 
 namespace quorate::quorum {
 
-SweepState::SweepState(const Context& context, const SlotOwnership& slots, SweepSchedule& schedule)
-    : context_(context), slots_(slots), schedule_(schedule), records_(cluster::kSlots) {}
+SweepState::SweepState(const Context& context, const Servers& servers, const SlotOwnership& slots,
+                       SweepSchedule& schedule)
+    : context_(context),
+      servers_(servers),
+      slots_(slots),
+      schedule_(schedule),
+      records_(cluster::kSlots) {}
 
 void SweepState::on_slot_owned(uint16_t slot) {
   records_[slot] = {};
-  schedule_.hurry(context_.now() + limits::kSweepSoon);
+  schedule_.expect_slots();
 }
 
 void SweepState::note_missed(uint16_t slot, ReplicaMask replicas) {
   if (replicas == 0 || !slots_.is_owned(slot)) return;
-  records_[slot].missed |= replicas;
-  schedule_.want_pass_soon();
-}
-
-void SweepState::note_write(const Operation& operation) {
-  const auto reached = static_cast<ReplicaMask>(operation.voted(Vote::Kind::kAccepted) |
-                                                operation.behind() | operation.outstanding());
-  note_missed(operation.key->slot, static_cast<ReplicaMask>(operation.set.all() & ~reached));
-  // If the transaction coordinator dies now and no command meets the lock, only a pass ends it.
-  if (operation.result.holder() != nullptr) schedule_.want_pass_soon();
-  if (operation.result.present()) {
-    schedule_.expect_expiry(operation.result.expires_at_ms);
-  } else {
-    schedule_.want_pass_soon();  // to drop the tombstone
+  SlotSweep& record = records_[slot];
+  record.missed |= replicas;
+  record.up_to_date = static_cast<ReplicaMask>(record.up_to_date & ~replicas);
+  const ReplicaSet set(context_.table(), slot);
+  const ReplicaMask silent = servers_.silent_of(set) & replicas;
+  if (silent != replicas) schedule_.want_pass_soon();
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if ((silent & bit_of(i)) != 0) awaited_.insert(set.replicas[i].serial);
   }
 }
 
-bool SweepState::begin_pass(bool is_full) {
+void SweepState::on_server_back(cluster::BackendSerial backend) {
+  if (awaited_.erase(backend) != 0) schedule_.want_pass_soon();
+}
+
+bool SweepState::may_collect(uint16_t slot) const {
+  const SlotSweep& record = records_[slot];
+  // A replica that the pass makes complete would keep the tombstones that are dropped now.
+  return record.complete != 0 &&
+         (!in_pass(slot) || record.up_to_date == ReplicaSet(context_.table(), slot).all());
+}
+
+std::optional<uint64_t> SweepState::complete_through(uint16_t slot, uint8_t replica) const {
+  const SlotSweep& record = records_[slot];
+  if ((record.complete & bit_of(replica)) == 0 && !mutated(Mutation::kWatermarkThoughLacking)) {
+    return std::nullopt;
+  }
+  const bool is_up_to_date =
+      (record.up_to_date & bit_of(replica)) != 0 || mutated(Mutation::kWatermarkThoughMissed);
+  return is_up_to_date ? base::kMaxCounter : record.swept_through;
+}
+
+bool SweepState::begin_pass(bool is_full, const WriteTracker& writes) {
   pass_slots_.clear();
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
     const Slot& state = slots_[slot];
     if (state.stage != Slot::Stage::kOwned || !(is_full || is_urgent(slot))) continue;
     SlotSweep& record = records_[slot];
     record.is_in_pass = true;
-    record.has_tombstones = false;
     record.lacking = record.missed = record.with_watermark = 0;
     record.term = state.term;
-    record.watermark = {state.term, slots_.counter()};
+    record.watermark = {state.term, writes.closed_through(slot)};
     pass_slots_.push_back(slot);
   }
   if (pass_slots_.empty()) return false;
   ++pass_;
   is_partial_ = false;
+  failures_.clear();
   return true;
 }
 
@@ -58,10 +82,42 @@ bool SweepState::in_pass(uint16_t slot) const {
          records_[slot].is_in_pass && records_[slot].term == state.term;
 }
 
-void SweepState::note_scanned(uint16_t slot, const ReplicaSet& set, ReplicaMask scanned) {
+void SweepState::note_lacking(uint16_t slot, ReplicaMask replicas) {
   SlotSweep& record = records_[slot];
-  record.lacking |= static_cast<ReplicaMask>(set.all() & ~scanned);
-  record.was_swept = set.is_read_quorum(static_cast<ReplicaMask>(set.all() & ~record.lacking));
+  record.lacking |= replicas;
+  record.complete = static_cast<ReplicaMask>(record.complete & ~replicas);
+  record.up_to_date &= record.complete;
+}
+
+uint8_t SweepState::note_failure(cluster::BackendSerial backend) {
+  uint8_t& failures = failures_[backend];
+  if (failures < limits::kScanFailures) ++failures;
+  return failures;
+}
+
+void SweepState::note_success(cluster::BackendSerial backend) {
+  if (!has_failed(backend)) failures_.erase(backend);
+}
+
+bool SweepState::has_failed(cluster::BackendSerial backend) const {
+  const auto found = failures_.find(backend);
+  return found != failures_.end() && found->second == limits::kScanFailures;
+}
+
+void SweepState::note_scanned(uint16_t slot, ReplicaMask scanned) {
+  const ReplicaSet set(context_.table(), slot);
+  note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~scanned));
+  SlotSweep& record = records_[slot];
+  const auto complete = static_cast<ReplicaMask>(set.all() & ~record.lacking);
+  record.was_swept = set.is_read_quorum(complete);
+  if (!record.was_swept && !mutated(Mutation::kWatermarkThoughLacking)) return;
+  record.complete = complete;
+  record.up_to_date = static_cast<ReplicaMask>(complete & ~record.missed);
+  record.swept_through = record.watermark.counter;
+}
+
+void SweepState::note_watermark_sent(uint16_t slot, const base::Version& watermark) {
+  records_[slot].raised = std::max(records_[slot].raised, watermark);
 }
 
 void SweepState::note_watermark_answer(uint16_t slot, cluster::BackendSerial backend,
@@ -70,13 +126,15 @@ void SweepState::note_watermark_answer(uint16_t slot, cluster::BackendSerial bac
   SlotSweep& record = records_[slot];
   const ReplicaSet set(context_.table(), slot);
   (is_raised ? record.with_watermark : record.lacking) |= set.mask_of(backend);
-  if (context_.table().slot(slot).phase == cluster::SlotPhase::kJoint) {
-    record.has_moved = set.is_write_quorum(record.with_watermark) &&
-                       (new_replicas_of(set) & ~record.with_watermark) == 0;
-  }
+  record.has_moved = set.is_write_quorum(record.with_watermark) &&
+                     (new_replicas_of(set) & ~record.with_watermark) == 0;
 }
 
 void SweepState::end_pass() {
+  std::erase_if(awaited_, [&](auto one) { return context_.table().find_backend(one) == nullptr; });
+  for (const auto& [backend, failures] : failures_) {
+    if (has_failed(backend)) awaited_.insert(backend);
+  }
   bool is_any_urgent = false;
   bool is_lacking = is_partial_;
   for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {

@@ -1,33 +1,33 @@
 #include "proxy/quorum/repair/sweeper.h"
 
-#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/quorum/mutation.h"
-#include "proxy/quorum/operations.h"
 #include "proxy/quorum/ownership/slot_ownership.h"
+#include "proxy/quorum/repair/bulk_checker.h"
 #include "proxy/quorum/repair/copy_error_tracker.h"
 #include "proxy/quorum/repair/large_value_copier.h"
 #include "proxy/quorum/repair/sweep_scanner.h"
 #include "proxy/quorum/repair/sweep_schedule.h"
 #include "proxy/quorum/repair/sweep_state.h"
-#include "proxy/quorum/repair/tombstones.h"
 
 namespace quorate::quorum {
 
 Sweeper::Sweeper(const Context& context, Output& output, Counters& counters,
-                 const Operations& operations, SlotOwnership& slots, SweepSchedule& schedule,
+                 const WriteTracker& writes, SlotOwnership& slots, SweepSchedule& schedule,
                  SweepState& sweep_state, CopyErrorTracker& copy_errors, SweepScanner& scanner,
-                 Tombstones& tombstones, const LargeValueCopier& copier)
+                 BulkChecker& bulk, AcceptorRequests& requests, const LargeValueCopier& copier)
     : context_(context),
       output_(output),
       counters_(counters),
-      operations_(operations),
+      writes_(writes),
       slots_(slots),
       schedule_(schedule),
       sweep_state_(sweep_state),
       copy_errors_(copy_errors),
       scanner_(scanner),
-      tombstones_(tombstones),
+      bulk_(bulk),
+      requests_(requests),
       copier_(copier) {}
 
 void Sweeper::on_time() {
@@ -39,24 +39,25 @@ void Sweeper::on_time() {
       report_moved_slots();
       if (schedule_.is_pass_due()) begin_pass();
       return schedule_.wake_for_next_pass();
-    case Stage::kDraining: return drain();
     case Stage::kScanning: return scan();
     case Stage::kWatermarks: return raise_watermarks();
-    case Stage::kDropping: return drop_tombstones();
   }
 }
 
 void Sweeper::on_answer(const AcceptorRequest& request, const acceptor::Answer* answer) {
-  if (request.step != sweep_state_.pass()) return;
-  if (stage_ == Stage::kScanning && request.about == About::kScan) {
-    if (scanner_.on_scan_answer(request, answer)) scan();
-  } else if (stage_ == Stage::kScanning && request.about == About::kPurge) {
-    scanner_.on_purge_answer(answer);
-  } else if (stage_ == Stage::kWatermarks && request.about == About::kWatermark) {
-    tombstones_.on_watermark_answer(request, answer);
-  } else if (stage_ == Stage::kDropping && request.about == About::kDropTombstone) {
-    tombstones_.on_drop_answer(answer);
+  if (request.about == About::kScan) return scanner_.on_scan_answer(request, answer);
+  if (request.about == About::kBulk) return bulk_.on_answer(request, answer);
+  if (request.about == About::kPurge) return scanner_.on_purge_answer(request, answer);
+  --watermarks_;
+  if (answer != nullptr && answer->kind == acceptor::AnswerKind::kStale) {
+    slots_.note_seen(request.slot, answer->fence_term);
   }
+  sweep_state_.note_watermark_answer(request.slot, request.backend, is_applied(answer));
+  schedule_.wake_now();
+}
+
+void Sweeper::on_server_back(cluster::BackendSerial backend) {
+  sweep_state_.on_server_back(backend);
 }
 
 SweepProgress Sweeper::progress() const {
@@ -68,8 +69,10 @@ SweepProgress Sweeper::progress() const {
     if (!slots_.is_owned(slot)) continue;
     const bool is_joint = context_.table().slot(slot).phase == cluster::SlotPhase::kJoint;
     ++progress.slots;
-    progress.slots_in_sync +=
-        sweep_state_[slot].was_swept && sweep_state_[slot].lacking == 0 ? 1u : 0u;
+    progress.slots_in_sync += sweep_state_[slot].was_swept &&
+                                      (sweep_state_[slot].lacking | sweep_state_[slot].missed) == 0
+                                  ? 1u
+                                  : 0u;
     progress.slots_joint += is_joint ? 1u : 0u;
     progress.slots_moved += is_joint && sweep_state_[slot].has_moved ? 1u : 0u;
   }
@@ -78,35 +81,13 @@ SweepProgress Sweeper::progress() const {
 
 void Sweeper::begin_pass() {
   const bool is_full = schedule_.take_due_pass();
-  if (context_.is_leaving() || !context_.has_session()) return;
+  if (context_.is_leaving() || !context_.has_session()) return schedule_.skip_pass();
   for (uint16_t slot = 0; is_full && slot < cluster::kSlots; ++slot) {
     if (slots_.is_left_to_us(slot)) slots_.begin_install(slot);  // the slot joins the next pass
   }
-  if (!sweep_state_.begin_pass(is_full)) return;
+  if (!sweep_state_.begin_pass(is_full, writes_)) return schedule_.skip_pass();
   schedule_.begin_pass();
   scanner_.begin_pass();
-  tombstones_.begin_pass();
-  stage_ = Stage::kDraining;
-  drain();
-}
-
-void Sweeper::drain() {
-  const bool is_late = context_.now() >= schedule_.pass_began() + limits::kDrainTime;
-  bool is_drained = true;
-  for (const auto& operation : operations_.all()) {
-    if (!operation->is<Proposing>()) continue;
-    const uint16_t slot = operation->key->slot;
-    if (!sweep_state_.in_pass(slot) || operation->proposal.version > sweep_state_[slot].watermark)
-      continue;
-    if (is_late) {
-      sweep_state_.leave_pass(slot);
-    } else {
-      is_drained = false;
-    }
-  }
-  if (!is_drained && !mutated(Mutation::kWatermarkBeforeDrained)) {
-    return schedule_.wake_at(context_.now() + limits::kRetryDelay);
-  }
   stage_ = Stage::kScanning;
   scan();
 }
@@ -115,23 +96,39 @@ void Sweeper::scan() {
   if (!scanner_.advance(copier_.is_copying())) return;
   scanner_.record_results();
   stage_ = Stage::kWatermarks;
+  next_slot_ = 0;
   raise_watermarks();
 }
 
 void Sweeper::raise_watermarks() {
-  if (!tombstones_.raise_watermarks()) return;
-  report_moved_slots();
-  stage_ = Stage::kDropping;
-  drop_tombstones();
-}
-
-void Sweeper::drop_tombstones() {
-  if (!tombstones_.drop_tombstones()) return;
+  const std::vector<uint16_t>& slots = sweep_state_.pass_slots();
+  while (next_slot_ < slots.size() && watermarks_ < limits::kSweepKeys) {
+    raise_watermark(slots[next_slot_++]);
+  }
+  if (watermarks_ != 0) return;
   ++counters_.sweeps;
   copy_errors_.forget_repaired();
   stage_ = Stage::kResting;
   sweep_state_.end_pass();
   report_moved_slots();
+}
+
+void Sweeper::raise_watermark(uint16_t slot) {
+  const SlotSweep& record = sweep_state_[slot];
+  if (!sweep_state_.in_pass(slot) || !record.was_swept ||
+      context_.table().slot(slot).phase != cluster::SlotPhase::kJoint) {
+    return;
+  }
+  sweep_state_.note_watermark_sent(slot, record.watermark);
+  const ReplicaSet set(context_.table(), slot);
+  for (uint8_t i = 0; i < set.count; ++i) {
+    if (!sweep_state_.complete_through(slot, i)) continue;
+    const ReplicaSet::Replica& replica = set.replicas[i];
+    ++watermarks_;
+    requests_.send({.about = About::kWatermark, .slot = slot, .backend = replica.serial},
+                   replica.serial, {context_.options().pool, slot, replica.incarnation, {}},
+                   acceptor::RaiseWatermark{record.term, record.watermark.counter});
+  }
 }
 
 void Sweeper::report_moved_slots() {

@@ -1,10 +1,9 @@
 // Sweeper: runs passes over the slots that this worker owns. After a pass, every replica that
-// answers has the newest state of every key, and old tombstones are gone.
+// answers has the newest state of every key, and the garbage collector (gc/) knows the expiring
+// keys and the tombstones.
 //
-//   kDraining     earlier proposals end, so that all later versions are above the new GC watermark
 //   kScanning     each server lists its keys; each key is checked and repaired (sweep_scanner.h)
-//   kWatermarks   complete replicas get the watermark: up to it, blank means deleted (tombstones.h)
-//   kDropping     these replicas drop the tombstones up to the watermark
+//   kWatermarks   the complete replicas of moving slots get a watermark, which ends the move
 //
 // A server's scan covers all slots, so one pass serves any number of slots.
 #pragma once
@@ -19,49 +18,53 @@ namespace quorate::quorum {
 
 class LargeValueCopier;
 class CopyErrorTracker;
-class Operations;
+class WriteTracker;
 class SweepScanner;
 class SlotOwnership;
 class SweepState;
 class SweepSchedule;
-class Tombstones;
+class BulkChecker;
 
 class Sweeper {
  public:
-  Sweeper(const Context& context, Output& output, Counters& counters, const Operations& operations,
+  Sweeper(const Context& context, Output& output, Counters& counters, const WriteTracker& writes,
           SlotOwnership& slots, SweepSchedule& schedule, SweepState& sweep_state,
-          CopyErrorTracker& copy_errors, SweepScanner& scanner, Tombstones& tombstones,
-          const LargeValueCopier& copier);
+          CopyErrorTracker& copy_errors, SweepScanner& scanner, BulkChecker& bulk,
+          AcceptorRequests& requests, const LargeValueCopier& copier);
 
   void on_time();
-  /// Handles the answer to a kScan, kPurge, kWatermark or kDropTombstone. Ignores late answers.
+  /// Handles the answer to a kScan, kBulk, kPurge or kWatermark. A pass awaits all its answers.
   void on_answer(const AcceptorRequest& request, const acceptor::Answer* answer);
+  /// Requests a pass if the server, which was silent, may lack a key.
+  void on_server_back(cluster::BackendSerial backend);
   SweepProgress progress() const;
 
  private:
-  enum class Stage : uint8_t { kResting, kDraining, kScanning, kWatermarks, kDropping };
+  enum class Stage : uint8_t { kResting, kScanning, kWatermarks };
 
   void begin_pass();
-  void drain();
   void scan();
   void raise_watermarks();
-  void drop_tombstones();
+  void raise_watermark(uint16_t slot);
   /// Asks the group to end the move of each slot whose new replicas have all keys.
   void report_moved_slots();
 
   const Context& context_;
   Output& output_;
   Counters& counters_;
-  const Operations& operations_;
+  const WriteTracker& writes_;
   SlotOwnership& slots_;
   SweepSchedule& schedule_;
   SweepState& sweep_state_;
   CopyErrorTracker& copy_errors_;
   SweepScanner& scanner_;
-  Tombstones& tombstones_;
+  BulkChecker& bulk_;
+  AcceptorRequests& requests_;
   const LargeValueCopier& copier_;
 
   Stage stage_ = Stage::kResting;
+  size_t next_slot_ = 0;     // kWatermarks: an index into the slots of the pass
+  uint32_t watermarks_ = 0;  // in flight
 };
 
 }  // namespace quorate::quorum

@@ -12,7 +12,8 @@ namespace {
 
 /// Each cache of a pool's coordinators takes at most max_memory divided by this.
 constexpr size_t kCacheDivisor = 64;
-/// The same for the unconfirmed values of its reads.
+/// The same for their expiry index, and for the unconfirmed values of their reads.
+constexpr size_t kExpiriesDivisor = 16;
 constexpr size_t kValuesDivisor = 16;
 /// The last replies of a proxy that stops may arrive after the news that its session has ended.
 constexpr base::Duration kLastRepliesTime = std::chrono::milliseconds(250);
@@ -51,6 +52,7 @@ void QuorumPools::adopt() {
                           .pool = pool->replica_table->pool(),
                           .sweep_rate = pool->limits.sweep_rate,
                           .cache_bytes = relay_.memory.share(kCacheDivisor),
+                          .expiry_bytes = relay_.memory.share(kExpiriesDivisor),
                           .value_bytes = relay_.memory.share(kValuesDivisor)});
       replicas->coordinator.set_drain_stage(drain_stage_, now());
     }

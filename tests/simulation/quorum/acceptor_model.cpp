@@ -34,6 +34,12 @@ Answer of(AnswerKind kind) {
   return answer;
 }
 
+uint16_t slot_named(std::string_view text) {
+  const auto slot = base::parse_integer<uint16_t>(text);
+  ASSERT(slot);
+  return *slot;
+}
+
 /// Returns the form of a reply that a script records, to repeat it for a duplicate request.
 std::string recorded_of(std::string_view resp) {
   wire::RespCursor cursor(resp);
@@ -591,63 +597,6 @@ Answer AcceptorModel::on(const Target& target, const Stage& it) {
   return answer;
 }
 
-Answer AcceptorModel::on(const Target& target, const RaiseWatermark& it) {
-  Slot& slot = slots_[target.slot];
-  if (slot.fence_term != it.term) {
-    Answer answer = of(AnswerKind::kStale);
-    answer.fence_term = slot.fence_term;
-    return answer;
-  }
-  const Version watermark{it.term, it.counter};
-  if (slot.gc_watermark < watermark) {
-    if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
-    slot.gc_watermark = watermark;
-    slot.high_water = std::max(slot.high_water, it.counter);
-  }
-  return of(AnswerKind::kOk);
-}
-
-Answer AcceptorModel::on(const Target& target, const DropTombstone& it) {
-  const Slot& slot = slots_[target.slot];
-  Answer answer = of(AnswerKind::kOk);
-  if (slot.fence_term != it.term) {
-    answer.kind = AnswerKind::kStale;
-    answer.fence_term = slot.fence_term;
-    return answer;
-  }
-  const std::string key(target.key);
-  if (!metas_.contains(key)) return answer;
-  const Meta meta = meta_of(key);
-  const bool is_above =
-      slot.gc_watermark < meta.version && !mutated(quorum::Mutation::kDropWithoutWatermark);
-  const bool holds_lock = is_locked(key) && !mutated(quorum::Mutation::kForgetLock);
-  if (meta.present() || holds_lock || is_above) {
-    answer.kind = AnswerKind::kNeedState;
-    answer.version = meta.version;
-    return answer;
-  }
-  if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
-  metas_.erase(key);
-  return answer;
-}
-
-Answer AcceptorModel::on(const Target& target, const Purge& it) {
-  Slot& slot = slots_[target.slot];
-  if (slot.fence_term != it.term) {
-    Answer answer = of(AnswerKind::kStale);
-    answer.fence_term = slot.fence_term;
-    return answer;
-  }
-  if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
-  slot.gc_watermark = {};
-  if (!target.key.empty()) {
-    metas_.erase(std::string(target.key));
-    data_.erase(std::string(target.key));
-    slot.locked_names.erase(std::string(target.key));
-  }
-  return of(AnswerKind::kOk);
-}
-
 /// The model's cursor is the last key seen. A real cursor is a number, but callers treat it as
 /// opaque.
 Answer AcceptorModel::on(const Target&, const Scan& it) {
@@ -665,6 +614,156 @@ Answer AcceptorModel::on(const Target&, const Scan& it) {
   answer.cursor = next == metas_.end() ? std::string_view("0") : std::string_view(state_);
   answer.reply = text_;
   return answer;
+}
+
+Answer AcceptorModel::on(const Target&, const ReadFences& it) {
+  text_.clear();
+  for (const std::string_view number : bulks(it.slots.bytes)) {
+    const Slot& slot = slots_[slot_named(number)];
+    const std::string field = to_string(slot.fence_term) + "|" + std::to_string(slot.high_water);
+    slot.fence_term == Term{} ? wire::append_null(text_, true) : wire::append_bulk(text_, field);
+  }
+  return list_of(it.slots.count);
+}
+
+Answer AcceptorModel::on(const Target& target, const ListKeys& it) {
+  const Answer scanned = on(target, Scan{it.cursor, it.count});
+  const std::vector<std::string_view> words = bulks(scanned.reply);
+  std::string names;
+  for (size_t i = 0; i < words.size(); i += 2) {
+    wire::append_bulk(names, std::string(kMetaPrefix).append(words[i]));
+  }
+  text_ = std::move(names);
+  Answer answer = list_of(words.size() / 2);
+  answer.cursor = scanned.cursor;
+  return answer;
+}
+
+Answer AcceptorModel::on(const Target&, const ReadMetas& it) {
+  text_.clear();
+  int missing_values = 0;
+  for (const std::string_view key : bulks(it.keys.bytes)) {
+    const std::string meta = stored_meta_of(key);
+    meta.empty() ? wire::append_null(text_, true) : wire::append_bulk(text_, meta);
+    missing_values += (meta_of(key).present() ? 1 : 0) - (data_.contains(std::string(key)) ? 1 : 0);
+  }
+  return missing_values != 0 ? of(AnswerKind::kTorn) : list_of(it.keys.count);
+}
+
+Answer AcceptorModel::on(const Target& target, const DumpKeys& it) {
+  text_.clear();
+  size_t elements = 0;
+  size_t bytes = 0;
+  for (const std::string_view key : bulks(it.keys.bytes)) {
+    const Answer dump =
+        on({target.pool, 0, target.incarnation, key}, DumpAt{meta_of(key).version, it.largest});
+    const bool is_whole = dump.kind == AnswerKind::kOk && dump.form != Form::kParts &&
+                          dump.state.size() <= it.largest;
+    wire::append_bulk(text_, is_whole ? stored_meta_of(key) : "");
+    wire::append_bulk(text_, is_whole ? dump.state : "");
+    elements += 2;
+    bytes += is_whole ? dump.state.size() : 0;
+    if (bytes > it.largest) break;
+  }
+  return list_of(elements);
+}
+
+Answer AcceptorModel::on(const Target&, const CopyKeys& it) {
+  text_.clear();
+  const std::vector<std::string_view> words = bulks(it.keys.bytes);
+  for (size_t i = 0; i < words.size(); i += 5) {
+    Slot& slot = slots_[slot_named(words[i])];
+    const std::string key(words[i + 2]);
+    const auto meta = parse_meta(words[i + 3]);
+    ASSERT(meta);
+    const bool is_blank = !metas_.contains(key);
+    const Version current = is_blank ? slot.gc_watermark : meta_of(key).version;
+    const bool has_term = to_string(slot.fence_term) == words[i + 1];
+    const bool is_newer =
+        current < meta->version || mutated(is_blank ? quorum::Mutation::kCopyBelowWatermark
+                                                    : quorum::Mutation::kCopyOverNewer);
+    if (!has_term || !is_newer) {
+      wire::append_bulk(text_, has_term && !is_blank && current == meta->version ? "1" : "0");
+      continue;
+    }
+    if (const Answer nack = refuse_writes(false); nack.kind != AnswerKind::kOk) {
+      if (meta->type == Type::kString || !meta->present()) return nack;
+      wire::append_bulk(text_, "0");
+      continue;
+    }
+    data_.erase(key);
+    if (meta->type == Type::kString) {
+      data_.emplace(key, Value(std::string(words[i + 4])));
+    } else if (meta->present()) {
+      data_.emplace(key, restored(words[i + 4]));
+    }
+    metas_[key] = {{meta->version, meta->type, meta->expires_at_ms, {}}, std::string(meta->reply)};
+    if (meta->version.term == slot.fence_term) {
+      slot.high_water = std::max(slot.high_water, meta->version.counter);
+    }
+    wire::append_bulk(text_, "1");
+  }
+  return list_of(words.size() / 5);
+}
+
+Answer AcceptorModel::on(const Target&, const Purge& it) {
+  Answer answer = of(AnswerKind::kOk);
+  const std::vector<std::string_view> words = bulks(it.keys.bytes);
+  for (size_t i = 0; i < words.size(); i += 3) {
+    Slot& slot = slots_[slot_named(words[i])];
+    if (to_string(slot.fence_term) != words[i + 1]) continue;
+    if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
+    const std::string key(words[i + 2]);
+    slot.gc_watermark = {};
+    metas_.erase(key);
+    data_.erase(key);
+    slot.locked_names.erase(key);
+    ++answer.elements;
+  }
+  return answer;
+}
+
+Answer AcceptorModel::on(const Target& target, const RaiseWatermark& it) {
+  Slot& slot = slots_[target.slot];
+  Answer answer = of(AnswerKind::kOk);
+  if (slot.fence_term != it.term) {
+    answer.kind = AnswerKind::kStale;
+    answer.fence_term = slot.fence_term;
+    return answer;
+  }
+  const Version watermark{it.term, it.counter};
+  const bool only_drops =
+      it.tombstones.count != 0 && mutated(quorum::Mutation::kDropWithoutWatermark);
+  if (slot.gc_watermark < watermark && !only_drops) {
+    if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
+    slot.gc_watermark = watermark;
+    slot.high_water = std::max(slot.high_water, it.counter);
+  }
+  for (const std::string_view key : bulks(it.tombstones.bytes)) {
+    const Meta meta = meta_of(key);
+    const bool holds_lock = is_locked(key) && !mutated(quorum::Mutation::kForgetLock);
+    if (!metas_.contains(std::string(key)) || meta.present() || holds_lock ||
+        watermark < meta.version) {
+      continue;
+    }
+    if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
+    metas_.erase(std::string(key));
+    ++answer.elements;
+  }
+  return answer;
+}
+
+Answer AcceptorModel::list_of(size_t elements) const {
+  Answer answer = of(AnswerKind::kOk);
+  answer.reply = text_;
+  answer.elements = elements;
+  return answer;
+}
+
+std::string AcceptorModel::stored_meta_of(std::string_view key) const {
+  std::string text;
+  if (metas_.contains(std::string(key))) append_meta(meta_of(key), text);
+  return text;
 }
 
 Meta AcceptorModel::meta_of(std::string_view key) const {

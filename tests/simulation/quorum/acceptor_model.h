@@ -95,10 +95,18 @@ class AcceptorModel {
   Answer on(const Target& target, const redis::acceptor::Part& it);
   Answer on(const Target& target, const redis::acceptor::Piece& it);
   Answer on(const Target& target, const redis::acceptor::Stage& it);
-  Answer on(const Target& target, const redis::acceptor::RaiseWatermark& it);
-  Answer on(const Target& target, const redis::acceptor::DropTombstone& it);
-  Answer on(const Target& target, const redis::acceptor::Purge& it);
   Answer on(const Target& target, const redis::acceptor::Scan& it);
+  Answer on(const Target& target, const redis::acceptor::ReadFences& it);
+  Answer on(const Target& target, const redis::acceptor::ListKeys& it);
+  Answer on(const Target& target, const redis::acceptor::ReadMetas& it);
+  Answer on(const Target& target, const redis::acceptor::DumpKeys& it);
+  Answer on(const Target& target, const redis::acceptor::CopyKeys& it);
+  Answer on(const Target& target, const redis::acceptor::Purge& it);
+  Answer on(const Target& target, const redis::acceptor::RaiseWatermark& it);
+  /// Returns kOk with `text_` as a list of so many elements.
+  Answer list_of(size_t elements) const;
+  /// Returns the key's meta in its stored form, or "" if the key is blank.
+  std::string stored_meta_of(std::string_view key) const;
 
   /// Repeats a runner's effects on the right base.
   Answer replay(const Target& target, const redis::acceptor::Delta& it);

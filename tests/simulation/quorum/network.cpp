@@ -16,11 +16,21 @@ using test::OwnedRequest;
 namespace {
 
 /// The names of the requests, in the order of acceptor::Request's variant.
-constexpr auto kRequestNames =
-    std::to_array<const char*>({"admit", "install", "full", "delta", "read", "adopt", "dump",
-                                "part", "stage", "floor", "forget", "purge", "scan", "piece"});
+constexpr auto kRequestNames = std::to_array<const char*>(
+    {"admit", "install", "full", "delta", "read", "adopt", "dump", "part", "stage", "watermark",
+     "purge", "scan", "piece", "fences", "list", "metas", "dump keys", "copy keys"});
 static_assert(kRequestNames.size() ==
               std::variant_size_v<decltype(redis::acceptor::Request::what)>);
+
+/// Returns the keys to which the request may give a state, or else the target's key.
+std::vector<std::string> keys_written_by(const acceptor::Request& request) {
+  const auto* copy = std::get_if<acceptor::CopyKeys>(&request.what);
+  if (copy == nullptr) return {std::string(request.target.key)};
+  const std::vector<std::string_view> words = test::bulks(copy->keys.bytes);
+  std::vector<std::string> keys;
+  for (size_t i = 2; i < words.size(); i += 5) keys.emplace_back(words[i]);
+  return keys;
+}
 
 }  // namespace
 
@@ -131,13 +141,13 @@ void World::arrive(const Journey& journey, bool is_late) {
     return again(now() + std::chrono::microseconds(late_us), true);
   }
   if (is_late) ++counts_[Count::kLateExecutions];
-  const std::string key(request->request.target.key);
-  const base::Version before = version_at(backend, key);
-  const auto answer = std::make_shared<OwnedAnswer>(to.server.handle(request->request));
-  if (version_at(backend, key) != before && (is_late || !is_member(backend, key))) {
-    late_writes_[{backend, key}] = version_at(backend, key);
+  std::map<std::string, base::Version> before;
+  for (const std::string& key : keys_written_by(request->request)) {
+    before[key] = version_at(backend, key);
   }
+  const auto answer = std::make_shared<OwnedAnswer>(to.server.handle(request->request));
   if (is_verbose()) {
+    const std::string& key = before.begin()->first;
     const auto* install = std::get_if<redis::acceptor::Install>(&request->request.what);
     note("    proxy " + std::to_string(proxy) + " -> backend " + std::to_string(backend) + ": " +
          kRequestNames[request->request.what.index()] +
@@ -148,8 +158,16 @@ void World::arrive(const Journey& journey, bool is_late) {
          base::to_string(answer->answer.fence_term) + " has " +
          base::to_string(version_at(backend, key)));
   }
-  check_version(backend, key);
-  if (workload_ && version_at(backend, key) != before) on_written(proxy, backend, key);
+  for (const auto& [key, version] : before) {
+    check_version(backend, key);
+    if (version_at(backend, key) == version) continue;
+    if (is_late || !is_member(backend, key))
+      late_writes_[{backend, key}] = version_at(backend, key);
+    if (workload_) on_written(proxy, backend, key);
+  }
+  if (std::holds_alternative<acceptor::RaiseWatermark>(request->request.what)) {
+    check_watermark(backend, request->request.target.slot);
+  }
   if (!is_connected) return;
   Connection& connection = from.connections[backend];
   connection.last_back = std::max(connection.last_back, now() + delay());
@@ -172,6 +190,32 @@ void World::check_version(uint32_t backend, std::string_view key) {
   const std::string state = model.value_of(key) + std::to_string(meta.expires_at_ms);
   const auto [known, is_new] = states_.emplace(name, state);
   if (!is_new && known->second != state) throw Violation{name + " stands for two states"};
+}
+
+void World::check_watermark(uint32_t backend, uint16_t slot) const {
+  const base::Version watermark = backends_[backend].server.model().gc_watermark_of(slot);
+  for (const Key& key : keys_) {
+    if (table_->slot_of(key.name) != slot || is_damaged(backend) || are_swapped_ ||
+        !version_at(backend, key.name).is_zero()) {
+      continue;
+    }
+    std::map<base::Version, size_t> holders;
+    const cluster::ReplicaList& replicas = table_->slot(slot).replica_set;
+    for (const cluster::ReplicaList::Place& place : replicas.all()) {
+      if (place.backend == cluster::kNobody) continue;
+      const cluster::ReplicaBackend& holder = table_->backends()[place.backend];
+      const uint32_t index = number(holder.serial) - 1;
+      const auto& metas = backends_[index].server.model().metas();
+      const auto found = metas.find(key.name);
+      if (holder.run_id != run_id_of(index, backends_[index].process) || found == metas.end() ||
+          !found->second.meta.present() || found->second.meta.version > watermark ||
+          ++holders[found->second.meta.version] < replicas.majority()) {
+        continue;
+      }
+      throw Violation{"the watermark of backend " + std::to_string(backend) + " deletes " +
+                      key.name + ", which a majority holds"};
+    }
+  }
 }
 
 void World::cut(uint32_t index, uint32_t backend) {

@@ -43,8 +43,15 @@ struct OwnedRequest {
       own(what.arguments);
       if constexpr (std::is_same_v<What, acceptor::Delta>) own(what.mark);
     } else if constexpr (std::is_same_v<What, acceptor::Scan> ||
+                         std::is_same_v<What, acceptor::ListKeys> ||
                          std::is_same_v<What, acceptor::Part>) {
       own(what.cursor);
+    } else if constexpr (std::is_same_v<What, acceptor::ReadFences>) {
+      own(what.slots.bytes);
+    } else if constexpr (std::is_same_v<What, acceptor::RaiseWatermark>) {
+      own(what.tombstones.bytes);
+    } else if constexpr (requires { what.keys; }) {
+      own(what.keys.bytes);
     }
   }
 };

@@ -183,6 +183,8 @@ class World : private kit::EventQueue {
                                std::string reply);
   void cut_peers(uint32_t a, uint32_t b);
   void check_version(uint32_t backend, std::string_view key);
+  /// Checks that the backend has every chosen value up to its GC watermark.
+  void check_watermark(uint32_t backend, uint16_t slot) const;
   quorum::Now now_of(const Proxy& proxy) const;
 
   // nemesis.cpp: faults, and the group

@@ -14,7 +14,7 @@ bool everybody(BackendSerial) { return true; }
 /// All tests share this object, which only caches data derived from the map.
 Reconfiguration reconfiguration;
 
-std::vector<Change> next(const ClusterMap& map, uint32_t moving_slots = kMovingSlots,
+std::vector<Change> next(const ClusterMap& map, uint32_t moving_slots = 512,
                          const Reconfiguration::Answers& answers = everybody) {
   return reconfiguration.next(map, store(map), moving_slots, answers);
 }
@@ -75,7 +75,7 @@ TEST_CASE("nothing moves to a backend that is not admitted, or does not answer")
   CHECK(next(map).empty());
   CHECK(motion(map).slots.held == motion(map).backends.at(d).wanted);
   admit(map, "d", 4);
-  CHECK(next(map, kMovingSlots, [d](BackendSerial one) { return one != d; }).empty());
+  CHECK(next(map, kSlots, [d](BackendSerial one) { return one != d; }).empty());
   CHECK(next(map).size() == 1);
   CHECK(motion(map).slots.waiting == motion(map).backends.at(d).wanted);
 }
@@ -389,7 +389,7 @@ TEST_CASE("slots go back if the backend that is being filled is silent, or is to
   admit(map, "d", 4);
   done(map, next(map).at(0));
   const auto all_but_d = [d](BackendSerial one) { return one != d; };
-  CHECK(std::get<EndMove>(next(map, kMovingSlots, all_but_d).at(0)).back);
+  CHECK(std::get<EndMove>(next(map, kSlots, all_but_d).at(0)).back);
   done(map, DrainBackend{d});
   done(map, next(map).at(0));
   CHECK(motion(map).slots == SlotCounts{.in_place = kSlots});

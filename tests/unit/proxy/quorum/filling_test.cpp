@@ -47,10 +47,7 @@ TEST_CASE("quorum: a copy during which the connection ends is told") {
   scene.tell(0);
   scene.hold(0, 3);
   scene.pass(50ms);
-  while (scene.counters(0).transfers == 0) {
-    REQUIRE(scene.has_requests(0, 3));
-    scene.let_one(0, 3);
-  }
+  while (scene.counters(0).transfers == 0) scene.let_requests(0, 3, 1);
   scene.cut(0, 3);
   CHECK(scene.copies(0).failures[cluster::BackendSerial{4}].starts_with("key '{k}': the copy did"));
 }

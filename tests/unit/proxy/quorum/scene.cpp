@@ -64,7 +64,7 @@ Scene::Scene(uint32_t proxies, uint32_t backends, uint32_t replicas, uint64_t pa
     options.pool = kPool;
     options.sweep_pause = 1s;
     options.part_size = part_size;
-    options.cache_bytes = cache_bytes;
+    options.cache_bytes = options.expiry_bytes = cache_bytes;
     proxy.coordinator = std::make_unique<quorum::Coordinator>(options);
     cluster::Session session;
     session.id = proxy.session;
@@ -159,6 +159,10 @@ void Scene::let_one(uint32_t proxy, uint32_t backend) {
   deliver_one(proxy, backend);
   it.mode = Mode::kHeld;
   deliver_all();
+}
+
+void Scene::let_requests(uint32_t proxy, uint32_t backend, int count) {
+  for (pass(1ms); count > 0; --count, pass(1ms)) let_one(proxy, backend);
 }
 
 void Scene::flow(uint32_t proxy, uint32_t backend) {

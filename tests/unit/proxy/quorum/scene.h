@@ -63,6 +63,8 @@ class Scene {
   void hold_answers(uint32_t proxy, uint32_t backend);
   /// Executes and answers the first request on a held link.
   void let_one(uint32_t proxy, uint32_t backend);
+  /// Works like let_one(), so many times. The time advances a little before and after each request.
+  void let_requests(uint32_t proxy, uint32_t backend, int count);
   bool has_requests(uint32_t proxy, uint32_t backend) {
     return !link(proxy, backend).requests.empty();
   }
@@ -116,6 +118,10 @@ class Scene {
     return proxies_[proxy].coordinator->is_quiescent(quorum::OwnerWork::kSlots);
   }
   AcceptorModel& backend(uint32_t index) { return backends_[index].model; }
+  /// REQUIRES: the backend has a value or a tombstone of the key.
+  base::Version version_at(uint32_t index, const std::string& key) const {
+    return backends_[index].model.metas().at(key).meta.version;
+  }
   const quorum::Counters& counters(uint32_t proxy) const {
     return proxies_[proxy].coordinator->counters();
   }

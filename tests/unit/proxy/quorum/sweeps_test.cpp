@@ -26,17 +26,16 @@ TEST_CASE("quorum: what comes late does not bring back what was deleted and forg
 
 TEST_CASE("quorum: a replica that was not seen to have a key is not told the watermark") {
   Scene scene(1);
+  scene.backend(2).set_nack(acceptor::Nack::kBusy);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
   REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
-  scene.cut(0, 2);
-  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
-  scene.flow(0, 2);
-  scene.pass_until_sweeping(0);
-  scene.hold(0, 2);  // backend 2 has listed its keys; the read of this key is held
+  scene.pass(200ms);
+  REQUIRE(scene.counters(0).sweeps == 1);
+  scene.backend(2).set_nack(acceptor::Nack::kNone);
   scene.pass(400ms);
-  scene.flow(0, 2);
-  scene.cut(0, 1);
-  CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
+  REQUIRE(scene.counters(0).tombstones_dropped >= 2);
+  CHECK(scene.backend(2).gc_watermark_of(scene.slot()) < scene.version_at(0, "{k}"));
 }
 
 TEST_CASE("quorum: a delete is not forgotten where no watermark stands for it") {
@@ -44,7 +43,6 @@ TEST_CASE("quorum: a delete is not forgotten where no watermark stands for it") 
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
   scene.cut(0, 2);
   REQUIRE(scene.call(0, {"del", "{k}"}) == "ok :1");
-  // Raising a watermark needs memory; dropping a tombstone does not.
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kOutOfMemory);
   scene.pass(1s);
   for (uint32_t i = 0; i < 2; ++i) scene.backend(i).set_nack(acceptor::Nack::kNone);
@@ -125,6 +123,97 @@ TEST_CASE("quorum: a watermark is above nothing that is under way") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
+TEST_CASE("quorum: an earlier owner cannot add a key behind a sweep") {
+  Scene scene(2);
+  scene.cut(0, 0);
+  scene.hold(0, 1);
+  const uint64_t id = scene.submit(0, {"set", "{k}", "v"});  // only backend 2 has the key
+  scene.cut(1, 1);
+  scene.give_to(1);
+  scene.tell(1);  // backend 1 misses the install
+  scene.pass(10ms);
+  scene.flow(1, 1);
+  scene.cut(1, 2);
+  while (scene.counters(1).sweeps == 0) scene.pass(10ms);
+  scene.flow(0, 1);
+  CHECK(scene.end_of(id) != "ok +OK");
+}
+
+TEST_CASE("quorum: the lists of servers that a later owner has purged do not count") {
+  Scene scene(2, 5);
+  scene.cut(0, 0);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.flow(0, 0);
+  for (const uint32_t i : {1u, 2u}) scene.hold(0, i);
+  scene.pass_until_sweeping(0);
+  for (const uint32_t i : {1u, 2u}) scene.let_requests(0, i, 1);  // they have the term
+  scene.cut(1, 0);
+  scene.give_to(1);
+  scene.begin_move({0, 3, 4});
+  scene.tell(1);
+  scene.pass(300ms);
+  scene.end_move();
+  scene.tell(1);
+  scene.pass(300ms);
+  REQUIRE(scene.backend(1).metas().empty());
+  for (const uint32_t i : {1u, 2u}) scene.let_requests(0, i, 1);  // they list nothing
+  scene.pass(1ms);
+  CHECK(scene.counters(0).sweeps == 0);  // or backend 0 would count as complete
+}
+
+TEST_CASE("quorum: a resync copies chosen states in bulk, under their own versions") {
+  Scene scene(1, 4);
+  for (int i = 0; i < 300; ++i) {
+    const std::string key = "{k}" + std::to_string(i);
+    REQUIRE(scene.call(0, {i % 2 == 0 ? "set" : "rpush", key, "v"}).starts_with("ok"));
+  }
+  const base::Version version = scene.version_at(0, "{k}1");
+  const uint64_t reads = scene.counters(0).owner_reads;
+  scene.begin_move({0, 1, 3});
+  scene.tell(0);
+  scene.pass(300ms);
+  CHECK(scene.slot_requests(SlotRequest::kEndMove) > 0);
+  CHECK(scene.backend(3).metas().size() == 300);
+  CHECK(scene.version_at(3, "{k}1") == version);
+  CHECK(scene.backend(3).value_of("{k}1") == scene.backend(0).value_of("{k}1"));
+  CHECK(scene.counters(0).keys_checked == 300);
+  CHECK(scene.counters(0).reconciliations == 0);
+  CHECK(scene.counters(0).owner_reads == reads);
+}
+
+TEST_CASE("quorum: a state that only a minority has gets a new version from a sweep") {
+  Scene scene(2);
+  for (const uint32_t i : {1u, 2u}) scene.hold(0, i);
+  scene.submit(0, {"set", "{k}", "v"});
+  const base::Version unchosen = scene.version_at(0, "{k}");
+  scene.give_to(1);
+  scene.tell(1);
+  scene.pass(100ms);
+  CHECK(scene.version_at(1, "{k}") > unchosen);
+}
+
+TEST_CASE("quorum: a late copy neither replaces a newer state nor brings a deleted key back") {
+  for (const bool deletes : {true, false}) {
+    Scene scene(1, 4);
+    REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+    scene.begin_move({0, 1, 3});
+    scene.tell(0);
+    scene.hold(0, 3);
+    scene.pass_until_sweeping(0);
+    while (scene.counters(0).transfers == 0) scene.let_requests(0, 3, 1);
+    scene.cut(0, 3, Fate::kLate);
+    scene.flow(0, 3);
+    scene.pass(1s);
+    const uint64_t id =
+        deletes ? scene.submit(0, {"del", "{k}"}) : scene.submit(0, {"append", "{k}", "w"});
+    scene.pass(3s);
+    REQUIRE(scene.end_of(id).starts_with("ok"));
+    REQUIRE(scene.backend(3).metas().empty() == deletes);
+    scene.execute_late(3);
+    CHECK(scene.backend(3).value_of("{k}") == scene.backend(0).value_of("{k}"));
+  }
+}
+
 TEST_CASE("quorum: a slot has moved once its new replicas have its keys") {
   Scene scene(1, 5);
   REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
@@ -160,7 +249,7 @@ TEST_CASE("quorum: a key is dropped at a former replica, also if it took that lo
   scene.end_move();
   scene.tell(0);
   scene.pass_until_sweeping(0);
-  scene.let_one(0, 2);  // backend 2 lists its keys; the purge of this key is held
+  scene.let_requests(0, 2, 1);  // backend 2 lists its keys; the purge of this key is held
   scene.pass(1s);
   REQUIRE(scene.backend(2).metas().contains("{k}"));
   scene.cut(0, 2);

@@ -1,0 +1,51 @@
+#include "proxy/quorum/repair/check_queue.h"
+
+#include <utility>
+
+#include "proxy/quorum/key_table.h"
+#include "proxy/quorum/limits.h"
+#include "proxy/quorum/operations.h"
+#include "proxy/quorum/repair/sweep_schedule.h"
+#include "proxy/quorum/repair/sweep_state.h"
+#include "proxy/quorum/replica_set.h"
+
+namespace quorate::quorum {
+
+CheckQueue::CheckQueue(const Context& context, Operations& operations, SweepSchedule& schedule,
+                       SweepState& sweep_state)
+    : context_(context), operations_(operations), schedule_(schedule), sweep_state_(sweep_state) {}
+
+bool CheckQueue::advance(bool is_copying) {
+  if (!is_copying && !postponed_.empty()) {  // one key at a time, because it may start a copy
+    waiting_.push_front(std::move(postponed_.front()));
+    postponed_.pop_front();
+  }
+  for (; !waiting_.empty() && under_way_ < limits::kSweepKeys && schedule_.may_work();
+       waiting_.pop_front()) {
+    if (!assign_exists(exists_, waiting_.front())) continue;
+    schedule_.charge(limits::kRepairCost);
+    operations_.add(Origin::kSweep, 0, exists_).caller.is_answered = true;  // no client waits
+    ++under_way_;
+  }
+  return waiting_.empty() && postponed_.empty() && under_way_ == 0;
+}
+
+void CheckQueue::postpone(Operation& operation) {
+  postponed_.emplace_back(operation.key->name);
+  operation.check.in_sync = operation.set.all();  // no replica counts as lacking yet
+  operations_.finish(operation);
+}
+
+void CheckQueue::on_copy_ended() {
+  if (!postponed_.empty()) schedule_.wake_now();
+}
+
+void CheckQueue::on_operation_finished(const Operation& operation) {
+  --under_way_;
+  const uint16_t slot = operation.key->slot;
+  const ReplicaSet set(context_.table(), slot);
+  sweep_state_.note_lacking(slot, static_cast<ReplicaMask>(set.all() & ~operation.check.in_sync));
+  schedule_.wake_now();
+}
+
+}  // namespace quorate::quorum

@@ -1,0 +1,47 @@
+// CheckQueue: the keys that a sweep must check one by one (key_checker.h). Starts an operation for
+// each of them, at the sweep's rate.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <string>
+#include <string_view>
+
+#include "backends/redis/quorum/quorum_command.h"
+#include "proxy/quorum/context.h"
+#include "proxy/quorum/operation.h"
+
+namespace quorate::quorum {
+
+class Operations;
+class SweepSchedule;
+class SweepState;
+
+class CheckQueue {
+ public:
+  CheckQueue(const Context& context, Operations& operations, SweepSchedule& schedule,
+             SweepState& sweep_state);
+
+  void add(std::string key) { waiting_.push_back(std::move(key)); }
+  size_t size() const { return waiting_.size(); }
+  /// Returns true once all keys are checked. Otherwise starts more checks.
+  bool advance(bool is_copying);
+
+  /// Finishes the operation. Its key is checked again when no large state is being copied.
+  void postpone(Operation& operation);
+  void on_copy_ended();
+  void on_operation_finished(const Operation& operation);
+
+ private:
+  const Context& context_;
+  Operations& operations_;
+  SweepSchedule& schedule_;
+  SweepState& sweep_state_;
+
+  std::deque<std::string> waiting_;
+  std::deque<std::string> postponed_;  // keys whose state may be large
+  uint32_t under_way_ = 0;
+  redis::QuorumCommand exists_;  // a reused buffer
+};
+
+}  // namespace quorate::quorum
