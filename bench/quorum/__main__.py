@@ -20,6 +20,7 @@ def main():
     from cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
     import beside_cluster
+    import commands
     import cost
     import counted
     import garbage
@@ -35,6 +36,7 @@ def main():
     full = run.full
     parts = {
         "cost": lambda: cost.measure(*(3, 1.5) if full else (1, 0.3)),
+        "commands": lambda: commands.measure(*(7, 100_000) if full else (3, 40_000)),
         "latency": lambda: cost.latencies(3 if full else 1),
         "waited": lambda: waited.measure(run.build, *(3, 1.5) if full else (1, 0.3)),
         "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),

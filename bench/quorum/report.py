@@ -67,6 +67,20 @@ def _sections(page):
     return {title: text.strip() for title, text in sections}
 
 
+def _commands(_, it):
+    name = "the reference" if "reference" in it.commands else "this program"
+    base = it.commands.get("reference", it.commands["this"])
+    lines = [f"One proxy, pipeline 16. The ratios are to {name}.", "",
+             "| program | command | proxy µs | servers µs | sum, times SET | servers, times GET |",
+             "|---|---|---|---|---|---|"]
+    for program, rows in it.commands.items():
+        for command, (proxy, servers) in rows.items():
+            of_get = f"{servers / base['GET'][1]:.2f}" if command.endswith("GET") else ""
+            lines.append(f"| {program} | {command} | {proxy:.1f} | {servers:.1f} | "
+                         f"{(proxy + servers) / sum(base['SET']):.2f} | {of_get} |")
+    return [*lines, ""]
+
+
 def _cost(folder, it):
     lines = ["The table compares a quorum pool with a pool without replicas on the same proxies. "
              "With three proxies, the client uses one proxy, which forwards two thirds of the writes "
@@ -311,6 +325,7 @@ def _draw_steps(path, title, series):
 
 SECTIONS = {
     "cost": ("CPU of all servers and proxies for a command", _cost),
+    "commands": ("CPU time of other commands", _commands),
     "latency": ("Latency of one client that waits for each answer", _latency),
     "waited": ("SET replicated to three servers, 50 clients", _waited),
     "transactions": ("Commands of several keys, and scripts", _transactions),

@@ -15,6 +15,8 @@
 //                     NotePools, Member::pools, Pool::is_plain_text (pool_access.h)
 //                     transactions: marks in metas, records, forwarded steps
 //                     (backends/redis/quorum/step.h)
+//                     generations of fences (backends/redis/quorum/batches.h); RaiseVersion
+//                     raises the configurations of all slots for them
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)

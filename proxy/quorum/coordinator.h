@@ -125,6 +125,8 @@ class Coordinator final : private Operations::Listener,
   /// Clears the output. Its views become invalid.
   void carried_out();
 
+  /// Returns the counter of the latest version that this worker has proposed.
+  uint64_t latest_counter() const { return slots_.counter(); }
   const Counters& counters() const { return counters_; }
   /// Returns the number of slots that this worker owns with an installed term.
   uint32_t owned_slots() const { return slots_.count_owned(); }

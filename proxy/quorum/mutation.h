@@ -85,6 +85,12 @@ enum class Mutation : uint8_t {
   kExpireLockedKey,
   kStepsWaitInQueue,
   kPublishBeforeCommit,
+  // Batches.
+  kKeepTermsOfOldGeneration,
+  kCacheTermOfOldRelease,
+  kOldWriteUnchecked,
+  kLoneWritesNotCounted,
+  kWriteBeforeNewGeneration,
   // The acceptor (in the simulator's model).
   kNoFenceCheck,        // M2
   kNoBaseCheck,         // M3

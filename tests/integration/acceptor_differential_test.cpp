@@ -16,10 +16,11 @@
 #include <tuple>
 #include <vector>
 
-#include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/quorum/batches.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/random.h"
+#include "consensus/base/text.h"
 #include "tests/integration/redis_commands/own_server.h"
 #include "tests/simulation/quorum/acceptor_model.h"
 
@@ -47,6 +48,14 @@ struct Asked {
   Request request;
   std::string key, arguments, payload, other_payload, recorded, cursor;
   bool unordered = false;  // the reply's elements may come in any order
+};
+
+/// The requests that get their replies together.
+struct Sent {
+  size_t first = 0;  ///< the place of the request, if both batches are empty
+  size_t replies = 1;
+  WriteList writes{};
+  Reads reads{};
 };
 
 std::string described(const Request& request) {
@@ -173,6 +182,17 @@ class Comparison {
         {"confirm",
          {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
           AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNack}},
+        {"delete",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
+          AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNack}},
+        {"command",
+         {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
+          AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNeedState, AnswerKind::kTorn,
+          AnswerKind::kError, AnswerKind::kNack}},
+        {"current",
+         {AnswerKind::kOk, AnswerKind::kNeedState, AnswerKind::kTorn, AnswerKind::kError,
+          AnswerKind::kNack}},
+        {"known", {AnswerKind::kOk, AnswerKind::kStale, AnswerKind::kTorn}},
         {"full",
          {AnswerKind::kOk, AnswerKind::kDuplicate, AnswerKind::kStale, AnswerKind::kNoFence,
           AnswerKind::kOld, AnswerKind::kOldSequence, AnswerKind::kNack}},
@@ -277,62 +297,127 @@ class Comparison {
   void ask_batch() {
     std::vector<Asked> asked;
     asked.reserve(kBatch);
+    std::vector<Sent> sent;
     std::string bytes;
-    size_t replies = 0;
-    Writes together;
-    std::vector<size_t> companies;  // the sizes of the groups that are sent together
-    const auto send = [&] {
-      if (together.size() == 0) return;
-      together.encode(bytes);
-      companies.push_back(together.size());
-      together.clear();
-      ++replies;
+    Writes writes;
+    Reads reads;
+    const Generation generation = read_generation();
+    const auto close = [&] {
+      if (!writes.empty()) {
+        name_generation(writes.list(), generation);
+        sent.push_back({.writes = writes.close(bytes)});
+      } else if (reads.size() > 0) {
+        reads.set_generation(generation);
+        const size_t replies = reads.encode(bytes);
+        sent.push_back({.replies = replies, .reads = std::exchange(reads, {})});
+      }
     };
     // Bases and versions are guessed from the state before the batch, as no answer is known yet.
     for (size_t i = 0; i < kBatch; ++i) {
-      asked.emplace_back();
-      const bool joins = together.size() > 0 && random_.chance_ppm(700'000);
-      joins ? draw_companion(asked[i - 1], asked.back()) : draw(asked.back());
-      bind(asked.back());
-      const Request& request = asked.back().request;
-      if (Writes::takes(request)) {
-        if (!together.has_room_for(request) || random_.chance_ppm(200'000)) send();
-        together.add(request);
-        continue;
+      Asked& one = asked.emplace_back();
+      const bool joins = (!writes.empty() || reads.size() > 0) && random_.chance_ppm(700'000);
+      joins ? draw_companion(asked[i - 1], one) : draw(one);
+      bind(one);
+      const Request& request = one.request;
+      if (const auto kind = Writes::kind_of(request)) {
+        const auto has_counter = [&](const BatchedWrite& write) {
+          return write.version.counter == counter_of(request);
+        };
+        if (reads.size() > 0 || !writes.has_room_for(request.target) ||
+            std::ranges::any_of(writes.list().writes, has_counter)) {
+          close();
+        }
+        writes.add(request, *kind, i);
+      } else if (Reads::takes(request)) {
+        if (!writes.empty() || !reads.has_room_for(request.target)) close();
+        BatchedRead& read = reads.add(request, i);
+        if (random_.chance_ppm(500'000)) read.known_term = model_.fence_term_of(read.slot);
+      } else {
+        close();
+        highest_ = std::max(highest_, counter_of(request));
+        encode(request, bytes);
+        sent.push_back({.first = i, .replies = expected_of(request).replies});
       }
-      send();
-      encode(request, bytes);
-      replies += expected_of(request).replies;
     }
-    send();
-    check(asked, companies, server_.exchange(bytes, replies));
+    close();
+    size_t replies = 0;
+    for (const Sent& one : sent) replies += one.replies;
+    check(asked, sent, server_.exchange(bytes, replies));
   }
 
-  void check(std::vector<Asked>& asked, const std::vector<size_t>& companies,
-             std::string_view received) {
+  Generation read_generation() {
+    std::string bytes;
+    wire::append_command(bytes, {"HGET", fence_key(kPool), "n"});
+    const std::string reply = server_.exchange(bytes, 1);
+    wire::RespElement element;
+    require(wire::RespCursor(reply).read(element), "HGET");
+    return base::parse_integer<Generation>(element.text).value_or(0);
+  }
+  static uint64_t counter_of(const Request& request) {
+    if (const auto* raise = std::get_if<RaiseWatermark>(&request.what)) return raise->counter;
+    if (const auto* adopt = std::get_if<Adopt>(&request.what)) return adopt->version.counter;
+    if (const auto* full = std::get_if<Full>(&request.what)) return full->version.counter;
+    const auto* delta = std::get_if<Delta>(&request.what);
+    return delta != nullptr ? delta->version.counter : 0;
+  }
+  /// Usually names the generation, if a proxy may do so. The model still has the terms of that
+  /// time.
+  void name_generation(WriteList& list, Generation generation) {
+    const uint64_t before = highest_;
+    bool may_name = random_.chance_ppm(800'000);
+    for (BatchedWrite& write : list.writes) {
+      may_name = may_name && write.version.counter > before;
+      highest_ = std::max(highest_, write.version.counter);
+      write.is_term_known =
+          model_.fence_term_of(write.slot) == write.version.term && random_.chance_ppm(700'000);
+    }
+    if (may_name) list.generation = generation;
+  }
+
+  void check(std::vector<Asked>& asked, std::vector<Sent>& sent, std::string_view received) {
     wire::RespCursor cursor(received);
-    auto company = companies.begin();
-    for (size_t i = 0; i < asked.size();) {
-      Asked& one = asked[i];
-      if (Writes::takes(one.request)) {
-        const std::string_view own = cursor.skip();
-        WriteAnswers answers(own, *company);
-        for (size_t left = *company++; left > 0; --left, ++i) {
-          compare(asked[i], answers.next(), model_.handle(asked[i].request), own);
-        }
-        continue;
-      }
-      ++i;
-      const Expected expected = expected_of(one.request);
+    for (Sent& group : sent) {
       const std::string_view rest = cursor.rest();
-      for (int left = expected.replies; left > 0; --left) cursor.skip();
+      for (size_t left = group.replies; left > 0; --left) cursor.skip();
       const std::string_view own = rest.substr(0, rest.size() - cursor.rest().size());
-      const Answer real = decode(expected, own);
-      if (auto* full = std::get_if<Full>(&one.request.what)) full->payload = one.other_payload;
-      if (auto* copy = std::get_if<CopyKeys>(&one.request.what))
-        copy->keys.bytes = one.other_payload;
-      const Answer modelled = model_.handle(one.request);
-      compare(one, real, modelled, own);
+      if (!group.writes.writes.empty()) {
+        check_writes(asked, group.writes, own);
+      } else if (group.reads.size() > 0) {
+        check_reads(asked, group.reads.list(), own);
+      } else {
+        Asked& one = asked[group.first];
+        const Answer real = decode(expected_of(one.request), own);
+        if (auto* full = std::get_if<Full>(&one.request.what)) full->payload = one.other_payload;
+        if (auto* copy = std::get_if<CopyKeys>(&one.request.what)) copy->keys.bytes = one.other_payload;
+        compare(one, real, model_.handle(one.request), own);
+      }
+    }
+  }
+  void check_writes(const std::vector<Asked>& asked, const WriteList& list,
+                    std::string_view reply) {
+    WriteAnswers answers(reply, list.writes.size());
+    std::map<uint64_t, std::pair<const Asked*, Answer>> by_counter;
+    for (const BatchedWrite& write : list.writes) {
+      by_counter[write.version.counter] = {&asked[write.id], answers.next()};
+    }
+    for (const auto& [counter, one] : by_counter) {
+      const auto& [write, answer] = one;
+      if (answers.is_current()) count("current", answer);
+      compare(*write, answer,
+              answers.is_current() ? model_.handle_at_generation(write->request)
+                                   : model_.handle(write->request),
+              reply);
+    }
+  }
+  void check_reads(const std::vector<Asked>& asked, const ReadList& list,
+                   std::string_view replies) {
+    ReadAnswers answers(list, replies);
+    for (const BatchedRead& read : list.reads) {
+      const std::optional<Answer> answer = answers.next();
+      require(answer || !read.reads_slot(), "a read without a known term is never repeated");
+      if (!answer) continue;
+      if (!read.reads_slot()) count("known", *answer);
+      compare(asked[read.id], *answer, model_.handle(asked[read.id].request), replies);
     }
   }
 
@@ -552,30 +637,19 @@ class Comparison {
     }
     asked.request.what = full;
   }
-  /// Draws a request that can be sent together with the write `before`.
+  /// Draws a request that can usually be sent together with `before`.
   void draw_companion(const Asked& before, Asked& asked) {
     asked.key = some_key();
     Target& target = asked.request.target = before.request.target;
     target.slot = static_cast<uint16_t>(asked.key[1] % kSlotsUsed);
     count_ = 0;
-    const auto* full = std::get_if<Full>(&before.request.what);
-    Version version =
-        full != nullptr ? full->version : std::get<Delta>(before.request.what).version;
-    version.counter = random_.chance_ppm(300'000) ? version.counter + 1 : ++counter_;
-    if (full == nullptr) {
-      asked.request.what = Delta{.version = version,
-                                 .base = likely_base(asked.key),
-                                 .expires_at_ms = random_.between(0, 1) * 1'900'000'000'123,
-                                 .body = Body::kNothing,
-                                 .mark = kLock,
-                                 .base_type = likely_type(asked.key)};
-      return;
-    }
-    asked.payload = asked.other_payload = std::to_string(random_.below(1000));
-    asked.request.what = Full{.version = version,
-                              .form = Form::kString,
-                              .type = Type::kString,
-                              .is_about_lock = full->is_about_lock};
+    if (Reads::takes(before.request)) return draw_reading(asked);
+    random_.chance_ppm(400'000) ? draw_full(asked) : draw_delta(asked);
+    auto* delta = std::get_if<Delta>(&asked.request.what);
+    if (delta != nullptr) delta->largest_whole = 0;
+    Version& version =
+        delta != nullptr ? delta->version : std::get<Full>(asked.request.what).version;
+    if (random_.chance_ppm(800'000)) version.counter = ++counter_;
   }
   void draw_delta(Asked& asked) {
     Delta delta{.version = next_version(asked.request.target.slot), .base = likely_base(asked.key)};
@@ -704,10 +778,14 @@ class Comparison {
                                       "purge", "scan",     "piece",   "fences", "list",
                                       "metas", "dumpkeys", "copykeys"};
     const auto* delta = std::get_if<Delta>(&request.what);
-    if (Writes::takes(request)) {
-      return delta != nullptr                             ? "lock"
-             : std::get<Full>(request.what).is_about_lock ? "confirm"
-                                                          : "put";
+    if (const auto kind = Writes::kind_of(request)) {
+      switch (*kind) {
+        case Writes::Kind::kString: return "put";
+        case Writes::Kind::kConfirm: return "confirm";
+        case Writes::Kind::kDelete: return "delete";
+        case Writes::Kind::kLock: return "lock";
+        default: return "command";
+      }
     }
     if (delta != nullptr && delta->body == Body::kTransaction) return "run";
     if (delta != nullptr && delta->body == Body::kEffects) return "replay";
@@ -715,11 +793,14 @@ class Comparison {
     return kNames[request.what.index()];
   }
 
+  void count(const std::string& name, const Answer& answer) {
+    auto& counts = seen_[name];
+    counts.resize(std::size(kAnswers));
+    ++counts[static_cast<size_t>(answer.kind)];
+  }
   void compare(const Asked& asked, const Answer& real, const Answer& modelled,
                std::string_view bytes) {
-    auto& counts = seen_[name_of(asked.request)];
-    counts.resize(std::size(kAnswers));
-    ++counts[static_cast<size_t>(real.kind)];
+    count(name_of(asked.request), real);
     const auto check = [&](bool holds, const char* what) {
       if (holds) return;
       fail(std::string(what) + " differs: " + kAnswers[static_cast<size_t>(real.kind)] +
@@ -756,7 +837,8 @@ class Comparison {
   std::vector<Dump> dumps_;
   std::map<std::string, std::vector<uint64_t>> seen_;
   uint64_t counter_ = 10;
-  uint32_t count_ = 0;  // bulk strings in the arguments being drawn
+  uint64_t highest_ = 0;  // the highest counter that was sent
+  uint32_t count_ = 0;    // bulk strings in the arguments being drawn
   ReplyFrom reply_from_ = ReplyFrom::kCommand;
 };
 

@@ -56,7 +56,8 @@ class OwnersTest(MovesTest):
 
     def write_key(self, client, server, key):
         """Returns the key's slot and term ("T:S") after setting the key to "v"."""
-        self.assertEqual(client.ask("SET", key, "v"), b"OK")
+        # This command travels alone, and so leaves its counter in the slot's field.
+        self.assertEqual(client.ask("SETRANGE", key, 0, "v"), 1)
         with Resp(server.address) as direct:
             meta = wait_until(lambda: direct.ask("GET", f"~q:m:{key}"), "the server to have it")
         version = tuple(map(int, meta[1:meta.index(b"|")].split(b":")))

@@ -7,7 +7,9 @@
 //
 // The server stores one fence per pool. The fence is a hash with these fields (N is a slot):
 //   i    the incarnation
-//   N    "T:S|C": the installed term, and the highest counter accepted under that term
+//   n    the generation, which rises whenever a slot gets another term (batches.h)
+//   N    "T:S|C": the installed term, and its high water. A blank key refuses counters up to C.
+//        The GC watermark raises C, and so does each write whose version the server has checked
 //   gN   "T:S:C": the GC watermark, at which a blank key (one without a meta) counts as deleted
 //   cN   "T:S:C": the copy in progress
 // Each key has its data, in the native type but without a native TTL, and a Meta. A large
@@ -107,7 +109,7 @@ enum class Form : uint8_t {
   kParts,    ///< too large for one reply; copied by Part or Piece, Stage and Adopt
   kEffects,  ///< only the change from the base: the arguments of a Body::kEffects
 };
-/// Writes a whole state. Several strings may be batched (Writes).
+/// Writes a whole state.
 struct Full {
   Version version;
   Form form = Form::kDeleted;
@@ -117,6 +119,8 @@ struct Full {
   std::string_view payload;
   /// The state holds a lock or ends one. If the key is locked, the write needs no memory.
   bool is_about_lock = false;
+
+  bool operator==(const Full&) const = default;
 };
 /// The kind of code that a delta runs.
 enum class Body : uint8_t {
@@ -163,6 +167,8 @@ struct Delta {
   std::string_view mark;
   /// A lock: the type of `base`, which it keeps. Its kOk has no meta: the proposer knows it.
   Type base_type = Type::kNone;
+
+  bool operator==(const Delta&) const = default;
 };
 /// Returns the letter that stands for `reply` in the arguments of a script.
 char letter_of(ReplyFrom reply);
@@ -255,8 +261,7 @@ enum class AnswerKind : uint8_t {
   kStale,               ///< another term is installed: `fence_term`; nothing changed
   kOtherConfiguration,  ///< Read: `fence_term` is of another configuration than expected
   kOld,                 ///< a newer version exists, or a later copy is in progress: `version`
-  /// The key is blank, and the counter is not above `high_water`, the highest counter that the slot
-  /// has accepted or forgotten.
+  /// The key is blank, and the counter is not above the slot's `high_water`.
   kOldSequence,
   /// Delta, DumpAt, Part: the key has `version` instead of the required version. Stage: the number
   /// of staged elements does not match `offset`. Effects: also if the base has another length.
@@ -298,7 +303,7 @@ struct Answer {
   uint64_t elements = 0;  ///< DumpAt, kParts: its size. Part, kEffects: the number of bulks
   uint64_t memory = 0;    ///< DumpAt, kParts: the estimated memory, in bytes
   Meta meta;  ///< kDuplicate; kOk of Delta (the new meta), and of Read, DumpAt unless blank
-  Version gc_watermark;     ///< kOk, kDuplicate of Install; kOk of Read
+  Version gc_watermark;     ///< kOk, kDuplicate of Install; kOk of Read, if blank
   uint64_t high_water = 0;  ///< kOldSequence; kOk, kDuplicate of Install: for the previous term
   /// The payload, in RESP3:
   ///   kOk of Delta   the command's reply, unless meta.reply has it (see finish_write())
@@ -368,63 +373,6 @@ bool only_reads(const Request& request);
 /// exactly the expected number of RESP3 replies.
 Answer decode(const Expected& expected, std::string_view replies);
 
-// ---- Batches of writes. A batch costs the server a third of what the single requests cost. Each
-// request is answered in order, as if it had come alone.
-
-/// A batch of writes of one kind to one server.
-class Writes {
- public:
-  static constexpr size_t kMax = 64;                ///< requests
-  static constexpr size_t kMaxBytes = 64UL * 1024;  ///< per batch, roughly
-  struct Place {
-    uint16_t slot = 0;
-    uint64_t counter = 0;
-  };
-  enum class Kind : uint8_t {
-    kStrings,
-    kLocks,
-    kConfirms,  ///< strings that end a lock
-  };
-
-  /// Returns true if `request` can be batched.
-  static bool takes(const Request& request);
-  /// Returns true if `request` can join the batch. Unless the batch is empty, the request must fit,
-  /// be of the same kind, have the same pool, incarnation and term, and have a higher counter than
-  /// the last request. Only kStrings takes a key twice. REQUIRES: takes(request).
-  bool has_room_for(const Request& request) const;
-  /// REQUIRES: takes(request) and has_room_for(request).
-  void add(const Request& request);
-  size_t size() const { return size_; }
-  void clear() {
-    size_ = 0;
-    bytes_.clear();
-  }
-
-  /// REQUIRES: the batch is not empty.
-  void encode(std::string& out) const;
-
- private:
-  cluster::PoolSerial pool_{};
-  cluster::Nonce incarnation_;
-  Term term_;
-  Kind kind_ = Kind::kStrings;
-  size_t size_ = 0;
-  std::array<Place, kMax> places_{};
-  std::array<size_t, kMax> key_hashes_{};  ///< unused for kStrings
-  std::string bytes_;                      ///< the tail of the command
-};
-
-/// Iterates over the answers to Writes. Every answer is kBroken if the reply does not fit `size`.
-class WriteAnswers {
- public:
-  WriteAnswers(std::string_view reply, size_t size);
-  Answer next();
-
- private:
-  std::string_view rest_;  ///< the unread answers, if the reply has one per request
-  Answer all_;             ///< otherwise the answer to all requests
-};
-
 /// Appends a meta in its stored form.
 void append_meta(const Meta& meta, std::string& out);
 std::optional<Meta> parse_meta(std::string_view text);
@@ -440,8 +388,8 @@ std::string fence_key(cluster::PoolSerial pool);
 enum class Script : uint8_t {
   kAdmit,
   kInstall,
-  kPut,
-  kLocking,
+  kBatch,
+  kRaiseGeneration,
   kFull,
   kDelta,
   kSingle,

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/quorum/batches.h"
 #include "backends/redis/redirection.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
@@ -250,130 +251,20 @@ class ScriptReply {
   bool broken_ = false;
 };
 
-// ---- Replies of plain reads.
+Answer answer_of(AnswerKind kind) {
+  Answer answer;
+  answer.kind = kind;
+  return answer;
+}
 
-class ReadReply {
- public:
-  ReadReply(const Expected& expected, std::string_view bytes)
-      : expected_(expected), cursor_(bytes) {}
-
-  Answer read() {
-    Answer answer;
-    answer.kind = AnswerKind::kOk;
-    switch (expected_.question) {
-      case Question::kReadMeta: read_meta(answer); break;
-      case Question::kReadString: read_string(answer); break;
-      default: read_command(answer); break;
-    }
-    if (outcome_) return *outcome_;
-    read_fence(answer);
-    if (!outcome_ && !cursor_.at_end()) return broken();
-    return outcome_ ? *outcome_ : answer;
+std::optional<ReadForm> read_form_of(Question question) {
+  switch (question) {
+    case Question::kReadMeta: return ReadForm::kMeta;
+    case Question::kReadString: return ReadForm::kString;
+    case Question::kReadCommand: return ReadForm::kCommand;
+    default: return std::nullopt;
   }
-
- private:
-  void read_meta(Answer& answer) { take_meta(next(), answer); }
-
-  void read_string(Answer& answer) {
-    if (next().count != 2) return end(broken());
-    take_meta(next(), answer);
-    const std::string_view from = cursor_.rest();
-    const RespElement value = next();
-    answer.reply = from.substr(0, from.size() - cursor_.rest().size());
-    // The value is nil if the key holds no string.
-    const bool expects = answer.meta.type == Type::kString;
-    const bool allows = expects && !value.is_nil();
-    if (allows != !value.is_nil() || expects != allows) torn_ = true;
-  }
-
-  void read_command(Answer& answer) {
-    const RespElement high_water = next();
-    if (high_water.is_error()) return end(refused(high_water.text));
-    high_water_ = high_water.text;
-    const RespElement meta = next();
-    take_meta(meta, answer);
-    const RespElement exists = next();
-    if (exists.is_error()) return end(refused(exists.text));
-    answer.reply = cursor_.skip();
-    if (answer.reply.empty()) return end(broken());
-    if (answer.reply[0] == '-') {
-      const Nack nack = nack_of(answer.reply.substr(1));
-      if (nack != Nack::kNone) return end(nacked(nack, line(answer.reply)));
-    }
-    const RespElement again = next();
-    // A concurrent write changes the version. On a blank key, it raises the high water.
-    torn_ = again.type != meta.type || again.text != meta.text ||
-            (exists.text == "1") != answer.meta.present();
-    compares_high_water_ = answer.blank;
-  }
-  static std::string_view line(std::string_view error) { return error.substr(1, error.size() - 3); }
-
-  void read_fence(Answer& answer) {
-    const RespElement head = next();
-    if (outcome_) return;
-    if (head.is_error()) return end(refused(head.text));
-    if (!head.is_array() || head.count != 3) return end(broken());
-    const RespElement incarnation = next();
-    const RespElement held = next();
-    const RespElement watermark = next();
-    if (outcome_) return;
-    if (compares_high_water_ && held.text != high_water_) torn_ = true;
-    const auto holds = parse_nonce(incarnation.text);
-    if (incarnation.is_nil() || !holds || *holds != expected_.incarnation || !*holds) {
-      return end(of(AnswerKind::kNoFence));
-    }
-    if (!held.is_nil()) {
-      take(base::parse_term(held.text.substr(0, held.text.find('|'))), answer.fence_term);
-    }
-    if (!watermark.is_nil()) take(base::parse_version(watermark.text), answer.gc_watermark);
-    if (outcome_) return;
-    const bool exact = expected_.term != Term{};
-    if (exact ? answer.fence_term != expected_.term
-              : answer.fence_term.configuration() != expected_.configuration) {
-      Answer other = of(exact ? AnswerKind::kStale : AnswerKind::kOtherConfiguration);
-      other.fence_term = answer.fence_term;
-      return end(other);
-    }
-    if (torn_) {
-      Answer torn = of(AnswerKind::kTorn);
-      torn.version = answer.meta.version;
-      end(torn);
-    }
-  }
-
-  static Answer of(AnswerKind kind) {
-    Answer answer;
-    answer.kind = kind;
-    return answer;
-  }
-  /// Keeps only the first outcome.
-  void end(const Answer& answer) {
-    if (!outcome_) outcome_ = answer;
-  }
-  RespElement next() {
-    RespElement element;
-    if (!cursor_.read(element)) end(broken());
-    return element;
-  }
-  void take_meta(const RespElement& element, Answer& answer) {
-    if (outcome_) return;
-    if (element.is_error()) return end(refused(element.text));
-    answer.blank = element.is_nil();
-    if (!answer.blank) take(parse_meta(element.text), answer.meta);
-  }
-  template <class Value>
-  void take(const std::optional<Value>& from, Value& to) {
-    if (!from) return end(broken());
-    to = *from;
-  }
-
-  const Expected& expected_;
-  RespCursor cursor_;
-  std::optional<Answer> outcome_;
-  std::string_view high_water_;
-  bool compares_high_water_ = false;
-  bool torn_ = false;
-};
+}
 
 /// Decodes the replies to ReadFences, ListKeys or ReadMetas: a list, and last the incarnation.
 Answer decode_list(const Expected& expected, std::string_view bytes) {
@@ -385,8 +276,7 @@ Answer decode_list(const Expected& expected, std::string_view bytes) {
   Answer answer;
   const auto incarnation = parse_nonce(element.text);
   if (!incarnation || !*incarnation || *incarnation != expected.incarnation) {
-    answer.kind = AnswerKind::kNoFence;
-    return answer;
+    return answer_of(AnswerKind::kNoFence);
   }
   RespCursor cursor(bytes);
   const bool has_cursor = expected.question == Question::kKeys;
@@ -408,7 +298,7 @@ Answer decode_list(const Expected& expected, std::string_view bytes) {
   answer.kind = AnswerKind::kOk;
   if (expected.question != Question::kMetas) return answer;
   if (cursor.read(element) && base::parse_integer<uint64_t>(element.text) == values) return answer;
-  return {.kind = AnswerKind::kTorn};
+  return answer_of(AnswerKind::kTorn);
 }
 
 bool is_list(Question question) {
@@ -416,12 +306,9 @@ bool is_list(Question question) {
          question == Question::kMetas;
 }
 
-bool is_read(Question question) {
-  return question == Question::kReadMeta || question == Question::kReadString ||
-         question == Question::kReadCommand;
-}
-
 }  // namespace
+
+// ---- Replies of batches.
 
 WriteAnswers::WriteAnswers(std::string_view reply, size_t size) {
   RespCursor cursor(reply);
@@ -430,27 +317,152 @@ WriteAnswers::WriteAnswers(std::string_view reply, size_t size) {
   if (head.is_error()) {
     all_ = refused(head.text);
   } else if (head.is_bulk()) {
-    if (head.text == "OK" && cursor.at_end()) all_.kind = AnswerKind::kOk;
-  } else if (head.is_array() && cursor.rest().starts_with('$')) {
-    all_ = ScriptReply(reply).read(Question::kWrite);  // one answer for all, such as NOFENCE
+    is_current_ = head.text == "OK" && cursor.at_end();
+    if (is_current_) all_.kind = AnswerKind::kOk;
+  } else if (reply == "*1\r\n$7\r\nNOFENCE\r\n") {
+    all_.kind = AnswerKind::kNoFence;
   } else if (head.is_array() && std::cmp_equal(head.count, size)) {
-    rest_ = cursor.rest();
+    is_current_ = true;
+    rest_ = cursor;
+  } else if (head.is_array() && std::cmp_equal(head.count, size + 1) && cursor.read(head) &&
+             head.is_bulk()) {
+    generation_ = base::parse_integer<Generation>(head.text);
+    rest_ = cursor;
   }
 }
 
 Answer WriteAnswers::next() {
-  if (rest_.empty()) return all_;
-  RespCursor cursor(rest_);
-  const std::string_view one = cursor.skip();
-  rest_ = one.empty() ? std::string_view() : cursor.rest();
-  return ScriptReply(one).read(Question::kWrite);
+  if (rest_.at_end()) return all_;
+  if (rest_.rest().starts_with('*')) return ScriptReply(rest_.skip()).read(Question::kWrite);
+  Answer answer;
+  RespElement element;
+  if (!rest_.read(element)) return answer;
+  if (element.type == ':' && element.text == "1") {
+    answer.kind = AnswerKind::kOk;
+  } else if (const auto meta = element.is_bulk() ? parse_meta(element.text) : std::nullopt) {
+    answer.kind = AnswerKind::kOk;
+    answer.meta = *meta;
+  }
+  return answer;
+}
+
+ReadAnswers::ReadAnswers(const ReadList& list, std::string_view replies) : list_(list) {
+  size_t values = 0;
+  size_t commands = 0;
+  size_t with_slot = 0;
+  size_t commands_with_slot = 0;
+  for (const BatchedRead& read : list.reads) {
+    values += read.form == ReadForm::kString ? 2u : 1u;
+    commands += read.form == ReadForm::kCommand ? 1u : 0u;
+    with_slot += read.reads_slot() ? 1u : 0u;
+    commands_with_slot += read.form == ReadForm::kCommand && read.reads_slot() ? 1u : 0u;
+  }
+  RespCursor cursor(replies);
+  if (commands_with_slot > 0 && !take_array(cursor, commands_with_slot, slots_before_)) return;
+  if (!take_array(cursor, values, values_)) return;
+  commands_ = cursor;
+  for (size_t i = 0; i < 2 * commands; ++i) cursor.skip();
+  if (commands > 0 && !take_array(cursor, commands, metas_after_)) return;
+  if (!take_array(cursor, 2 + 2 * with_slot, fence_)) return;
+  RespElement incarnation;
+  RespElement generation;
+  if (!cursor.at_end() || !fence_.read(incarnation) || !fence_.read(generation)) {
+    all_ = broken();
+  } else if (!list.incarnation || parse_nonce(incarnation.text) != list.incarnation) {
+    all_ = answer_of(AnswerKind::kNoFence);
+  } else {
+    generation_ = base::parse_integer<Generation>(generation.is_nil() ? "0" : generation.text);
+  }
+}
+
+bool ReadAnswers::take_array(RespCursor& replies, size_t size, RespCursor& elements) {
+  elements = RespCursor(replies.skip());
+  RespElement head;
+  if (elements.read(head) && head.is_array() && std::cmp_equal(head.count, size)) return true;
+  all_ = head.is_error() ? refused(head.text) : broken();
+  return false;
+}
+
+bool ReadAnswers::take_parts(const BatchedRead& read, Parts& parts) {
+  const auto take_string = [](RespCursor& from, RespElement& to) {
+    return from.read(to) && (to.is_bulk() || to.is_nil());
+  };
+  if (!take_string(values_, parts.meta)) return false;
+  if (read.form == ReadForm::kString) {
+    const std::string_view from = values_.rest();
+    if (!take_string(values_, parts.exists)) return false;
+    parts.reply = from.substr(0, from.size() - values_.rest().size());
+  } else if (read.form == ReadForm::kCommand) {
+    if (read.reads_slot() && !take_string(slots_before_, parts.slot_before)) return false;
+    if (!RespCursor(commands_.skip()).read(parts.exists)) return false;
+    parts.reply = commands_.skip();
+    if (parts.reply.empty() || !take_string(metas_after_, parts.meta_after)) return false;
+  }
+  return !read.reads_slot() ||
+         (take_string(fence_, parts.slot) && take_string(fence_, parts.watermark));
+}
+
+bool ReadAnswers::is_torn(const BatchedRead& read, const Parts& parts, const Answer& answer) {
+  if (read.form == ReadForm::kMeta) return false;
+  // The value is nil if the key holds no string.
+  if (read.form == ReadForm::kString) {
+    return (answer.meta.type == Type::kString) == parts.exists.is_nil();
+  }
+  // A concurrent write changes the version. A key becomes blank again only after a GC watermark,
+  // which raises the high water.
+  return parts.meta_after.type != parts.meta.type || parts.meta_after.text != parts.meta.text ||
+         (parts.exists.text == "1") != answer.meta.present() ||
+         (answer.blank && parts.slot_before.text != parts.slot.text);
+}
+
+std::optional<Answer> ReadAnswers::next() {
+  const BatchedRead& read = list_.reads[next_++];
+  Parts parts;
+  if (!all_ && !take_parts(read, parts)) all_ = broken();
+  if (all_) return all_;
+  if (parts.exists.is_error()) return refused(parts.exists.text);
+  if (parts.reply.starts_with('-')) {
+    const std::string_view error = parts.reply.substr(1, parts.reply.size() - 3);
+    if (const Nack nack = nack_of(error); nack != Nack::kNone) return nacked(nack, error);
+  }
+  const bool is_blank = parts.meta.is_nil();
+  if (!read.reads_slot() && (is_blank || generation_ != list_.generation)) return std::nullopt;
+  const std::string_view slot = parts.slot.text;
+  const auto meta = is_blank ? Meta{} : parse_meta(parts.meta.text);
+  const auto term =
+      parts.slot.is_bulk() ? base::parse_term(slot.substr(0, slot.find('|'))) : read.known_term;
+  const auto watermark =
+      parts.watermark.is_bulk() ? base::parse_version(parts.watermark.text) : Version{};
+  if (!meta || !term || !watermark) return broken();
+  Answer answer;
+  answer.fence_term = *term;
+  const bool exact = read.term != Term{};
+  if (exact ? *term != read.term : term->configuration() != read.configuration) {
+    answer.kind = exact ? AnswerKind::kStale : AnswerKind::kOtherConfiguration;
+    return answer;
+  }
+  answer.kind = AnswerKind::kOk;
+  answer.blank = is_blank;
+  answer.meta = *meta;
+  answer.reply = parts.reply;
+  if (is_blank) answer.gc_watermark = *watermark;
+  if (!is_torn(read, parts, answer)) return answer;
+  Answer torn = answer_of(AnswerKind::kTorn);
+  torn.version = meta->version;
+  return torn;
 }
 
 Answer decode(const Expected& expected, std::string_view replies) {
   if (expected.question == Question::kWrite) return WriteAnswers(replies, 1).next();
-  if (is_read(expected.question)) return ReadReply(expected, replies).read();
   if (is_list(expected.question)) return decode_list(expected, replies);
-  return ScriptReply(replies).read(expected.question);
+  const auto form = read_form_of(expected.question);
+  if (!form) return ScriptReply(replies).read(expected.question);
+  BatchedRead read{.term = expected.term, .configuration = expected.configuration, .form = *form};
+  return ReadAnswers({expected.incarnation, 0, {&read, 1}}, replies).next().value_or(broken());
+}
+
+Answer decode_raised_generation(std::string_view reply) {
+  return ScriptReply(reply).read(Question::kWrite);
 }
 
 std::optional<Meta> parse_meta(std::string_view text) {

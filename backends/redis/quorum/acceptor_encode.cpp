@@ -5,8 +5,11 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <utility>
 
 #include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/quorum/batches.h"
+#include "backends/wire/command_traits.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
@@ -88,50 +91,86 @@ class FenceKey {
   char* end_;
 };
 
-constexpr size_t kLongestMetaHead = 64 + 3;
-constexpr size_t kLongestMetaFields = kLongestMetaHead + 20 + 2;
+constexpr size_t kLongestMetaHead = 64 + 2;
+constexpr size_t kLongestMetaFields = kLongestMetaHead + 2 + 20 + 2;
 
-/// Writes "aT:S:C|t", and returns its end.
-char* write_meta_head(char* out, const Version& version, Type type) {
+/// Writes "aT:S:C|", and returns its end.
+char* write_meta_head(char* out, const Version& version) {
   *out++ = 'a';
   out = base::write_text(out, version);
   *out++ = '|';
-  *out++ = static_cast<char>(type);
   return out;
 }
 
 /// Writes "aT:S:C|t|exp|", the meta without its reply, and returns its end.
-char* write_meta_fields(char* out, const Meta& meta) {
-  out = write_meta_head(out, meta.version, meta.type);
+char* write_meta_fields(char* out, const Version& version, std::string_view type,
+                        int64_t expires_at_ms) {
+  out = std::ranges::copy(type, write_meta_head(out, version)).out;
   *out++ = '|';
-  out = std::to_chars(out, out + 20, meta.expires_at_ms).ptr;
+  out = std::to_chars(out, out + 20, expires_at_ms).ptr;
   *out++ = '|';
   return out;
 }
 
-/// The facts about a write that decide which batch it can join.
-struct Batchable {
-  Writes::Kind kind;
-  Version version;
-  size_t size = 0;
+using WriteKind = Writes::Kind;
+
+/// A command whose first argument is its key.
+struct KeyCommand {
+  std::string_view name, key;
+  std::string_view rest;  ///< bulks
 };
 
-std::optional<Batchable> batchable(const Full& it) {
-  if (it.form != Form::kString) return std::nullopt;
-  if (!it.is_about_lock) return Batchable{Writes::Kind::kStrings, it.version, it.payload.size()};
+KeyCommand split_command(std::string_view arguments) {
+  wire::RespCursor cursor(arguments);
+  wire::RespElement name;
+  wire::RespElement key;
+  if (!cursor.read(name) || !cursor.read(key)) return {};
+  return {name.text, key.text, cursor.rest()};
+}
+
+std::optional<WriteKind> kind_of_full(const Full& it) {
+  if (it.payload.size() > Writes::kMaxBytes) return std::nullopt;
+  if (it.form == Form::kString && !it.is_about_lock) return WriteKind::kString;
   if (it.recorded.starts_with('L')) return std::nullopt;
-  return Batchable{Writes::Kind::kConfirms, it.version, it.payload.size()};
+  if (it.form == Form::kString) return WriteKind::kConfirm;
+  return it.form == Form::kDeleted ? std::optional(WriteKind::kDelete) : std::nullopt;
 }
 
-std::optional<Batchable> batchable(const Delta& it) {
-  if (!it.mark.starts_with('L') || it.base >= it.version) return std::nullopt;
-  return Batchable{Writes::Kind::kLocks, it.version};
+std::optional<WriteKind> kind_of_command(const Delta& it, std::string_view key) {
+  using enum wire::RedisCommand;
+  if (it.argument_count > UINT8_MAX || it.arguments.size() > Writes::kMaxBytes) return std::nullopt;
+  const KeyCommand command = split_command(it.arguments);
+  const wire::CommandSpec* spec = wire::find_command(command.name);
+  if (spec == nullptr || command.key != key || !spec->flags.has(wire::CommandFlag::kWrite)) {
+    return std::nullopt;
+  }
+  const wire::CommandTraits& traits = wire::traits_of(spec->id);
+  const bool has_short_reply = traits.reply.with_options == wire::kIntegerReply ||
+                               traits.reply.with_options == wire::kStatusReply ||
+                               spec->id == kZadd || spec->id == kZincrby;
+  const bool has_offset = spec->id == kSetbit || spec->id == kSetrange;
+  if (traits.quorum_class != wire::QuorumClass::kDelta || !has_short_reply || has_offset) {
+    return std::nullopt;
+  }
+  if (!spec->flags.has(wire::CommandFlag::kDenyoom)) return WriteKind::kRemove;
+  return it.reply == ReplyFrom::kField ? WriteKind::kAddToField : WriteKind::kAdd;
 }
 
-std::optional<Batchable> batchable(const Request& request) {
-  if (const auto* full = std::get_if<Full>(&request.what)) return batchable(*full);
-  const auto* delta = std::get_if<Delta>(&request.what);
-  return delta != nullptr ? batchable(*delta) : std::nullopt;
+std::optional<WriteKind> kind_of_delta(const Delta& it, std::string_view key) {
+  if (it.base >= it.version) return std::nullopt;
+  if (it.mark.starts_with('L')) return WriteKind::kLock;
+  if (it.largest_whole != 0 || it.mark.find('%') != std::string_view::npos) return std::nullopt;
+  if (it.body == Body::kNothing) return WriteKind::kNothing;
+  return it.body == Body::kCommand ? kind_of_command(it, key) : std::nullopt;
+}
+
+uint32_t hash_of_key(std::string_view key) {
+  return static_cast<uint32_t>(std::hash<std::string_view>()(key));
+}
+
+uint8_t replies_to_reads(size_t commands, size_t commands_with_slot) {
+  return static_cast<uint8_t>(2 + (commands > 0 ? 1 + 2 * commands : 0) +
+                              (commands_with_slot > 0 ? 1 : 0));
 }
 
 class Encoder {
@@ -153,42 +192,75 @@ class Encoder {
     add(Digits(uint64_t{it.joined}));
   }
   void operator()(const Full& it) {
-    if (const auto write = batchable(it)) return add_alone(*write, it);
     about_key(Script::kFull, 5);
     add_version(it.version);
     add(std::string_view(it.form == Form::kDeleted ? "D" : it.form == Form::kString ? "S" : "R"));
     add_rest_of_meta(it);
     add(it.payload);
   }
-  /// Begins a batch. One add_write() must follow for each write.
-  void begin_batch(Writes::Kind kind, const Term& term, std::span<const Writes::Place> places) {
-    begin(kind == Writes::Kind::kStrings ? Script::kPut : Script::kLocking, 1,
-          4 + 7 * places.size());
+  /// Begins a batch. The bytes of add_write() must follow for each write.
+  void begin_batch(const WriteList& list, size_t strings) {
+    std::array<char, 2 * Writes::kMax> shapes;
+    std::array<char, 6 * Writes::kMax> slots;
+    char* shapes_end = shapes.data();
+    char* slots_end = slots.data();
+    size_t words = 0;
+    size_t listed = 0;
+    const auto is_listed = [&list](const BatchedWrite& write) {
+      return list.generation && !write.is_term_known;
+    };
+    for (const BatchedWrite& write : list.writes) {
+      *shapes_end++ = static_cast<char>(write.kind);
+      *shapes_end++ = static_cast<char>(write.words);
+      slots_end = std::to_chars(slots_end, slots_end + 5, write.slot).ptr;
+      *slots_end++ = ' ';
+      words += 4u + write.words;
+      listed += is_listed(write) ? 1u : 0u;
+    }
+    begin(Script::kBatch, 1, 6 + 2 * listed + words);
     add(FenceKey(target_.pool));
     add(NonceText(target_.incarnation));
-    add_term(term);
-    add(Digits(uint64_t{places.size()}));
-    add(Digits(places[0].counter));
-    for (const Writes::Place& place : places) add(Digits(uint64_t{place.slot}));
-    for (const Writes::Place& place : places) {
-      add(Digits(uint64_t{place.slot}));
-      add_high_water({term, place.counter});
+    list.generation ? add(Digits(*list.generation)) : add(std::string_view());
+    add(Digits(uint64_t{strings}));
+    add(std::string_view(shapes.data(), shapes_end));
+    add(std::string_view(slots.data(), slots_end));
+    add(Digits(uint64_t{listed}));
+    for (const BatchedWrite& write : list.writes) {
+      if (is_listed(write)) add(Digits(uint64_t{write.slot}));
+    }
+    for (const BatchedWrite& write : list.writes) {
+      if (!is_listed(write)) continue;
+      char text[48];
+      char* end = base::write_text(text, write.version.term);
+      *end++ = '|';
+      add({text, end});
     }
   }
   void add_write(const Full& it) {
+    const char type = static_cast<char>(it.type);
+    add_meta(it.version, {&type, 1}, it.expires_at_ms, it.recorded);
     add(target_.key);
     add(it.payload);
-    add_meta({it.version, it.type, it.expires_at_ms, it.recorded});
   }
-  void add_write(const Delta& lock) {
+  void add_write(const Delta& it, WriteKind kind) {
+    if (kind == WriteKind::kLock) {
+      const char type = static_cast<char>(it.base_type);
+      add_meta(it.version, {&type, 1}, it.base_type == Type::kNone ? 0 : it.expires_at_ms, it.mark);
+    } else if (kind == WriteKind::kNothing) {
+      add_meta(it.version, "%s", it.expires_at_ms, it.mark.empty() ? ":1" : it.mark);
+    } else {
+      add_meta(it.version, "%s", it.expires_at_ms, ":%d");
+    }
     add(target_.key);
     char base[kLongestMetaHead];
-    add(std::string_view(base, write_meta_head(base, lock.base, lock.base_type)));
-    const int64_t expiry = lock.base_type == Type::kNone ? 0 : lock.expires_at_ms;
-    add_meta({lock.version, lock.base_type, expiry, lock.mark});
+    add({base, write_meta_head(base, it.base)});
+    if (kind == WriteKind::kLock || kind == WriteKind::kNothing) return;
+    const KeyCommand command = split_command(it.arguments);
+    add(command.name);
+    out_.append(command.rest);
   }
+  void raise_generation() { about_slot(Script::kRaiseGeneration, 0); }
   void operator()(const Delta& it) {
-    if (const auto write = batchable(it)) return add_alone(*write, it);
     if (it.body == Body::kEffects) {
       begin_delta(Script::kReplay, it, 0);
       out_.append(it.arguments);
@@ -211,37 +283,68 @@ class Encoder {
     if (runs) add(Digits(it.now_us));
   }
   void operator()(const Read& it) {
-    switch (it.form) {
-      case ReadForm::kMeta: add_get_meta(); break;
-      case ReadForm::kString:
-        wire::append_array(out_, 3);
-        add("MGET");
-        add_meta_key();
-        add(target_.key);
-        break;
-      case ReadForm::kCommand:
-        // MULTI cannot be used: a server that is out of memory would refuse even the reads.
-        // Instead, the meta and the fence are read twice, to detect a concurrent write.
-        wire::append_array(out_, 3);
-        add("HGET");
-        add(FenceKey(target_.pool));
-        add(Digits(uint64_t{target_.slot}));
-        add_get_meta();
-        wire::append_array(out_, 2);
-        add("EXISTS");
-        add(target_.key);
-        wire::append_array(out_, it.argument_count);
-        out_.append(it.arguments);
-        add_get_meta();
-        break;
+    Reads reads;
+    reads.add({target_, it}, 0);
+    reads.encode(out_);
+  }
+  /// Returns the number of replies. `bytes` holds the key and the arguments of each read.
+  ///
+  /// MULTI cannot be used: a server that is out of memory would refuse even the reads. Instead, a
+  /// command's meta and slot are read twice, to detect a concurrent write.
+  uint8_t add_reads(std::span<const BatchedRead> reads, std::string_view bytes) {
+    size_t strings = 0;
+    size_t commands = 0;
+    size_t with_slot = 0;
+    size_t commands_with_slot = 0;
+    for (const BatchedRead& read : reads) {
+      strings += read.form == ReadForm::kString ? 1u : 0u;
+      commands += read.form == ReadForm::kCommand ? 1u : 0u;
+      with_slot += read.reads_slot() ? 1u : 0u;
+      commands_with_slot += read.form == ReadForm::kCommand && read.reads_slot() ? 1u : 0u;
+    }
+    const auto for_each = [&](auto visit) {
+      const char* at = bytes.data();
+      for (const BatchedRead& read : reads) {
+        visit(read, std::string_view(at, read.key_size));
+        at += read.key_size + read.arguments_size;
+      }
+    };
+    if (commands_with_slot > 0) {
+      begin_plain("HMGET", 1 + commands_with_slot);
+      add(FenceKey(target_.pool));
+      for (const BatchedRead& read : reads) {
+        if (read.form == ReadForm::kCommand && read.reads_slot()) add(Digits(uint64_t{read.slot}));
+      }
+    }
+    begin_plain("MGET", reads.size() + strings);
+    for_each([this](const BatchedRead& read, std::string_view key) {
+      add(kMetaPrefix, key);
+      if (read.form == ReadForm::kString) add(key);
+    });
+    if (commands > 0) {
+      for_each([this](const BatchedRead& read, std::string_view key) {
+        if (read.form != ReadForm::kCommand) return;
+        begin_plain("EXISTS", 1);
+        add(key);
+        wire::append_array(out_, read.argument_count);
+        out_.append(key.data() + key.size(), read.arguments_size);
+      });
+      begin_plain("MGET", commands);
+      for_each([this](const BatchedRead& read, std::string_view key) {
+        if (read.form == ReadForm::kCommand) add(kMetaPrefix, key);
+      });
     }
     // The fence only rises, so a fence that is read last is valid for the earlier reads.
-    wire::append_array(out_, 5);
-    add("HMGET");
+    begin_plain("HMGET", 3 + 2 * with_slot);
     add(FenceKey(target_.pool));
     add("i");
-    add(Digits(uint64_t{target_.slot}));
-    add(WatermarkField(target_.slot));
+    add("n");
+    for (const BatchedRead& read : reads) {
+      if (!read.reads_slot()) continue;
+      add(Digits(uint64_t{read.slot}));
+      add(WatermarkField(read.slot));
+    }
+    return replies_to_reads(commands, commands_with_slot);
   }
   void operator()(const Adopt& it) {
     begin(Script::kAdopt, 4, 2 + 6);
@@ -298,8 +401,7 @@ class Encoder {
     add(kMetaPrefix);
   }
   void operator()(const ReadFences& it) {
-    wire::append_array(out_, 2 + it.slots.count);
-    add("HMGET");
+    begin_plain("HMGET", 1 + it.slots.count);
     add(FenceKey(target_.pool));
     out_.append(it.slots.bytes);
     add_get_incarnation();
@@ -310,15 +412,10 @@ class Encoder {
     add_get_incarnation();
   }
   void operator()(const ReadMetas& it) {
-    wire::append_array(out_, 1 + it.keys.count);
-    add("MGET");
+    begin_plain("MGET", it.keys.count);
     wire::RespCursor keys(it.keys.bytes);
-    for (wire::RespElement key; keys.read(key);) {
-      begin_bulk(kMetaPrefix.size() + key.text.size());
-      out_.append(kMetaPrefix).append(key.text).append("\r\n");
-    }
-    wire::append_array(out_, 1 + it.keys.count);
-    add("EXISTS");
+    for (wire::RespElement key; keys.read(key);) add(kMetaPrefix, key.text);
+    begin_plain("EXISTS", it.keys.count);
     out_.append(it.keys.bytes);
     add_get_incarnation();
   }
@@ -343,18 +440,29 @@ class Encoder {
   }
 
  private:
-  /// Most bulks are short. For these, one append costs half as much as the four of append_bulk().
-  void add(std::string_view bulk) {
-    constexpr size_t kShort = 99;
-    if (bulk.size() > kShort) return wire::append_bulk(out_, bulk);
-    char text[kShort + 7];
-    char* end = text;
-    *end++ = '$';
-    if (bulk.size() >= 10) *end++ = static_cast<char>('0' + bulk.size() / 10);
-    *end++ = static_cast<char>('0' + bulk.size() % 10);
-    end = std::copy_n("\r\n", 2, end);
-    end = std::ranges::copy(bulk, end).out;
-    out_.append(text, static_cast<size_t>(std::copy_n("\r\n", 2, end) - text));
+  /// Adds one bulk: `head`, followed by `tail`. The string grows once, which costs half as much as
+  /// the four appends of append_bulk().
+  void add(std::string_view head, std::string_view tail = {}) {
+    const size_t size = head.size() + tail.size();
+    if (size > 999) {
+      begin_bulk(size);
+      out_.append(head).append(tail).append("\r\n");
+      return;
+    }
+    const size_t digits = size >= 100 ? 3 : size >= 10 ? 2 : 1;
+    const size_t begin = out_.size();
+    out_.append(digits + size + 5, '\n');
+    char* at = out_.data() + begin;
+    *at++ = '$';
+    if (size >= 100) *at++ = static_cast<char>('0' + size / 100);
+    if (size >= 10) *at++ = static_cast<char>('0' + size / 10 % 10);
+    *at++ = static_cast<char>('0' + size % 10);
+    *at = '\r';
+    *copy(tail, copy(head, at + 2)) = '\r';
+  }
+  /// Not inlined: for a bounded size, gcc uses an instruction that is slow for a few bytes.
+  [[gnu::noinline]] static char* copy(std::string_view from, char* to) {
+    return std::ranges::copy(from, to).out;
   }
   void add_term(const Term& term) {
     char text[48];
@@ -364,19 +472,12 @@ class Encoder {
     add_term(version.term);
     add(Digits(version.counter));
   }
-  template <class Write>
-  void add_alone(const Batchable& write, const Write& it) {
-    const Writes::Place place{target_.slot, write.version.counter};
-    begin_batch(write.kind, write.version.term, {&place, 1});
-    add_write(it);
-  }
   /// Adds the meta's key, and the meta.
-  void add_meta(const Meta& meta) {
+  void add_meta(const Version& version, std::string_view type, int64_t expires_at_ms,
+                std::string_view reply) {
     add_meta_key();
     char text[kLongestMetaFields];
-    const std::string_view fields(text, write_meta_fields(text, meta));
-    begin_bulk(fields.size() + meta.reply.size());
-    out_.append(fields).append(meta.reply).append("\r\n");
+    add({text, write_meta_fields(text, version, type, expires_at_ms)}, reply);
   }
   /// `more`: the number of further arguments, besides Delta::arguments.
   void begin_delta(Script script, const Delta& it, size_t more) {
@@ -396,19 +497,10 @@ class Encoder {
     out_.push_back(static_cast<char>(it.type));
     out_.append("|").append(expiry).append("|").append(it.recorded).append("\r\n");
   }
-  /// Adds "T:S|C", the form that the fence stores.
-  void add_high_water(const Version& version) {
-    char text[64];
-    char* end = base::write_text(text, version.term);
-    *end++ = '|';
-    end = std::to_chars(end, text + sizeof text, version.counter).ptr;
-    add({text, static_cast<size_t>(end - text)});
-  }
   void add_get_incarnation() { wire::append_command(out_, {"HGET", FenceKey(target_.pool), "i"}); }
-  void add_get_meta() {
-    wire::append_array(out_, 2);
-    add("GET");
-    add_meta_key();
+  void begin_plain(std::string_view command, size_t arguments) {
+    wire::append_array(out_, 1 + arguments);
+    add(command);
   }
   void add_staging_key() {
     const Digits slot(uint64_t{target_.slot});
@@ -416,10 +508,7 @@ class Encoder {
     begin_bulk(kStagingPrefix.size() + digits.size());
     out_.append(kStagingPrefix).append(digits).append("\r\n");
   }
-  void add_meta_key() {
-    begin_bulk(kMetaPrefix.size() + target_.key.size());
-    out_.append(kMetaPrefix).append(target_.key).append("\r\n");
-  }
+  void add_meta_key() { add(kMetaPrefix, target_.key); }
   void begin(Script script, size_t keys, size_t arguments) {
     wire::append_array(out_, 3 + keys + arguments);
     out_.append("$7\r\nEVALSHA\r\n$40\r\n").append(sha1_of(script)).append("\r\n");
@@ -461,12 +550,8 @@ struct Questions {
   using Question = Expected::Question;
   Question operator()(const Admit&) const { return Question::kAdmit; }
   Question operator()(const Install&) const { return Question::kInstall; }
-  Question operator()(const Full& it) const {
-    return batchable(it) ? Question::kWrite : Question::kFull;
-  }
-  Question operator()(const Delta& it) const {
-    return batchable(it) ? Question::kWrite : Question::kDelta;
-  }
+  Question operator()(const Full&) const { return Question::kFull; }
+  Question operator()(const Delta&) const { return Question::kDelta; }
   Question operator()(const Read& it) const {
     constexpr std::array kForms = {Question::kReadMeta, Question::kReadString,
                                    Question::kReadCommand};
@@ -493,9 +578,11 @@ char letter_of(ReplyFrom reply) { return "N2VF"[static_cast<size_t>(reply)]; }
 
 Expected expected_of(const Request& request) {
   Expected expected;
-  expected.question = std::visit(Questions{}, request.what);
+  expected.question =
+      Writes::kind_of(request) ? Expected::Question::kWrite : std::visit(Questions{}, request.what);
   if (const auto* read = std::get_if<Read>(&request.what)) {
-    expected.replies = read->form == ReadForm::kCommand ? 6 : 2;
+    const size_t commands = read->form == ReadForm::kCommand ? 1 : 0;
+    expected.replies = replies_to_reads(commands, commands);
     expected.configuration = read->configuration;
     expected.term = read->term;
   } else if (const auto* fences = std::get_if<ReadFences>(&request.what)) {
@@ -512,54 +599,132 @@ Expected expected_of(const Request& request) {
 }
 
 void encode(const Request& request, std::string& out) {
-  std::visit(Encoder(request.target, out), request.what);
+  const auto kind = Writes::kind_of(request);
+  if (!kind) return std::visit(Encoder(request.target, out), request.what);
+  Writes writes;
+  writes.add(request, *kind, 0);
+  writes.close(out);
 }
 
 bool only_reads(const Request& request) {
   return is_one_of<Read, DumpAt, Part, Scan, ReadFences, ListKeys, ReadMetas, DumpKeys>(request);
 }
 
-bool Writes::takes(const Request& request) {
-  const auto write = batchable(request);
-  return write && write->size <= kMaxBytes;
+void encode_raise_generation(cluster::PoolSerial pool, const cluster::Nonce& incarnation,
+                             std::string& out) {
+  const Target target{pool, 0, incarnation, {}};
+  Encoder(target, out).raise_generation();
 }
 
-bool Writes::has_room_for(const Request& request) const {
-  if (size_ == 0) return true;
-  const Batchable write = *batchable(request);
-  const auto has_key = [&] {
-    const auto hashes = std::span(key_hashes_).first(size_);
-    return std::ranges::count(hashes, std::hash<std::string_view>()(request.target.key)) != 0;
-  };
-  return size_ < kMax && bytes_.size() + write.size <= kMaxBytes && kind_ == write.kind &&
-         pool_ == request.target.pool && incarnation_ == request.target.incarnation &&
-         term_ == write.version.term && places_[size_ - 1].counter < write.version.counter &&
-         (kind_ == Kind::kStrings || !has_key());
+std::optional<WriteKind> Writes::kind_of(const Request& request) {
+  if (const auto* full = std::get_if<Full>(&request.what)) return kind_of_full(*full);
+  const auto* delta = std::get_if<Delta>(&request.what);
+  return delta != nullptr ? kind_of_delta(*delta, request.target.key) : std::nullopt;
 }
 
-void Writes::add(const Request& request) {
-  const Batchable write = *batchable(request);
-  pool_ = request.target.pool;
-  incarnation_ = request.target.incarnation;
-  term_ = write.version.term;
-  kind_ = write.kind;
-  if (kind_ != Kind::kStrings)
-    key_hashes_[size_] = std::hash<std::string_view>()(request.target.key);
-  places_[size_++] = {request.target.slot, write.version.counter};
-  Encoder encoder(request.target, bytes_);
-  if (kind_ == Kind::kLocks) return encoder.add_write(std::get<Delta>(request.what));
-  encoder.add_write(std::get<Full>(request.what));
+bool Writes::has_room_for(const Target& target) const {
+  return empty() ||
+         (list_.writes.size() < kMax && string_bytes_.size() + other_bytes_.size() < kMaxBytes &&
+          pool_ == target.pool && list_.incarnation == target.incarnation &&
+          std::ranges::count(list_.writes, hash_of_key(target.key), &BatchedWrite::key_hash) == 0);
 }
 
-void Writes::encode(std::string& out) const {
+void Writes::add(const Request& request, Kind kind, uint64_t id) {
+  const Target& target = request.target;
+  BatchedWrite write{
+      .id = id, .key_hash = hash_of_key(target.key), .slot = target.slot, .kind = kind};
+  std::string& bytes = bytes_for(kind);
+  const size_t begin = bytes.size();
+  Encoder encoder(target, bytes);
+  if (const auto* delta = std::get_if<Delta>(&request.what)) {
+    write.version = delta->version;
+    if (kind != Kind::kLock && kind != Kind::kNothing) {
+      write.words = static_cast<uint8_t>(delta->argument_count - 1);
+    }
+    encoder.add_write(*delta, kind);
+  } else {
+    write.version = std::get<Full>(request.what).version;
+    encoder.add_write(std::get<Full>(request.what));
+  }
+  last_ = write;
+  last_bytes_ = std::string_view(bytes).substr(begin);
+  insert(target, write);
+}
+
+void Writes::add_last_of(const Writes& other, const Target& target, uint64_t id) {
+  BatchedWrite write = other.last_;
+  write.id = id;
+  bytes_for(write.kind).append(other.last_bytes_);
+  insert(target, write);
+}
+
+void Writes::insert(const Target& target, const BatchedWrite& write) {
+  pool_ = target.pool;
+  list_.incarnation = target.incarnation;
+  const size_t place = write.kind == Kind::kString ? strings_++ : list_.writes.size();
+  list_.writes.insert(list_.writes.begin() + static_cast<ptrdiff_t>(place), write);
+}
+
+WriteList Writes::close(std::string& out, std::vector<BatchedWrite> spare) {
+  const Target target{pool_, 0, list_.incarnation, {}};
+  Encoder(target, out).begin_batch(list_, std::exchange(strings_, 0));
+  out.append(string_bytes_).append(other_bytes_);
+  for (std::string* bytes : {&string_bytes_, &other_bytes_}) {
+    bytes->clear();
+    if (bytes->capacity() > 4 * kMaxBytes) bytes->shrink_to_fit();  // a key may be very long
+  }
+  spare.clear();
+  return std::exchange(list_, {.writes = std::move(spare)});
+}
+
+bool Reads::takes(const Request& request) {
+  const auto* read = std::get_if<Read>(&request.what);
+  return read != nullptr && request.target.key.size() + read->arguments.size() <= kMaxBytes;
+}
+
+bool Reads::has_room_for(const Target& target) const {
+  return reads_.empty() || (reads_.size() < kMax && bytes_.size() < kMaxBytes &&
+                            pool_ == target.pool && incarnation_ == target.incarnation);
+}
+
+BatchedRead& Reads::add(const Request& request, uint64_t id) {
+  const Target& target = request.target;
+  const Read& read = std::get<Read>(request.what);
+  pool_ = target.pool;
+  incarnation_ = target.incarnation;
+  bytes_.append(target.key).append(read.arguments);
+  return reads_.emplace_back(
+      BatchedRead{.id = id,
+                  .term = read.term,
+                  .configuration = read.configuration,
+                  .key_size = static_cast<uint32_t>(target.key.size()),
+                  .arguments_size = static_cast<uint32_t>(read.arguments.size()),
+                  .argument_count = read.argument_count,
+                  .slot = target.slot,
+                  .form = read.form});
+}
+
+Request Reads::request_at(size_t index) const {
+  std::string_view rest = bytes_;
+  for (const BatchedRead& before : std::span(reads_).first(index)) {
+    rest.remove_prefix(before.key_size + before.arguments_size);
+  }
+  const BatchedRead& read = reads_[index];
+  return {{pool_, read.slot, incarnation_, rest.substr(0, read.key_size)},
+          Read{read.form, read.configuration, read.term,
+               rest.substr(read.key_size, read.arguments_size), read.argument_count}};
+}
+
+uint8_t Reads::encode(std::string& out) const {
   const Target target{pool_, 0, incarnation_, {}};
-  Encoder(target, out).begin_batch(kind_, term_, std::span(places_).first(size_));
-  out.append(bytes_);
+  return Encoder(target, out).add_reads(reads_, bytes_);
 }
 
 void append_meta(const Meta& meta, std::string& out) {
   char text[kLongestMetaFields];
-  out.append(std::string_view(text, write_meta_fields(text, meta))).append(meta.reply);
+  const char type = static_cast<char>(meta.type);
+  char* end = write_meta_fields(text, meta.version, {&type, 1}, meta.expires_at_ms);
+  out.append(std::string_view(text, end)).append(meta.reply);
 }
 
 std::string to_text(const cluster::Nonce& nonce) { return std::string(NonceText(nonce)); }

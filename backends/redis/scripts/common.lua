@@ -3,5 +3,5 @@
 local slot = ARGV[1]
 local fence = redis.call('HMGET', KEYS[1], 'i', slot)
 if fence[1] ~= ARGV[2] then return {'NOFENCE'} end
--- The installed term, "T:S", and the highest counter that was accepted under it.
+-- The installed term, "T:S", and its high water.
 local fence_term, high = string.match(fence[2] or '0:0|0', '^([^|]*)|(.*)')

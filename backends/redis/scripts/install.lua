@@ -7,7 +7,7 @@ local function with_locked_keys(reply)
     if is_locked(redis.call('GET', '~q:m:' .. name)) then
       reply[#reply + 1] = name
     else
-      redis.call('SREM', locks, name)  -- put has overwritten the meta of a replica that lagged
+      redis.call('SREM', locks, name)  -- a batch has overwritten the meta of a replica that lagged
     end
   end
   return reply
@@ -16,7 +16,7 @@ if next_t == t and next_s == s then return with_locked_keys({'DUP', high, waterm
 -- The previous owner's copy is dropped first. A delete needs no memory, so a full server still
 -- installs the term. A slot without an owner could never free memory.
 if redis.call('HDEL', KEYS[1], 'c' .. slot) == 1 then redis.call('UNLINK', KEYS[2]) end
-redis.call('HSET', KEYS[1], slot, ARGV[3] .. '|0')
+redis.call('HSET', KEYS[1], slot, ARGV[3] .. '|0', 'n', next_generation())
 -- A watermark from before this server joined the slot does not cover the writes that it missed.
 if math.floor(t / 65536) < tonumber(ARGV[4]) then
   redis.call('HDEL', KEYS[1], 'g' .. slot)

@@ -11,7 +11,7 @@ local function below(t, s, c, text)
   return c < c2
 end
 -- Returns the refusal if version term:text may not replace `meta`, else nil and the current
--- version. `high` is the slot's highest counter. No dropped tombstone is above it.
+-- version. `high` is the slot's high water. No dropped tombstone is above it.
 local function refusal(term, text, meta, high)
   local counter = tonumber(text)
   if not meta then

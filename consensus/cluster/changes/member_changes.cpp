@@ -31,6 +31,15 @@ void erase_session(ClusterMap& map, SessionId id) {
   std::erase_if(map.leases, [id](const auto& lease) { return lease.second.holder == id; });
 }
 
+/// Release 0.2.0 installs a term without raising the server's generation. A new configuration keeps
+/// such a proxy out, even if it is cut off. It cannot use a server that is admitted later.
+bool needs_new_configurations(const ClusterMap& map, const Pool& pool, const RaiseVersion& change) {
+  return map.cluster_version < 3 && change.cluster_version >= 3 && pool.spec.is_quorum() &&
+         std::ranges::any_of(map.backends, [&](const auto& entry) {
+           return entry.second.pool == pool.serial && entry.second.incarnation;
+         });
+}
+
 /// A member keeps the zone when its session ends.
 void set_zone(ClusterMap& map, SessionId id, const std::string& zone) {
   Session& session = map.sessions.at(id);
@@ -106,10 +115,18 @@ Verdict check(const ClusterMap& map, const RaiseVersion& change) {
   }
   // Only a proposer gets this refusal: read_committed() stops at a raise to an unknown version.
   if (change.cluster_version > kNewestClusterVersion) return no_such("cluster version");
+  for (const auto& [serial, pool] : map.pools) {
+    if (needs_new_configurations(map, pool, change) && configurations_end(pool, 0, kSlots, 1)) {
+      return refuse(RefusalKind::kLimit, "a slot has run out of configuration numbers");
+    }
+  }
   return std::nullopt;
 }
 
 Applied carry_out(ClusterMap& map, const RaiseVersion& change) {
+  for (auto& [serial, pool] : map.pools) {
+    if (needs_new_configurations(map, pool, change)) raise_configurations(pool, 0, kSlots, 1);
+  }
   map.cluster_version = change.cluster_version;
   return {};
 }

@@ -71,7 +71,7 @@ void QuorumDriver::pump() {
 
 void QuorumDriver::carry_out(QuorumPool& pool) {
   const quorum::Output& output = pool.coordinator.output();
-  for (const auto& one : output.asked) requests_.add(pool, one.backend, one.request, one.id);
+  requests_.add(pool, output.asked);
   for (const auto& one : output.ended) {
     operations_.finish(slab_id(static_cast<uint64_t>(one.id)), one.end, one.reply, one.found);
   }

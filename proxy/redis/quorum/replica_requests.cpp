@@ -19,20 +19,35 @@ constexpr size_t kRequestsPerFence = 64;
 /// A value is copied to its operation, to the reply, to its RESP2 form and to the client's output.
 constexpr size_t kCopiesOfReply = 4;
 
-/// Returns true if the request passes a client's command of an unknown form to the server. Only
-/// reads can do that, because writes run inside the acceptor's scripts.
-bool has_unknown_form(const acceptor::Request& request) {
-  const auto* read = std::get_if<acceptor::Read>(&request.what);
-  if (read == nullptr || read->form != acceptor::ReadForm::kCommand) return false;
-  std::string bytes;
-  wire::append_array(bytes, read->argument_count);
-  bytes.append(read->arguments);
-  wire::Request framed;
-  const auto status = wire::frame_request(bytes.data(), bytes.data() + bytes.size(), {}, framed);
-  if (status != wire::RequestStatus::kComplete) return true;
-  const auto lookup = wire::look_up_command(framed.arguments);
-  return lookup.error != wire::CommandError::kNone ||
-         !wire::form_of(lookup.spec->id, framed.arguments).is_known;
+/// If the values of some reads are larger on average, the next kLoneReads are not merged. Merging
+/// would save little, and their replies would need memory all at once.
+constexpr size_t kLargeValue = size_t{8} * 1024;
+constexpr uint32_t kLoneReads = 256;
+/// The most emptied batches of each kind that are kept for reuse.
+constexpr size_t kSpareBatches = 256;
+
+template <class Spare>
+Spare take_spare(std::vector<Spare>& spares) {
+  if (spares.empty()) return {};
+  Spare spare = std::move(spares.back());
+  spares.pop_back();
+  return spare;
+}
+
+template <class Spare>
+void keep_spare(std::vector<Spare>& spares, Spare spare) {
+  spare.clear();
+  if (spares.size() < kSpareBatches) spares.push_back(std::move(spare));
+}
+
+/// Returns true if the requests differ at most in their server, and are writes.
+bool are_same_write(const acceptor::Request& a, const acceptor::Request& b) {
+  const auto are_same = [&]<class Write>(const Write* first) {
+    const Write* second = std::get_if<Write>(&b.what);
+    return first != nullptr && second != nullptr && *first == *second;
+  };
+  return a.target.key == b.target.key && (are_same(std::get_if<acceptor::Full>(&a.what)) ||
+                                          are_same(std::get_if<acceptor::Delta>(&a.what)));
 }
 
 /// Returns true if the next request to a replica that a drill makes flaky is one that fails.
@@ -63,9 +78,11 @@ void count_caught_error(link::Backend& backend, const acceptor::Answer& answer) 
 
 void ReplicaRequests::adopt(const QuorumPool& pool) {
   if (batches_.size() <= pool.id) batches_.resize(pool.id + 1);
-  std::erase_if(batches_[pool.id], [&](const Batch& batch) {
-    const bool is_empty = batch.requests.empty() && batch.writes.size() == 0;
-    return is_empty && !pool.backends.contains(batch.backend);
+  std::erase_if(batches_[pool.id], [&](const std::unique_ptr<Batch>& batch) {
+    const bool is_empty =
+        batch->requests.empty() && batch->writes.empty() && batch->reads.size() == 0;
+    // The FenceCache must last as long as the server may get writes.
+    return is_empty && pool.table->find_backend(batch->backend) == nullptr;
   });
 }
 
@@ -86,6 +103,9 @@ void ReplicaRequests::renew_broken_links() {
 
 void ReplicaRequests::report_unsent() {
   for (const base::SlabId id : std::exchange(unsent_, {})) on_lost(id, true);
+  for (const auto& [id, reply] : std::exchange(refused_, {})) {
+    if (AcceptorRequest* open = open_.find(id)) on_answered(nullptr, *open, reply);
+  }
   for (const auto& [id, refusal] : std::exchange(stopped_, {})) {
     const AcceptorRequest* open = open_.find(id);
     if (open == nullptr) continue;
@@ -112,32 +132,88 @@ bool ReplicaRequests::admits_script(const QuorumPool& pool, link::Link& link,
   return false;
 }
 
+ReplicaRequests::Batch* ReplicaRequests::find_batch(cluster::PoolId pool,
+                                                    cluster::BackendSerial backend) {
+  const auto known = std::ranges::find(batches_[pool], backend, &Batch::backend);
+  return known == batches_[pool].end() ? nullptr : known->get();
+}
+
 ReplicaRequests::Batch& ReplicaRequests::batch_for(QuorumPool& pool,
                                                    cluster::BackendSerial backend) {
-  std::vector<Batch>& batches = batches_[pool.id];
-  const auto known = std::ranges::find(batches, backend, &Batch::backend);
-  if (known != batches.end()) return *known;
-  batches.emplace_back();
-  batches.back().backend = backend;
-  return batches.back();
+  if (Batch* known = find_batch(pool.id, backend)) return *known;
+  Batch& batch = *batches_[pool.id].emplace_back(std::make_unique<Batch>());
+  batch.backend = backend;
+  return batch;
+}
+
+/// Only reads can do that, because writes run inside the acceptor's scripts.
+bool ReplicaRequests::has_unknown_form(const acceptor::Request& request) {
+  const auto* read = std::get_if<acceptor::Read>(&request.what);
+  if (read == nullptr || read->form != acceptor::ReadForm::kCommand) return false;
+  command_.clear();
+  wire::append_array(command_, read->argument_count);
+  command_.append(read->arguments);
+  const char* end = command_.data() + command_.size();
+  bool is_known = false;
+  if (wire::frame_request(command_.data(), end, {}, framed_) == wire::RequestStatus::kComplete) {
+    const auto lookup = wire::look_up_command(framed_.arguments);
+    is_known = lookup.error == wire::CommandError::kNone &&
+               wire::form_of(lookup.spec->id, framed_.arguments).is_known;
+  }
+  if (command_.capacity() > quorum::limits::kWarmBytes) {
+    base::release(command_);
+    framed_ = {};
+  }
+  return !is_known;
+}
+
+void ReplicaRequests::add(QuorumPool& pool, std::span<const quorum::Output::Asked> requests) {
+  for (size_t i = 0; i < requests.size();) {
+    const auto& [id, backend, request] = requests[i++];
+    Batch& first = batch_for(pool, backend);
+    if (!add_write(pool, first, request, id)) {
+      add(pool, backend, request, id);
+      continue;
+    }
+    // A proposal goes to all replicas, and is encoded only once.
+    for (; i < requests.size() && requests[i].backend != backend &&
+           are_same_write(request, requests[i].request);
+         ++i) {
+      Batch& batch = batch_for(pool, requests[i].backend);
+      const acceptor::Target& target = requests[i].request.target;
+      if (!batch.writes.has_room_for(target)) close_writes(pool, batch);
+      batch.writes.add_last_of(first.writes, target, static_cast<uint64_t>(requests[i].id));
+    }
+  }
+}
+
+bool ReplicaRequests::add_write(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
+                                quorum::RequestId id) {
+  const auto kind = acceptor::Writes::kind_of(request);
+  if (!kind) return false;
+  if (!batch.writes.has_room_for(request.target)) close_writes(pool, batch);
+  batch.writes.add(request, *kind, static_cast<uint64_t>(id));
+  return true;
 }
 
 void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,
                           const acceptor::Request& request, quorum::RequestId id,
                           base::SlabId listing, uint32_t tag) {
   Batch& batch = batch_for(pool, backend);
-  if (acceptor::Writes::takes(request)) {
-    if (!batch.writes.has_room_for(request)) close_writes(pool, batch);
-    batch.writes.add(request);
-    batch.write_requests.push_back(id);
-    return;
+  const bool is_alone = has_unknown_form(request);
+  if (!is_alone && listing == base::SlabId{} && acceptor::Reads::takes(request)) {
+    return add_read(pool, batch, request, static_cast<uint64_t>(id), false);
   }
-  if (!acceptor::only_reads(request)) close_writes(pool, batch);
+  const bool is_write = !acceptor::only_reads(request);
+  if (is_write) {
+    close_writes(pool, batch);
+    batch.fence.note_lone_write(request, pool.coordinator.latest_counter());
+  }
   if (!batch.has_room) {
     const link::Link* link = pools_.link_to(pool, backend);
     batch.has_room = link != nullptr && link->has_room();
   }
-  AcceptorRequest& open = open_.emplace(pool.id);
+  AcceptorRequest& open = open_.emplace(pool.id, backend, Kind::kOne);
   open.request = id;
   open.listing = listing;
   open.tag = tag;
@@ -149,55 +225,111 @@ void ReplicaRequests::add(QuorumPool& pool, cluster::BackendSerial backend,
   acceptor::encode(request, batch.bytes);
   open.expected = acceptor::expected_of(request);
   open.replies_left = open.expected.replies;
-  batch.requests.push_back({open.id, open.expected.replies, batch.bytes.size() - begin,
-                            has_unknown_form(request), gate_.call_of(request)});
+  batch.requests.push_back({.id = open.id,
+                            .replies = open.expected.replies,
+                            .size = batch.bytes.size() - begin,
+                            .is_write = is_write,
+                            .is_alone = is_alone,
+                            .script = gate_.call_of(request)});
+}
+
+void ReplicaRequests::add_read(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
+                               uint64_t id, bool is_repeated) {
+  if (!batch.reads.has_room_for(request.target)) close_reads(pool, batch);
+  if (batch.lone_reads > 0) {
+    --batch.lone_reads;
+    close_reads(pool, batch);
+  }
+  batch.reads.add(request, id).is_repeated = is_repeated;
 }
 
 void ReplicaRequests::close_writes(QuorumPool& pool, Batch& batch) {
-  if (batch.writes.size() == 0) return;
+  if (batch.writes.empty()) return;
   const size_t begin = batch.bytes.size();
-  batch.writes.encode(batch.bytes);
-  AcceptorRequest& open = open_.emplace(pool.id);
-  batch.writes.clear();
-  open.writes = std::exchange(batch.write_requests, take_list());
-  batch.requests.push_back({open.id, 1, batch.bytes.size() - begin});
+  batch.fence.prepare(batch.writes.list());
+  AcceptorRequest& open = open_.emplace(pool.id, batch.backend, Kind::kWrites);
+  open.writes = batch.writes.close(batch.bytes, take_spare(spare_writes_));
+  batch.requests.push_back({.id = open.id, .size = batch.bytes.size() - begin, .is_write = true});
+}
+
+void ReplicaRequests::close_reads(QuorumPool& pool, Batch& batch) {
+  if (batch.reads.size() == 0) return;
+  const size_t begin = batch.bytes.size();
+  batch.fence.prepare(batch.reads);
+  AcceptorRequest& open = open_.emplace(pool.id, batch.backend, Kind::kReads);
+  open.reads = std::exchange(batch.reads, take_spare(spare_reads_));
+  open.replies_left = open.reads.encode(batch.bytes);
+  batch.requests.push_back({.id = open.id,
+                            .replies = open.replies_left,
+                            .size = batch.bytes.size() - begin,
+                            .values = open.reads.size()});
 }
 
 void ReplicaRequests::send(QuorumPool& pool) {
-  for (Batch& batch : batches_[pool.id]) {
+  for (const std::unique_ptr<Batch>& owned : batches_[pool.id]) {
+    Batch& batch = *owned;
     close_writes(pool, batch);
+    close_reads(pool, batch);
     batch.has_room.reset();
     if (batch.requests.empty()) continue;
     link::Link* link = pools_.link_to(pool, batch.backend);
-    std::string_view rest = batch.bytes;
-    if (link != nullptr) relay_.fences.add(*link, link::FencePurpose::kCheck);
-    const bool is_drilled = link != nullptr && relay_.backends.of(*link).request_fault();
-    size_t since_fence = 0;
-    const auto add_fence = [&] {
-      since_fence = 0;
-      relay_.fences.add(*link, link::FencePurpose::kBatch);
-    };
-    for (const BatchedRequest& request : batch.requests) {
-      if (link != nullptr && link->has_room() &&
-          !(is_drilled && fails_by_drill(relay_, relay_.backends.of(*link)))) {
-        if (request.script && !admits_script(pool, *link, request)) [[unlikely]] {
-          rest.remove_prefix(request.size);
-          continue;
-        }
-        if (request.is_alone) add_fence();
-        send_on_quorum_link(relay_, *this, *link, rest.substr(0, request.size), request.id,
-                            request.replies);
-        if (request.is_alone || ++since_fence == kRequestsPerFence) add_fence();
-      } else {
-        unsent_.push_back(request.id);
-      }
-      rest.remove_prefix(request.size);
-    }
-    if (link != nullptr) add_fence();
+    if (link != nullptr && waits_for_generation(pool, batch, *link)) continue;
+    send_requests(pool, batch, link);
+    batch.refusal.reset();
     batch.requests.clear();
     batch.bytes.clear();
     if (batch.bytes.capacity() > quorum::limits::kWarmBytes) base::release(batch.bytes);
   }
+}
+
+bool ReplicaRequests::waits_for_generation(QuorumPool& pool, Batch& batch, link::Link& link) {
+  if (batch.fence.may_write(link.opening()) || batch.refusal ||
+      std::ranges::none_of(batch.requests, &BatchedRequest::is_write)) {
+    return false;
+  }
+  if (!batch.fence.is_raising()) {
+    command_.clear();
+    acceptor::encode_raise_generation(pool.table->pool(), batch.fence.begin_raise(), command_);
+    const base::SlabId id = open_.emplace(pool.id, batch.backend, Kind::kRaiseGeneration).id;
+    relay_.fences.add(link, link::FencePurpose::kCheck);
+    send_on_quorum_link(relay_, *this, link, command_, id, 1);
+    relay_.fences.add(link, link::FencePurpose::kBatch);
+  }
+  return batch.bytes.size() <= limits::kRequestHighWater;
+}
+
+void ReplicaRequests::send_requests(QuorumPool& pool, Batch& batch, link::Link* link) {
+  if (link == nullptr) {
+    for (const BatchedRequest& request : batch.requests) unsent_.push_back(request.id);
+    return;
+  }
+  relay_.fences.add(*link, link::FencePurpose::kCheck);
+  link::Backend& backend = relay_.backends.of(*link);
+  const bool may_write = batch.fence.may_write(link->opening());
+  size_t since_fence = 0;
+  const auto add_fence = [&] {
+    since_fence = 0;
+    relay_.fences.add(*link, link::FencePurpose::kBatch);
+  };
+  std::string_view rest = batch.bytes;
+  for (const BatchedRequest& request : batch.requests) {
+    const std::string_view bytes = rest.substr(0, request.size);
+    rest.remove_prefix(request.size);
+    const bool is_barred = request.is_write && !may_write;
+    if (is_barred && batch.refusal && !batch.refusal->empty()) {
+      refused_.emplace_back(request.id, *batch.refusal);
+    } else if (is_barred || !link->has_room() ||
+               (backend.request_fault() && fails_by_drill(relay_, backend))) {
+      unsent_.push_back(request.id);
+    } else if (!request.script || admits_script(pool, *link, request)) {
+      if (request.is_write) batch.fence.note_sent(open_.find(request.id)->writes, link->opening());
+      if (request.is_alone) add_fence();
+      send_on_quorum_link(relay_, *this, *link, bytes, request.id, request.replies);
+      since_fence += request.values;
+      if (request.is_alone || since_fence >= kRequestsPerFence) add_fence();
+    }
+  }
+  add_fence();
 }
 
 void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
@@ -211,78 +343,140 @@ void ReplicaRequests::on_reply(link::Link& link, link::Pending& pending,
   const size_t size = open->replies.size() + piece.size;
   if (size > limits::kReadBytes && !relay_.memory.reserve(open->reservation, size * kCopiesOfReply))
       [[unlikely]] {
-    // max_memory has no room for the reply, which then counts as lost.
     pending.kind = link::PendingKind::kDiscard;
-    return on_lost(open->id, false);
+    return on_too_large(*open);
   }
   if (!is_only_piece) {
+    if (open->replies.empty()) open->replies.swap(spare_replies_);
     open->replies.append(piece.bytes, piece.size);
     if (!piece.last || --open->replies_left != 0) return;
   }
-  const std::string kept = std::move(open->replies);
+  std::string kept = std::move(open->replies);
   const base::Reservation reservation = std::move(open->reservation);
-  const std::string_view replies = is_only_piece ? piece.view() : std::string_view(kept);
   QuorumPool& pool = pools_[open->pool];
-  if (!open->writes.empty()) return on_writes_answered(link, *open, replies);
-  const auto answer = acceptor::decode(open->expected, replies);
-  const quorum::RequestId request = open->request;
-  const base::SlabId listing = open->listing;
-  const uint32_t tag = open->tag;
-  open_.erase(open->id);
-  count_caught_error(relay_.backends.of(link), answer);
-  if (must_be_renewed(answer)) broken_.emplace_back(link.backend(), link.opening());
-  if (listing != base::SlabId{}) return on_listed_(listing, tag, &answer);
-  pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+  on_answered(&link, *open, is_only_piece ? piece.view() : std::string_view(kept));
   if (reservation.bytes() != 0) pools_.carry_out(pool);  // while the copies have their room
+  if (is_only_piece || kept.capacity() > quorum::limits::kWarmBytes) return;
+  kept.clear();
+  spare_replies_.swap(kept);
 }
 
-void ReplicaRequests::on_writes_answered(link::Link& link, AcceptorRequest& open,
+void ReplicaRequests::on_answered(link::Link* link, AcceptorRequest& open,
+                                  std::string_view replies) {
+  switch (open.kind) {
+    case Kind::kWrites: return on_writes_answered(link, open, replies);
+    case Kind::kReads: return on_reads_answered(link, open, replies);
+    case Kind::kRaiseGeneration: return on_generation_answered(link, open, replies);
+    case Kind::kOne: break;
+  }
+  QuorumPool& pool = pools_[open.pool];
+  const auto answer = acceptor::decode(open.expected, replies);
+  const quorum::RequestId request = open.request;
+  const base::SlabId listing = open.listing;
+  const uint32_t tag = open.tag;
+  open_.erase(open.id);
+  inspect(link, answer);
+  if (listing != base::SlabId{}) return on_listed_(listing, tag, &answer);
+  pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+}
+
+void ReplicaRequests::on_writes_answered(link::Link* link, AcceptorRequest& open,
                                          std::string_view reply) {
   QuorumPool& pool = pools_[open.pool];
-  auto requests = std::move(open.writes);
-  acceptor::WriteAnswers answers(reply, requests.size());
+  quorum::FenceCache& fence = batch_for(pool, open.backend).fence;
+  acceptor::WriteList list = std::move(open.writes);
   open_.erase(open.id);
-  bool is_fine = true;
-  for (const quorum::RequestId request : requests) {
+  acceptor::WriteAnswers answers(reply, list.writes.size());
+  if (link != nullptr) fence.note_reply(list, answers, link->opening());
+  const quorum::Now now = pools_.now();
+  for (const acceptor::BatchedWrite& write : list.writes) {
     const acceptor::Answer answer = answers.next();
-    count_caught_error(relay_.backends.of(link), answer);
-    is_fine = is_fine && !must_be_renewed(answer);
-    pools_.coordinator_of(pool).on_answer(request, answer, pools_.now());
+    if (link != nullptr) fence.note_answer(*pool.table, write, answer);
+    inspect(link, answer);
+    pools_.coordinator_of(pool).on_answer(quorum::RequestId{write.id}, answer, now);
   }
-  if (!is_fine) broken_.emplace_back(link.backend(), link.opening());
-  recycle_list(std::move(requests));
+  keep_spare(spare_writes_, std::move(list.writes));
+}
+
+void ReplicaRequests::on_reads_answered(link::Link* link, AcceptorRequest& open,
+                                        std::string_view replies) {
+  QuorumPool& pool = pools_[open.pool];
+  Batch& batch = batch_for(pool, open.backend);
+  acceptor::Reads reads = std::move(open.reads);
+  open_.erase(open.id);
+  if (replies.size() > reads.size() * kLargeValue) batch.lone_reads = kLoneReads;
+  const acceptor::ReadList list = reads.list();
+  acceptor::ReadAnswers answers(list, replies);
+  batch.fence.note_reply(list, answers);
+  const quorum::Now now = pools_.now();
+  pools_.mark_pending(pool);
+  for (size_t i = 0; i < reads.size(); ++i) {
+    const acceptor::BatchedRead& read = list.reads[i];
+    const std::optional<acceptor::Answer> answer = answers.next();
+    batch.fence.note_answer(*pool.table, read, answer);
+    if (!answer) {
+      add_read(pool, batch, reads.request_at(i), read.id, true);
+      continue;
+    }
+    inspect(link, *answer);
+    pools_.coordinator_of(pool).on_answer(quorum::RequestId{read.id}, *answer, now);
+  }
+  keep_spare(spare_reads_, std::move(reads));
+}
+
+void ReplicaRequests::on_generation_answered(link::Link* link, AcceptorRequest& open,
+                                             std::string_view reply) {
+  QuorumPool& pool = pools_[open.pool];
+  Batch& batch = batch_for(pool, open.backend);
+  open_.erase(open.id);
+  const acceptor::Answer answer = acceptor::decode_raised_generation(reply);
+  inspect(link, answer);
+  // The writes that have waited get the refusal, as they would from the server.
+  if (!batch.fence.end_raise(answer) && !batch.requests.empty()) {
+    batch.refusal = answer.kind == acceptor::AnswerKind::kNack ? reply : std::string_view();
+  }
+  pools_.mark_pending(pool);
+}
+
+void ReplicaRequests::inspect(link::Link* link, const acceptor::Answer& answer) {
+  if (link == nullptr || answer.kind == acceptor::AnswerKind::kOk) return;
+  count_caught_error(relay_.backends.of(*link), answer);
+  const std::pair connection(link->backend(), link->opening());
+  if (must_be_renewed(answer) && (broken_.empty() || broken_.back() != connection)) {
+    broken_.push_back(connection);
+  }
+}
+
+void ReplicaRequests::on_too_large(AcceptorRequest& open) {
+  if (open.reads.size() <= 1) return on_lost(open.id, false);
+  // One large value must not fail the other reads.
+  QuorumPool& pool = pools_[open.pool];
+  Batch& batch = batch_for(pool, open.backend);
+  acceptor::Reads reads = std::move(open.reads);
+  open_.erase(open.id);
+  batch.lone_reads = kLoneReads;
+  for (size_t i = 0; i < reads.size(); ++i) {
+    add_read(pool, batch, reads.request_at(i), reads.list().reads[i].id, true);
+  }
+  pools_.mark_pending(pool);
 }
 
 void ReplicaRequests::on_lost(base::SlabId id, bool certainly_not_sent) {
   AcceptorRequest* open = open_.find(id);
   if (open == nullptr) return;
+  if (open->kind == Kind::kRaiseGeneration) return on_generation_answered(nullptr, *open, {});
   // A request with several replies was sent if its first reply has arrived.
   const bool is_unsent = certainly_not_sent && open->replies.empty();
   QuorumPool& pool = pools_[open->pool];
-  const quorum::RequestId request = open->request;
-  const base::SlabId listing = open->listing;
-  const uint32_t tag = open->tag;
-  auto writes = std::move(open->writes);
+  AcceptorRequest lost = std::move(*open);
   open_.erase(id);
-  if (listing != base::SlabId{}) return on_listed_(listing, tag, nullptr);
-  if (writes.empty())
-    return pools_.coordinator_of(pool).on_request_lost(request, is_unsent, pools_.now());
-  for (const quorum::RequestId write : writes) {
-    pools_.coordinator_of(pool).on_request_lost(write, is_unsent, pools_.now());
-  }
-  recycle_list(std::move(writes));
-}
-
-std::vector<quorum::RequestId> ReplicaRequests::take_list() {
-  if (spare_lists_.empty()) return {};
-  auto list = std::move(spare_lists_.back());
-  spare_lists_.pop_back();
-  return list;
-}
-
-void ReplicaRequests::recycle_list(std::vector<quorum::RequestId> list) {
-  list.clear();
-  spare_lists_.push_back(std::move(list));
+  const auto report = [&](quorum::RequestId request) {
+    pools_.coordinator_of(pool).on_request_lost(request, is_unsent, pools_.now());
+  };
+  if (lost.listing != base::SlabId{}) return on_listed_(lost.listing, lost.tag, nullptr);
+  if (lost.kind == Kind::kOne) return report(lost.request);
+  for (const auto& write : lost.writes.writes) report(quorum::RequestId{write.id});
+  for (const auto& read : lost.reads.list().reads) report(quorum::RequestId{read.id});
 }
 
 }  // namespace quorate::redis

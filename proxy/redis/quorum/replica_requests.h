@@ -1,22 +1,27 @@
 // ReplicaRequests: sends acceptor requests to the replicas and returns their answers to the
 // coordinator or listing that asked.
 //
-// The requests of one turn of the loop collect in one batch per replica. Writes of strings, and
-// locks, are merged into one command, and reads may overtake them.
+// The requests of one turn of the loop collect in one batch per replica. Most writes are merged
+// into one command, and so are most reads (backends/redis/quorum/batches.h). Writes keep their
+// order, which FenceCache relies on. Reads may overtake them, or fall behind.
 //
 // Invariant: each request is either answered or reported as lost, once. For a lost request, the
 // report states whether the request was certainly not sent.
 #pragma once
 
 #include <functional>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 
-#include "backends/redis/quorum/acceptor.h"
+#include "backends/redis/quorum/batches.h"
+#include "backends/wire/resp_request.h"
 #include "consensus/base/slab.h"
+#include "proxy/quorum/fence_cache.h"
 #include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/common/relay_names.h"
 #include "proxy/redis/quorum/quorum_pools.h"
@@ -37,16 +42,17 @@ class ReplicaRequests final : public Receiver {
 
   /// Prepares the batches of a new pool, or drops the empty batches of its removed backends.
   void adopt(const QuorumPool& pool);
-  /// Adds a request to the backend's batch. If `listing` is set, the answer goes to OnListed with
-  /// `tag`. Otherwise it goes to the pool's coordinator with `id`.
+  /// Adds a request to the backend's batch; a write is not merged. If `listing` is set, the answer
+  /// goes to OnListed with `tag`. Otherwise it goes to the pool's coordinator with `id`.
   void add(QuorumPool& pool, cluster::BackendSerial backend, const acceptor::Request& request,
            quorum::RequestId id, base::SlabId listing = {}, uint32_t tag = 0);
+  /// Adds the requests of the pool's coordinator.
+  void add(QuorumPool& pool, std::span<const quorum::Output::Asked> requests);
   /// Closes the links that gave an unusable answer. Call this before send().
   void renew_broken_links();
   /// Queues the pool's batches on their links.
   void send(QuorumPool& pool);
-  /// Reports the requests that no link could take as lost, and answers the scripts that were
-  /// stopped.
+  /// Reports the requests that no link could take as lost, and answers those that were stopped.
   void report_unsent();
 
   void on_reply(link::Link& link, link::Pending& pending, const link::ReplyPiece& piece) override;
@@ -59,57 +65,98 @@ class ReplicaRequests final : public Receiver {
  private:
   /// A request that is not answered yet.
   struct AcceptorRequest {
-    AcceptorRequest(base::SlabId own_id, cluster::PoolId pool_id) : id(own_id), pool(pool_id) {}
+    enum class Kind : uint8_t { kOne, kWrites, kReads, kRaiseGeneration };
+
+    AcceptorRequest(base::SlabId own_id, cluster::PoolId pool_id, cluster::BackendSerial to,
+                    Kind what)
+        : id(own_id), pool(pool_id), backend(to), kind(what) {}
 
     const base::SlabId id;
     const cluster::PoolId pool;
+    const cluster::BackendSerial backend;
+    const Kind kind;
+    acceptor::WriteList writes;
+    acceptor::Reads reads;
     quorum::RequestId request{};
-    std::vector<quorum::RequestId> writes{};  ///< replaces `request` for merged writes
-    base::SlabId listing{};                   ///< not set for a coordinator's request
+    base::SlabId listing{};  ///< not set for a coordinator's request
     uint32_t tag = 0;
     acceptor::Expected expected;
     uint8_t replies_left = 1;
     std::string replies;  ///< the bytes so far; unused for a single, whole reply
     base::Reservation reservation{};
   };
+  using Kind = AcceptorRequest::Kind;
   struct BatchedRequest {
     base::SlabId id{};  ///< the AcceptorRequest
     uint32_t replies = 1;
-    size_t size = 0;        ///< its share of Batch::bytes
+    size_t size = 0;    ///< its share of Batch::bytes
+    size_t values = 1;  ///< the values that its replies may hold
+    bool is_write = false;
     bool is_alone = false;  ///< gets its own fences, so a wrong reply fails no other request
     std::optional<ScriptCall> script{};
   };
-  /// The requests for one replica in this turn of the loop.
+  /// The unsent requests for one replica, and what is known about its fence.
   struct Batch {
     cluster::BackendSerial backend{};
     std::optional<bool> has_room;  ///< the link's state, checked once per turn
     std::vector<BatchedRequest> requests;
-    std::string bytes;                              ///< the encoded `requests`
-    acceptor::Writes writes;                        ///< the writes that will follow `requests`
-    std::vector<quorum::RequestId> write_requests;  ///< the id of each write
+    std::string bytes;        ///< the encoded `requests`
+    acceptor::Writes writes;  ///< these two will follow `requests`
+    acceptor::Reads reads;
+    uint32_t lone_reads = 0;  ///< so many further reads are not merged, because values are large
+    quorum::FenceCache fence;
+    /// Set if the generation could not be raised for `requests`: the server's reply, if any.
+    std::optional<std::string> refusal;
   };
 
+  Batch* find_batch(cluster::PoolId pool, cluster::BackendSerial backend);
   Batch& batch_for(QuorumPool& pool, cluster::BackendSerial backend);
-  /// Encodes the batch's collected writes as one request.
+  /// Returns true if the request passes a client's command of an unknown form to the server.
+  bool has_unknown_form(const acceptor::Request& request);
+  /// Returns true if the request has joined `batch.writes`.
+  bool add_write(QuorumPool& pool, Batch& batch, const acceptor::Request& request,
+                 quorum::RequestId id);
+  void add_read(QuorumPool& pool, Batch& batch, const acceptor::Request& request, uint64_t id,
+                bool is_repeated);
+  /// These functions encode the collected writes or reads as one request.
   void close_writes(QuorumPool& pool, Batch& batch);
-  void on_writes_answered(link::Link& link, AcceptorRequest& open, std::string_view reply);
+  void close_reads(QuorumPool& pool, Batch& batch);
+  /// Returns true if the batch waits for a new generation, and asks the server for that.
+  bool waits_for_generation(QuorumPool& pool, Batch& batch, link::Link& link);
+  void send_requests(QuorumPool& pool, Batch& batch, link::Link* link);
+
+  /// `link` is nullptr if the replies are not from the server.
+  void on_answered(link::Link* link, AcceptorRequest& open, std::string_view replies);
+  void on_writes_answered(link::Link* link, AcceptorRequest& open, std::string_view reply);
+  void on_reads_answered(link::Link* link, AcceptorRequest& open, std::string_view replies);
+  /// `reply` is empty if it was lost.
+  void on_generation_answered(link::Link* link, AcceptorRequest& open, std::string_view reply);
+  /// Counts the answer's error, and has the link renewed if the answer is unusable.
+  void inspect(link::Link* link, const acceptor::Answer& answer);
+  /// Handles a reply for which max_memory has no room.
+  void on_too_large(AcceptorRequest& open);
   /// Returns false if the script must not be sent. report_unsent() then answers in the server's
   /// place.
   bool admits_script(const QuorumPool& pool, link::Link& link, const BatchedRequest& request);
   void on_lost(base::SlabId id, bool certainly_not_sent);
-  std::vector<quorum::RequestId> take_list();
-  void recycle_list(std::vector<quorum::RequestId> list);
 
   Core& relay_;
   QuorumPools& pools_;
   ScriptGate& gate_;
   const OnListed on_listed_;
-  std::vector<std::vector<Batch>> batches_;  // by PoolId
+  std::vector<std::vector<std::unique_ptr<Batch>>> batches_;  // by PoolId
   base::Slab<AcceptorRequest> open_;
   std::vector<base::SlabId> unsent_;
   std::vector<std::pair<base::SlabId, std::string>> stopped_;    // with the refusal, if any
   std::vector<std::pair<cluster::BackendId, uint64_t>> broken_;  // backend and Link::opening()
-  std::vector<std::vector<quorum::RequestId>> spare_lists_;      // reused to avoid allocations
+  std::vector<std::pair<base::SlabId, std::string>> refused_;    // with the reply
+
+  // These are reused to avoid allocations.
+  std::vector<std::vector<acceptor::BatchedWrite>> spare_writes_;
+  std::vector<acceptor::Reads> spare_reads_;
+  std::string spare_replies_;
+  std::string command_;
+  wire::Request framed_;
 };
 
 }  // namespace quorate::redis

@@ -83,13 +83,18 @@ std::string Replicas::replies_to(uint32_t backend, std::string_view requests) co
         wire::frame_request(requests.data(), requests.data() + requests.size(), {}, request);
     ASSERT(status == wire::RequestStatus::kComplete);
     const auto& words = request.arguments;
-    if (words[0] == "HMGET") {  // the fence: the incarnation, the slot's term, and no floor
-      const uint32_t configuration =
-          table->slot(*base::parse_integer<uint16_t>(words[3])).configuration;
-      wire::append_array(replies, 3);
-      wire::append_bulk(replies, acceptor::to_text(kIncarnation));
-      wire::append_bulk(replies, std::to_string(uint64_t{configuration} << 16) + ":1|99");
-      wire::append_null(replies, true);
+    if (words[0] == "HMGET") {  // the fence: no generation, and for each slot a term and no floor
+      wire::append_array(replies, words.size() - 2);
+      for (size_t i = 2; i < words.size(); ++i) {
+        if (words[i] == "i") {
+          wire::append_bulk(replies, acceptor::to_text(kIncarnation));
+        } else if (const auto slot = base::parse_integer<uint16_t>(words[i])) {
+          const uint64_t configuration = table->slot(*slot).configuration;
+          wire::append_bulk(replies, std::to_string(configuration << 16) + ":1|99");
+        } else {
+          wire::append_null(replies, true);
+        }
+      }
       continue;
     }
     ASSERT(words[0] == "GET" || words[0] == "MGET");

@@ -14,9 +14,10 @@ target_compile_definitions(quorum_mutant PUBLIC QUORATE_MUTATIONS)
 target_link_libraries(quorum_mutant PUBLIC quorate_canary PkgConfig::LUA51)
 quorate_test_program(quorum_simulation_mutant ${simulation_sources})
 quorate_test_program(quorum_cases_mutant ${tests}/unit/main.cpp ${cases}/copies_test.cpp
-  ${cases}/effects_test.cpp ${cases}/gc_test.cpp
-  ${cases}/ownership_check_test.cpp ${cases}/reply_validation_test.cpp
-  ${cases}/owners_test.cpp ${cases}/reads_test.cpp ${cases}/scene.cpp ${cases}/sweeps_test.cpp)
+  ${cases}/effects_test.cpp ${cases}/ownership_check_test.cpp ${cases}/reply_validation_test.cpp
+  ${cases}/owners_test.cpp ${cases}/reads_test.cpp ${cases}/scene.cpp ${cases}/sweeps_test.cpp
+  ${cases}/fence_cache_test.cpp ${cases}/gc_test.cpp
+  ${tests}/simulation/quorum/scripted_server.cpp)
 target_compile_definitions(quorum_cases_mutant PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 target_compile_options(quorum_cases_mutant PRIVATE ${COMPILE_QUICKLY})
 foreach(program quorum_simulation_mutant quorum_cases_mutant)

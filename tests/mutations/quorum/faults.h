@@ -155,6 +155,17 @@ inline constexpr std::array kQuorumFaults = {
           "a confirm queues behind the commands that wait for it", "flawless", 1),
     Fault(quorum::Mutation::kPublishBeforeCommit, "publish_before_commit",
           "publishes the messages of a transaction before its commit", "commits", 3),
+    // Batches.
+    Fault(quorum::Mutation::kKeepTermsOfOldGeneration, "keep_terms_of_old_generation",
+          "a worker keeps the terms that it has seen at an earlier generation"),
+    Fault(quorum::Mutation::kCacheTermOfOldRelease, "cache_term_of_old_release",
+          "a worker relies on a term that release 0.2.0 can outbid"),
+    Fault(quorum::Mutation::kOldWriteUnchecked, "old_write_unchecked",
+          "a repeated write names a generation, and so overwrites a newer one"),
+    Fault(quorum::Mutation::kLoneWritesNotCounted, "lone_writes_not_counted",
+          "a write passes for new although a higher counter was sent outside of a batch"),
+    Fault(quorum::Mutation::kWriteBeforeNewGeneration, "write_before_new_generation",
+          "a new connection writes while a batch from a cut one may still run unchecked"),
     // The acceptor.
     Fault(quorum::Mutation::kNoFenceCheck, "no_fence_check", "older owners may write", "duels"),
     Fault(quorum::Mutation::kNoBaseCheck, "no_base_check", "commands run on any state"),

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "backends/redis/quorum/batches.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/assert.h"
@@ -88,6 +89,13 @@ Answer AcceptorModel::handle(const Request& request) {
     return of(AnswerKind::kNoFence);
   }
   return std::visit([&](const auto& what) { return on(target, what); }, request.what);
+}
+
+Answer AcceptorModel::handle_at_generation(const Request& request) {
+  const uint64_t high_water = slots_[request.target.slot].high_water;
+  const Answer answer = handle(request);
+  slots_[request.target.slot].high_water = high_water;
+  return answer;
 }
 
 Answer AcceptorModel::on(const Target&, const Admit& it) {
@@ -209,7 +217,8 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
   if (const Answer refusal = may_write(target, it.version); refusal.kind != AnswerKind::kOk) {
     return refusal;
   }
-  const bool is_put = it.form == Form::kString && !it.is_about_lock;
+  const auto batched = Writes::kind_of({target, it});
+  const bool is_put = batched == Writes::Kind::kString;
   const bool takes_none = it.form == Form::kDeleted || (!is_put && is_locked(target.key));
   if (const Answer nack = refuse_writes(takes_none); nack.kind != AnswerKind::kOk) return nack;
   const std::string key(target.key);
@@ -220,7 +229,7 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
     case Form::kParts:
     case Form::kEffects: ASSERT(false);
   }
-  if (it.form == Form::kString && it.is_about_lock && !it.recorded.starts_with('L')) {
+  if (batched == Writes::Kind::kConfirm) {
     slots_[target.slot].locked_names.erase(key);  // a confirm does not look at the old meta
   }
   commit(target, it.version, it.type, it.expires_at_ms, std::string(it.recorded),
@@ -229,9 +238,10 @@ Answer AcceptorModel::on(const Target& target, const Full& it) {
 }
 
 Answer AcceptorModel::on(const Target& target, const Delta& it) {
-  // A lock checks its base before it writes.
-  const bool is_lock = redis::acceptor::Writes::takes({target, it});
-  const Answer refusal = is_lock ? may_write(target, it.version) : begin_script(target, it.version);
+  // A batch checks the base before it writes.
+  const auto batched = Writes::kind_of({target, it});
+  const bool is_lock = batched == Writes::Kind::kLock;
+  const Answer refusal = batched ? may_write(target, it.version) : begin_script(target, it.version);
   if (refusal.kind != AnswerKind::kOk) return refusal;
   const Meta before = meta_of(target.key);
   const bool takes_any_base =
@@ -408,7 +418,7 @@ Answer AcceptorModel::on(const Target& target, const Read& it) {
   answer.blank = !metas_.contains(key);
   answer.meta = meta_of(key);
   answer.fence_term = slot.fence_term;
-  answer.gc_watermark = slot.gc_watermark;
+  if (answer.blank) answer.gc_watermark = slot.gc_watermark;
   if (it.form == ReadForm::kMeta) return answer;
   const bool there = data_.contains(key);
   bool torn = answer.meta.present() != there;

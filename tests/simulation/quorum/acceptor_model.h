@@ -29,6 +29,8 @@ class AcceptorModel {
  public:
   /// The answer's views point into this model and are valid until the next call.
   redis::acceptor::Answer handle(const redis::acceptor::Request& request);
+  /// Handles a write of a batch that has found its generation. The slot's high water stays.
+  redis::acceptor::Answer handle_at_generation(const redis::acceptor::Request& request);
 
   // ---- Faults. To simulate a restart with old data, assign an earlier copy of the model.
 
@@ -120,8 +122,8 @@ class AcceptorModel {
   /// Returns kOk if this version may be written, otherwise the refusal.
   Answer may_write(const Target& target, const base::Version& version);
   Answer refuse_writes(bool only_deletes);
-  /// Works like may_write(), for every script but put. Such a script first makes sure that the
-  /// server will not refuse the end of a lock.
+  /// Works like may_write(), for a write outside of a batch. Such a script first makes sure that
+  /// the server will not refuse the end of a lock.
   Answer begin_script(const Target& target, const base::Version& version);
   bool is_locked(std::string_view key) const { return meta_of(key).reply.starts_with('L'); }
   void commit(const Target& target, const base::Version& version, redis::acceptor::Type type,

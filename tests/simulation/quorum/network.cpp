@@ -4,6 +4,7 @@
 #include <array>
 #include <variant>
 
+#include "backends/redis/quorum/batches.h"
 #include "consensus/base/assert.h"
 #include "tests/simulation/quorum/world.h"
 
@@ -108,11 +109,14 @@ void World::send(uint32_t proxy, quorum::RequestId id, cluster::BackendSerial se
     return;
   }
   connection.unanswered.push_back(id);
-  // Requests stay in order, but reads may overtake the writes that the real proxy batches.
+  // Writes stay in order. Reads may overtake the batched ones, and batched reads may fall behind.
   Instant arrives = std::max(connection.last_there, now() + delay());
   if (!acceptor::only_reads(request)) arrives = std::max(arrives, connection.last_batched_there);
-  (acceptor::Writes::takes(request) ? connection.last_batched_there : connection.last_there) =
-      arrives;
+  if (acceptor::Writes::kind_of(request)) {
+    connection.last_batched_there = arrives;
+  } else if (!acceptor::Reads::takes(request)) {
+    connection.last_there = arrives;
+  }
   const Journey journey{proxy,
                         from.life,
                         backend,
