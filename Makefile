@@ -28,7 +28,7 @@ make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
 make bench-quorum   measure a quorum pool: cost, failover times, lost writes (40 min)
-make bench-shards   measure pools with replicas: lost writes, cost, failover times (12 min)
+make bench-shards   measure pools with replicas: lost writes, cost, failover times (15 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
@@ -94,7 +94,7 @@ record-release: deps-test build
 bench: deps-bench
 	$(RELEASE) quorate memcached_load placement_bench && $(PYTHON) bench/side_by_side $(MEASURE)
 bench-cluster bench-quorum bench-shards: bench-%: deps-bench
-	$(RELEASE) quorate quorum_load memcached_load && $(PYTHON) bench/$* $(MEASURE)
+	$(RELEASE) quorate quorum_load memcached_load commands_load && $(PYTHON) bench/$* $(MEASURE)
 bench-drills bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-bench

@@ -2,6 +2,7 @@
 #   placement_bench   measures the time to place a key
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
 #   quorum_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
+#   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench-shards`
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
@@ -12,6 +13,8 @@ endif()
 add_executable(memcached_load memcached_load.cpp)
 
 add_executable(quorum_load quorum_load.cpp)
+
+add_executable(commands_load commands_load.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)

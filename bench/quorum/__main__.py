@@ -25,12 +25,14 @@ def main():
     import counted
     import garbage
     import memory
+    import msets
     import pauses
     import repair
     import report
     import restarts
     import resync
     import transactions
+    import transfers
     import waited
 
     full = run.full
@@ -40,6 +42,8 @@ def main():
         "latency": lambda: cost.latencies(3 if full else 1),
         "waited": lambda: waited.measure(run.build, *(3, 1.5) if full else (1, 0.3)),
         "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),
+        "msets": lambda: msets.measure(*(5, 6400) if full else (3, 1600)),
+        "transfers": lambda: transfers.measure(*(1_000_000, 3) if full else (100_000, 2)),
         "counted": lambda: counted.measure(5 if full else 2),
         "memory": lambda: memory.measure(100_000 if full else 10_000),
         "coordinators": lambda: pauses.coordinators(24 if full else 2),

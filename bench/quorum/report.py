@@ -286,6 +286,27 @@ def _garbage(_, it):
     return [*lines, ""]
 
 
+def _msets(_, it):
+    def total(row):
+        return row["proxy_us"] + row["servers_us"]
+    one_set = total(next(iter(it.msets.values())))
+    return ["An MSET of 10 keys is 21 writes: 10 locks, the commit record and 10 confirms.", "",
+            "| | CPU µs of the proxy | of the servers | times SET | scripts on one server | all its commands |",
+            "|---|---|---|---|---|---|",
+            *(f"| {name} | {row['proxy_us']:.0f} | {row['servers_us']:.0f} | {total(row) / one_set:.1f} | "
+              f"{row['scripts']:.2f} | {row['commands']:.1f} |" for name, row in it.msets.items()), ""]
+
+
+def _transfers(_, it):
+    found = it.transfers
+    return [f"{found['keys']:,} keys: half of them strings, the others hashes, lists, sets and sorted sets.", "",
+            "| backup of | keys a second | CPU µs for a key, with the command's own |", "|---|---|---|",
+            *(f"| {name} | {found['backups'][pool]['rate']:,.0f} | {found['backups'][pool]['cpu_us']:.0f} |"
+              for pool, name in (("n", "a pool without replicas"), ("p", "a quorum pool"))), "",
+            f"An import into the quorum pool, under up to {found['writes']:,} writes a second, stopped the writers "
+            f"for {found['stop']:.2f} s.", ""]
+
+
 def _ends(counts):
     return ", ".join(f"{count} {how}" for how, count in sorted(counts.items()))
 
@@ -329,6 +350,8 @@ SECTIONS = {
     "latency": ("Latency of one client that waits for each answer", _latency),
     "waited": ("SET replicated to three servers, 50 clients", _waited),
     "transactions": ("Commands of several keys, and scripts", _transactions),
+    "msets": ("MSET of 10 keys beside SET", _msets),
+    "transfers": ("Backup and import", _transfers),
     "counted": ("Keys in no transaction", _counted),
     "memory": ("Memory of a server for a key of 16 bytes with a value of 100", _memory),
     "coordinators": ("After kill -9 of a proxy that owns slots, until writes resume", _coordinators),

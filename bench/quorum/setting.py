@@ -81,11 +81,11 @@ def fill(address, keys=KEYS, size=VALUE, begin=0):
                     raise SystemExit(f"{address} could not be filled: {reply!r}")
 
 
-def benchmark(address, operation, requests, connections=50, pipeline=1):
+def benchmark(address, operation, requests, connections=50, pipeline=1, keys=KEYS):
     """Returns (per second, p50 ms, p99 ms) of redis-benchmark."""
     host, port = address.rsplit(":", 1)
     done = run("redis-benchmark", "-h", host, "-p", port, "--csv", "--precision", "3", "-c",
-               connections, "-n", requests, "-P", pipeline, "-r", KEYS, "-d", VALUE, "-t",
+               connections, "-n", requests, "-P", pipeline, "-r", keys, "-d", VALUE, "-t",
                operation.lower(), timeout=300)
     row = [word.strip('"') for word in done.stdout.strip().splitlines()[-1].split(",")]
     if done.returncode != 0 or len(row) < 8:

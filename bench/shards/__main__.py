@@ -1,12 +1,12 @@
 """`make bench-shards`: measures pools with replicas (consistency = "async" and "all").
 
-    shards --build build                 everything; writes bench/results/shards.md (12 minutes)
+    shards --build build                 everything; writes bench/results/shards.md (15 minutes)
     shards --build build --mode quick    a short round into BUILD/bench-results
     shards --build build cost failover   repeats these parts and keeps the other results
 
-The parts are instructions, cost, latency, memory, failover, lost_all, lost_async, lost_sentinel and
-lost_cluster. Everything runs on loopback of this machine, with the harness of the integration
-tests, and ends with this program. The results are saved in BUILD/bench-shards.
+The parts are instructions, commands, cost, latency, memory, failover, lost_all, lost_async,
+lost_sentinel and lost_cluster. Everything runs on loopback of this machine, with the harness of the
+integration tests, and ends with this program. The results are saved in BUILD/bench-shards.
 """
 import os
 import sys
@@ -19,6 +19,7 @@ def main():
     run = Run("shards", __doc__, uses=("quorum", "cluster", "side_by_side"))
     from cluster import ClusterTest
     ClusterTest.TIMES = {}  # the defaults
+    import commands
     import counted
     import kills
     import lost
@@ -28,6 +29,7 @@ def main():
     full, build = run.full, run.build
     parts = {
         "instructions": lambda: counted.measure(build, *(3, 1) if full else (1, 0.1)),
+        "commands": lambda: commands.measure(build, *(2, 0.4, 10_000) if full else (1, 0.05, 1_000)),
         "cost": lambda: prices.cost(build, *(5, 0.4) if full else (1, 0.1)),
         "latency": lambda: prices.latency(build, *(5, 1500) if full else (1, 100)),
         "memory": lambda: prices.memory(build, 100_000 if full else 5_000),

@@ -12,8 +12,7 @@ from workloads import Workload
 
 OPERATIONS = ("GET", "SET")
 LOADS = [Workload("", protocol, operation, connections, pipeline)
-         for protocol, connections, pipeline in (("redis", 50, 1), ("redis", 50, 16),
-                                                 ("redis", 10, 64), ("memcached", 50, 1))
+         for protocol, connections, pipeline in (("redis", 10, 64), ("memcached", 50, 1))
          for operation in OPERATIONS]
 
 

@@ -114,22 +114,89 @@ def _instructions(_, it):
                     "system calls")]
 
 
+def _commands(_, it):
+    found = it.commands
+    cells = found["cells"]
+    commands = tuple(cells["1"]["etcd"])
+
+    def cpu(one):
+        return _rounded(one["us"]) + (f" ({_rounded(one['proxies_us'])})" if one["proxies_us"] else "")
+
+    def tables(cell):
+        return [line for pipeline, rows in cells.items() for line in table(
+            (f"pipeline {pipeline}", *commands),
+            [(name, *(cell(row[command]) for command in commands)) for name, row in rows.items()])]
+
+    lines = ["CPU µs of all proxies and servers for one command, with the proxies' part in brackets. "
+             "The clients' CPU is not counted. MSET has 10 keys. The rows do not give the same "
+             "guarantees: see below.", "", *tables(cpu),
+             "Commands per second. All processes share the cores with the clients, so this is not "
+             "what separate machines would reach.", "", *tables(lambda one: f"{one['rate']:,.0f}")]
+    for command in ("GET", "SET"):
+        waits, does_not = (cells["16"][mode][command] for mode in ("`all`", "`async`"))
+        used, time = waits["us"] / does_not["us"], does_not["rate"] / waits["rate"]
+        lines += target(f"{command} of `all` at 50 clients and pipeline 16 costs at most "
+                        f"{ALL_AGAINST_ASYNC} times that of `async`",
+                        max(used, time) <= ALL_AGAINST_ASYNC,
+                        f"{used:.2f} times the CPU, and {time:.2f} times the time")
+    return [*lines, COMMANDS_EXPLAINED.format_map(found)]
+
+
+def _rounded(microseconds):
+    return f"{microseconds:,.{1 if microseconds < 100 else 0}f}"
+
+
+COMMANDS_EXPLAINED = """\
+### What each row guarantees
+
+| | processes | a write is acknowledged when | a failover loses acknowledged writes | GET is linearizable | MSET |
+|---|---|---|---|---|---|
+| `none` | a proxy, 3 servers | its only server has it | there is no failover | yes, there is one copy | split by server; not atomic |
+| `async` | a proxy, 3 shards of 2 servers | the primary has it | the last ones | not across a failover | split by shard; not atomic |
+| `all` | a proxy, 3 shards of 2 servers | the primary and its replica have it | no | yes | split by shard; not atomic |
+| `quorum` | 1 or 3 proxies, 3 servers | 2 of 3 servers have it | no | yes | atomic, for any keys |
+| Redis with WAIT | a primary, 2 replicas | all 3 have it | it may: nothing checks that the promoted replica has them | not across a failover | atomic; there is one shard |
+| Redis Cluster | 3 shards of 2 servers | the primary has it | the last ones | not across a failover | atomic, but refused across slots: here its keys share a hash tag |
+| etcd | 3 members | 2 of 3 have it on disk | no | yes | atomic; there is one shard |
+| etcd without fsync | 3 members | 2 of 3 have written it to the page cache | no, unless a machine crashes and its member returns | yes | atomic; there is one shard |
+
+Only the row "etcd" keeps its data if all machines lose power: no Redis server here has appendonly or snapshots. \
+The rows with one proxy do not serve while that proxy is down.
+
+### The load
+
+50 clients each send a pipeline, and wait for all its replies. Each command has {keys:,} keys, which exist before the \
+measurement. The clients take them in turn, so commands in flight rarely share a key. SET EX sets one hour, so no figure \
+includes an expiry. HSET overwrites the only field of a hash. The rows run in turn, {rounds} × {seconds} s for each figure. \
+A figure is all CPU time, from the first connection until 0.1 s after the last reply, divided by all commands.
+
+- **Three proxies:** the clients are spread over them, and do not know the owners of the keys. So two thirds of the writes are forwarded.
+- **Redis {redis} with WAIT:** one `WAIT 2 0` follows each pipeline of writes, in the same packet. GET has no WAIT.
+- **Redis Cluster:** a client has a connection to each primary, and splits its pipeline between them.
+- **etcd {etcd}:** the clients use its gRPC API, without the gateway and without TLS. All are connected to the leader, so nothing \
+is forwarded. A pipeline is 16 concurrent calls on one connection; unlike in Redis, they have no order. The files of all members \
+are in the temporary folder, on one disk. "Without fsync" is `--unsafe-no-fsync`. The history is never compacted, and the work of \
+the kernel's own threads for the disk is not counted. Newer releases of etcd were not measured.
+
+| command | in etcd |
+|---|---|
+| GET | a linearizable `Range` of one key |
+| SET | `Put` |
+| SET EX | `LeaseGrant`, and then `Put` with that lease. Keys that may end together could share a lease, and save the first call |
+| INCR | a serializable `Range`, and then a `Txn` that puts the sum if the key's revision is unchanged. Both are repeated if it has changed |
+| HSET | `Put` of the key `hash/field` |
+| MSET | one `Txn` with 10 puts |
+"""
+
+
 def _cost(_, it):
     rows = [(row["operation"], row["connections"], row["pipeline"], mode, f"{one['proxy_us']:.2f}",
              f"{one['servers_us']:.2f}", f"{one['sum_us']:.2f}", f"{one['rate']:.0f}",
              f"{one['p50']:.2f}") for row in it.cost for mode, one in row["modes"].items()]
-    lines = ["The figures are medians of rounds, with one proxy. The servers' time includes the "
-             "replicas.", "",
-             *table(("command", "clients", "pipeline", "mode", "proxy µs", "servers µs", "sum",
-                     "per second", "p50 ms"), rows)]
-    for row in (row for row in it.cost if row["pipeline"] == 16):
-        waits, does_not = row["modes"]["all"], row["modes"]["async"]
-        cpu, time = waits["sum_us"] / does_not["sum_us"], does_not["rate"] / waits["rate"]
-        lines += target(f"{row['operation']} of `all` at 50 clients and pipeline 16 costs at most "
-                        f"{ALL_AGAINST_ASYNC} times that of `async`",
-                        max(cpu, time) <= ALL_AGAINST_ASYNC,
-                        f"{cpu:.2f} times the CPU, and {time:.2f} times the time")
-    return lines
+    return ["These are deep pipelines, and memcached. The figures are medians of rounds, with one "
+            "proxy. The servers' time includes the replicas.", "",
+            *table(("command", "clients", "pipeline", "mode", "proxy µs", "servers µs", "sum",
+                    "per second", "p50 ms"), rows)]
 
 
 def _latency(_, it):
@@ -170,6 +237,7 @@ SECTIONS = {
     "lost_sentinel": ("Lost writes: Redis Sentinel", _lost_sentinel),
     "lost_cluster": ("Lost writes: Redis Cluster", _lost_cluster),
     "instructions": ("Instructions and system calls of the proxy for a request", _instructions),
+    "commands": ("Six commands in every mode, beside Redis with WAIT, Redis Cluster and etcd", _commands),
     "cost": ("CPU of the proxy and all servers for a command", _cost),
     "latency": ("Latency of one client that waits for each answer", _latency),
     "memory": ("Memory of the servers for a key", _memory),

@@ -55,6 +55,7 @@ Key& KeyTable::make(std::string_view name, uint16_t slot) {
   key.name.assign(name);
   key.slot = slot;
   key.is_known = false;
+  key.base.version = {};
   key.is_exclusive = false;
   key.is_private = key.may_have_steps = false;
   key.newest_read = {};

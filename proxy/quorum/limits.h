@@ -76,6 +76,8 @@ inline constexpr uint32_t kCopiesGivenUp = 3;
 /// The number of record keys, and so the most transactions that run at a time. It is part of the
 /// format: an id names its record key modulo this number.
 inline constexpr uint16_t kRecordKeys = 256;
+/// A record whose locks have ended waits this long for the next commit, which replaces it.
+inline constexpr base::Duration kSpentRecordTime = std::chrono::milliseconds(200);
 /// No further transaction begins once the running ones have this many arguments together.
 inline constexpr size_t kTransactionWeight = 32'768;
 /// The most bytes of replies that one transaction collects; less if memory is limited.
@@ -100,6 +102,8 @@ inline constexpr uint32_t kStepsWithAsks = 131'072;
 
 /// The approximate maximum of keys in one SCAN reply.
 inline constexpr int64_t kScanPart = 10'000;
+/// SCAN … WITHTYPES tells the type of a value up to this size. A backup relies on this number.
+inline constexpr uint64_t kLargestTypedValue = uint64_t{8} * 1024;
 /// The most keys that all running KEYS and DBSIZE commands of a worker may hold together.
 inline constexpr size_t kListedKeys = 4'000'000;
 
@@ -163,8 +167,9 @@ inline constexpr uint32_t kExpiryChecks = 128;
 inline constexpr uint32_t kMostExpiryChecks = 8192;
 /// A slot drops its tombstones so often during Options::sweep_pause.
 inline constexpr int kCollectionsPerSweepPause = 4;
-/// No further slot begins to drop its tombstones while so many such requests are in flight.
-inline constexpr uint32_t kCollectRequests = 128;
+/// The most lists of tombstones in flight, and about their most bytes.
+inline constexpr size_t kDropsAtOnce = 64;
+inline constexpr size_t kDropBytes = size_t{256} * 1024;
 /// The bound of the tombstones that wait. Each takes 16 bytes and its name.
 inline constexpr size_t kTombstoneBytes = size_t{128} << 20;
 

@@ -61,6 +61,7 @@ enum class Mutation : uint8_t {
   kWatermarkThoughMissed,
   kWatermarkOverOpenWrite,  // M12
   kCompleteWithUnchosenWrite,
+  kDropBeforeQuorum,
   kExpireUnread,
   kExpireAtFixedPace,
   // Transactions.

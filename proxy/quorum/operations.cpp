@@ -242,13 +242,16 @@ bool Operations::is_in_use(std::string_view name) const {
   return key != nullptr && !key->is_idle;
 }
 
-bool Operations::forget_tombstone(std::string_view name, base::Term term, uint64_t counter) {
+bool Operations::is_superseded(std::string_view name, const base::Version& version) const {
+  const Key* key = keys_.find(name, ring::hash_of(ring::HashKind::kXxh3, name));
+  return key != nullptr && key->base.version > version;
+}
+
+void Operations::forget_state(std::string_view name) {
   Key* key = keys_.find(name, ring::hash_of(ring::HashKind::kXxh3, name));
-  if (key == nullptr) return true;
-  if (key->base.version > base::Version{term, counter}) return false;
+  if (key == nullptr) return;
   keys_.use(name, key->hash, key->slot).is_known = false;
   keys_.rest(*key);
-  return true;
 }
 
 Key& Operations::key_of(std::string_view name) {

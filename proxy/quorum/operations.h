@@ -112,10 +112,10 @@ class Operations {
   void drop_unstarted(Key& key);
   /// Returns true if the key has operations.
   bool is_in_use(std::string_view name) const;
-  /// Returns false if the cache shows that the key was written under `term` after `counter`.
-  /// Otherwise drops its cached state, so that the next write starts from a blank key.
-  /// REQUIRES: the key is not in use.
-  bool forget_tombstone(std::string_view name, base::Term term, uint64_t counter);
+  /// Returns true if the cache shows that the key has got a newer version.
+  bool is_superseded(std::string_view name, const base::Version& version) const;
+  /// Drops the cached state of a key. REQUIRES: the key is not in use.
+  void forget_state(std::string_view name);
 
  private:
   using Counts = std::array<uint32_t, 5>;  // by Origin

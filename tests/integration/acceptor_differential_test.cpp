@@ -388,7 +388,8 @@ class Comparison {
         Asked& one = asked[group.first];
         const Answer real = decode(expected_of(one.request), own);
         if (auto* full = std::get_if<Full>(&one.request.what)) full->payload = one.other_payload;
-        if (auto* copy = std::get_if<CopyKeys>(&one.request.what)) copy->keys.bytes = one.other_payload;
+        if (auto* copy = std::get_if<CopyKeys>(&one.request.what))
+          copy->keys.bytes = one.other_payload;
         compare(one, real, model_.handle(one.request), own);
       }
     }
@@ -569,7 +570,8 @@ class Comparison {
       case 10: what = ReadMetas{}; break;
       case 11:
       case 12: what = DumpKeys{.largest = 1 + random_.below(4)}; break;  // too small for a dump
-      default: what = RaiseWatermark{likely_term(slot), random_.below(counter_ + 3)};
+      default:
+        what = RaiseWatermark{likely_term(slot), random_.below(counter_ + 3), {}, kind == 13};
     }
   }
   void draw_copied_key(Asked& asked, uint16_t slot, std::string_view term, std::string_view key) {

@@ -3,6 +3,7 @@
 import base64
 import glob
 import hashlib
+import itertools
 import http.server
 import json
 import os
@@ -59,6 +60,47 @@ class Redis(Backups):
         for address in self.redis().address, proxy.address("none"), proxy.address("p"):
             self.pipe(address)
             self.same(picture(self.client(address)), wanted)
+
+    def test_a_quorum_pool_reads_a_small_key_once_and_gives_the_same_file_without_that_shortcut(self):
+        self.other_pools = {"other": {"backends": self.addresses(1)}}
+        users = "user default on nopass ~* &* +@all\nuser saver on >secret ~* +@read +@connection +info"
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), "users": users})[0].proxy
+        pool, plain = self.client(proxy.address()), self.client(proxy.address("other"))
+        fill(pool)
+        wanted = picture(pool)
+
+        def reads_of_backup(*login):
+            before = proxy.metric("quorate_replication_direct_reads_total", pool="p")
+            self.ok(self.cli(proxy, "backup", "-p", "p", *login, self.file, QUORATE_PASSWORD="secret" if login else ""))
+            reads = proxy.metric("quorate_replication_direct_reads_total", pool="p") - before
+            plain.ask("FLUSHALL")
+            self.pipe(proxy.address("other"))
+            self.same(picture(plain), wanted)
+            return reads
+        self.assertLess(reads_of_backup(), len(wanted) + 50)
+        self.assertGreater(reads_of_backup("--user", "saver"), 4 * len(wanted))  # may not use MULTI
+
+    def test_a_key_of_a_quorum_pool_is_whole_although_its_type_changes_after_the_listing(self):
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
+        pool, ends = self.client(proxy.address()), threading.Event()
+        forms = [(b"string", -1, b"v"), (b"list", LATER, [b"v", b"v"])]
+
+        def change(turn):
+            for key in range(20):
+                commands = [("SET", key, "v")] if (turn + key) % 2 else [
+                    ("DEL", key), ("RPUSH", key, "v", "v"), ("PEXPIREAT", key, LATER)]
+                must(pool, [("MULTI",), *commands, ("EXEC",)])
+        change(0)
+        writer = threading.Thread(target=lambda: any(change(turn) or ends.is_set() for turn in itertools.count(1)))
+        writer.start()
+        self.addCleanup(writer.join)
+        self.addCleanup(ends.set)
+        server = self.redis()
+        for _ in range(5):
+            self.assertIn("saved 20 keys", self.ok(self.cli(proxy, "backup", self.file)))
+            self.pipe(server.address)
+            for saved in picture(self.client(server.address)).values():
+                self.assertIn(saved, forms)
 
     @slow
     def test_a_backup_of_a_quorum_pool_goes_on_while_a_server_restarts(self):

@@ -166,6 +166,45 @@ class Import(BackupTest):
         self.ok(self.cli(proxy, "import", "redis", server.address, "--replace", "--once", "--no-compare"))
         self.same(picture(pool), picture(source))
 
+    def test_after_the_writers_have_stopped_only_changed_keys_are_read_and_each_difference_is_found(self):
+        self.other_pools = {"none": {"backends": self.addresses(2)}}
+        proxy = self.found("a", {"consistency": "quorum", "backends": self.addresses(3)})[0].proxy
+        source = self.client((server := self.redis()).address)
+        must(source, [("SET", f"k{i}", i) for i in range(500)])
+        for name in "p", "none":
+            child = self.following(proxy, server.address, "-p", name)
+            must(source, [("CONFIG", "RESETSTAT"), ("INCR", "k1")])
+            self.press_enter(child)
+            self.ends(child, 0, f"compared 500 keys: pool {name} equals")
+            self.assertRegex(source.ask("INFO", "commandstats").decode(), r"cmdstat_type:calls=\d\d?,")
+            child = self.following(proxy, server.address, "-p", name, "--replace")
+            child.freeze()
+            must(self.client(proxy.address(name)), [("PEXPIREAT", "k2", LATER), ("DEL", "k3")])
+            self.press_enter(child)
+            child.thaw()
+            self.ends(child, 1, '\n  key "k2" in database 0\n  key "k3" in database 0\nthe copy is not confirmed')
+
+    def test_a_pool_that_changes_without_naming_the_keys_is_compared_again(self):
+        proxy, (backend,) = self.redis_pool(1)
+        server, behind = self.redis(), self.client(backend.address)
+        self.client(server.address).ask("SET", "k", "v")
+        for commands, difference in (([("FLUSHALL",)], '"k" in database 0'), ([("SWAPDB", 0, 1)], '"k" in database 1'),
+                                     ([("SELECT", 7), ("SET", "more", 1)], '"more" in database 7')):
+            child = self.following(proxy, server.address, "--replace")
+            must(behind, commands)
+            self.press_enter(child)
+            self.ends(child, 1, difference)
+
+    def test_a_pool_that_may_not_report_its_changes_is_compared_at_the_end(self):
+        proxy, _ = self.redis_pool(1, users="user default on nopass ~* &* +@all -client|tracking")
+        server = self.redis()
+        self.client(server.address).ask("SET", "k", "v")
+        child = self.following(proxy, server.address)
+        self.says(child, "every key will be compared after the writers have stopped")
+        self.client(proxy.address()).ask("DEL", "k")
+        self.press_enter(child)
+        self.ends(child, 1, 'key "k" in database 0')
+
     def test_one_database_of_a_server_with_a_password_and_without_pexpiretime_is_copied(self):
         server = self.redis("--requirepass", "a@b", "--rename-command", "PEXPIRETIME", "")
         proxy, _ = self.redis_pool(1)

@@ -239,7 +239,8 @@ struct Adopt {
 /// Lists the next keys with their metas, from all slots of the pool.
 struct Scan {
   std::string_view cursor = "0";
-  uint32_t count = 100;  ///< a hint
+  uint32_t count = 100;     ///< a hint
+  bool with_sizes = false;  ///< see ScannedKeys::size()
 };
 
 struct Request {
@@ -325,9 +326,12 @@ class ScannedKeys {
   explicit ScannedKeys(const Answer& answer) : rest_(answer.reply) {}
   /// Returns false at the end. Otherwise reads the next key and its meta.
   bool next(std::string_view& key, Meta& meta);
+  /// Returns an estimate of the bytes of that key's value, if the server has told it.
+  std::optional<uint64_t> size() const { return size_; }
 
  private:
   std::string_view rest_;
+  std::optional<uint64_t> size_;
 };
 
 // ---- Bytes.

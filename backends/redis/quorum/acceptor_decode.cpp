@@ -215,10 +215,10 @@ class ScriptReply {
   Answer scanned(Answer answer) {
     answer.cursor = text();
     answer.reply = cursor_.rest();
-    broken_ = broken_ || left_ % 2 != 0;
     while (left_ > 0 && !broken_) {
       text();
       meta();
+      if (left_ > 0 && cursor_.rest().starts_with(':')) whole();  // the size
     }
     return answer;
   }
@@ -499,6 +499,8 @@ bool ScannedKeys::next(std::string_view& key, Meta& meta) {
   const auto parsed = parse_meta(element.text);
   if (!parsed) return false;
   meta = *parsed;
+  const bool has_size = cursor.rest().starts_with(':') && cursor.read(element);
+  size_ = has_size ? base::parse_integer<uint64_t>(element.text) : std::nullopt;
   rest_ = cursor.rest();
   return true;
 }

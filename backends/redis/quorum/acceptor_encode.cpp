@@ -395,10 +395,11 @@ class Encoder {
     out_.append(it.elements);
   }
   void operator()(const Scan& it) {
-    about_slot(Script::kScan, 3);
+    about_slot(Script::kScan, 4);
     add(it.cursor);
     add(Digits(uint64_t{it.count}));
     add(kMetaPrefix);
+    add(std::string_view(it.with_sizes ? "1" : "0"));
   }
   void operator()(const ReadFences& it) {
     begin_plain("HMGET", 1 + it.slots.count);
@@ -433,9 +434,10 @@ class Encoder {
     out_.append(it.keys.bytes);
   }
   void operator()(const RaiseWatermark& it) {
-    about_slot(Script::kRaiseWatermark, 2 + it.tombstones.count);
+    about_slot(Script::kRaiseWatermark, 3 + it.tombstones.count);
     add_term(it.term);
     add(Digits(it.counter));
+    add(Digits(uint64_t{it.only_drops}));
     out_.append(it.tombstones.bytes);
   }
 

@@ -57,6 +57,9 @@ struct RaiseWatermark {
   base::Term term;
   uint64_t counter = 0;
   Bulks tombstones{};
+  /// For an incomplete replica, once a quorum has the watermark: the replica keeps its own
+  /// watermark, and only refuses late writes up to `counter`.
+  bool only_drops = false;
 };
 
 }  // namespace quorate::redis::acceptor

@@ -178,6 +178,11 @@ QuorumCommand QuorumCommand::make_step(const Step& step,
   command.class_ = is_blind ? QuorumClass::kBlind : QuorumClass::kDelta;
   command.step_ = step;
   command.watched_ = watched;
+  constexpr size_t kFrameBytes = 16;
+  size_t bytes = 0;
+  for (const std::string_view argument : arguments) bytes += kFrameBytes + argument.size();
+  command.bytes_.reserve(bytes);
+  command.parts_.reserve(arguments.size());
   for (const std::string_view argument : arguments) command.add_part(argument);
   return command;
 }

@@ -121,33 +121,47 @@ class Backup {
     progress_.begin("saving", expected);
     const uint32_t databases = keyspace.count_databases();
     for (uint32_t database = 0; database < databases; ++database) {
-      const auto save_keys = [&](Words& keys) {
-        std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
-        reader.read(database, keys, [&](const std::vector<Record>& records) {
+      const auto save_keys = [&](const Words& keys, const Words& types) {
+        const auto sink = [&](const std::vector<Record>& records) {
           for (const Record& record : records) save(database, record);
           progress_.advance(records.size());
-        });
-        return true;
+        };
+        reader.read(database, keys, sink, types);
       };
       if (pool_.endpoint.is_quorum) {
         list_then_visit(keyspace, database, save_keys);
-      } else {
-        keyspace.scan(database, save_keys);
+        continue;
       }
+      keyspace.scan(database, [&](Words& keys) {
+        std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
+        save_keys(keys, {});
+        return true;
+      });
     }
   }
 
   /// Lists all keys first, so that a scan that begins again saves and counts no key twice.
   void list_then_visit(Keyspace& keyspace, uint32_t database,
-                       const std::function<bool(Words&)>& visit) const {
+                       const std::function<void(const Words& keys, const Words& types)>& visit) {
     constexpr size_t kKeysAtOnce = 500;
-    KeyList listing(options_.file);
-    const auto add = [&](const Words& keys) {
-      for (const std::string& key : keys) listing.add(key);
-      return true;
+    KeyList listing(options_.file);  // each key is followed by its type
+    const auto add = [&](const Words& keys, const Words& types) {
+      for (size_t i = 0; i < keys.size(); ++i) {
+        listing.add(keys[i]);
+        listing.add(types[i]);
+      }
     };
-    keyspace.scan(database, add, [&] { listing.clear(); });
-    listing.visit_pages(kKeysAtOnce, visit);
+    keyspace.scan_with_types(database, add, [&] { listing.clear(); });
+    listing.visit_pages(2 * kKeysAtOnce, [&](Words& page) {
+      Words keys;
+      Words types;
+      for (size_t i = 0; i + 1 < page.size(); i += 2) {
+        if (leaves_out(page[i])) continue;
+        keys.push_back(std::move(page[i]));
+        types.push_back(std::move(page[i + 1]));
+      }
+      visit(keys, types);
+    });
   }
 
   void save(uint32_t database, const Record& record) {

@@ -74,7 +74,7 @@ void add_import_redis(CLI::App& import, const SharedBackupOptions& options, int&
                   "those that the server lacks");
   redis->add_flag("--once", options->is_once, "end after the copy, without waiting for Enter");
   redis->add_flag("--no-compare", options->skips_comparison,
-                  "do not compare every key at the end; the cutover is shorter");
+                  "compare only the streams, not every key");
   redis
       ->add_option_function<std::string>(
           "--backlog",

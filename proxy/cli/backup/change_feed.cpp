@@ -11,9 +11,12 @@ void ChangeFeed::catch_up() {
   retry_policy_.run([this] {
     if (!is_subscribed_) subscribe();
     try {
-      // Redis sends the names at the end of a turn of its loop, which may be behind the first pong.
-      for (int pings = 0; pings < 2; ++pings) {
-        server_.send(std::vector<Words>{{"PING"}});
+      // Redis sends the names at the end of a turn of its loop, which may be behind the first
+      // reply.
+      const Words request =
+          side_ == Side::kSource ? Words{"PING"} : Words{"CLIENT", "TRACKING", "ON", "BCAST"};
+      for (int turns = 0; turns < 2; ++turns) {
+        server_.send(std::vector<Words>{request});
         while (!receive()) retry_policy_.check();
       }
     } catch (const TransientError&) {
@@ -32,6 +35,19 @@ void ChangeFeed::listen() {
   }
 }
 
+void ChangeFeed::disconnect() {
+  server_.disconnect();
+  is_subscribed_ = false;
+}
+
+void ChangeFeed::add(std::string key) {
+  constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
+  if (!gap_.empty()) return;
+  const size_t size = key.size() + kBytesPerKey;
+  if (keys_.insert(std::move(key)).second) bytes_ += size;
+  if (bytes_ > max_bytes_) open_gap("more keys have changed than --backlog holds");
+}
+
 Words ChangeFeed::take_keys() {
   Words taken;
   taken.reserve(keys_.size());
@@ -44,6 +60,11 @@ std::string ChangeFeed::take_gap() { return std::exchange(gap_, {}); }
 
 void ChangeFeed::subscribe() {
   server_.disconnect();
+  if (side_ == Side::kPool) {
+    server_.require(server_.ask({"HELLO", "3"}), "HELLO");
+    is_subscribed_ = true;  // by the requests of catch_up()
+    return;
+  }
   const std::string id = server_.require(server_.ask({"CLIENT", "ID"}), "CLIENT ID").text;
   server_.require(server_.ask({"CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
                   "CLIENT TRACKING (Redis 6.0 or newer)");
@@ -52,18 +73,24 @@ void ChangeFeed::subscribe() {
 }
 
 bool ChangeFeed::receive() {
-  constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
+  if (side_ == Side::kPool) {
+    Reply push = server_.require(server_.receive(), "CLIENT TRACKING");
+    if (push.kind == Reply::Kind::kText) return true;
+    if (push.at(0).text == "invalidate") take_names(push.at(1));
+    return false;
+  }
   Reply message = server_.require(server_.receive(), "PING");
   if (message.at(0).text != "message") return message.at(0).text == "pong";
-  Reply& names = message.at(2);
-  if (names.kind == Reply::Kind::kNil) open_gap("the source was flushed");
-  for (Reply& name : names.elements) {
-    if (!gap_.empty()) break;
-    const size_t size = name.text.size() + kBytesPerKey;
-    if (keys_.insert(std::move(name.text)).second) bytes_ += size;
-    if (bytes_ > max_bytes_) open_gap("more keys have changed than --backlog holds");
-  }
+  take_names(message.at(2));
   return false;
+}
+
+void ChangeFeed::take_names(Reply& names) {
+  if (names.kind == Reply::Kind::kNil) {
+    open_gap(side_ == Side::kSource ? "the source was flushed"
+                                    : "the pool was flushed, or its servers have changed");
+  }
+  for (Reply& name : names.elements) add(std::move(name.text));
 }
 
 void ChangeFeed::open_gap(const char* reason) {

@@ -1,9 +1,13 @@
 // ChangeFeed: the names of the keys that change on a Redis server, by CLIENT TRACKING ON BCAST. The
 // server names no database. A *gap* means that changes are unknown, so every key must be copied
 // again: after a flush, a lost connection, or more names than the bound allows.
+//
+// A proxy answers PING itself, but repeats CLIENT TRACKING on each connection that reports changes
+// to it. So the feed of the pool catches up by that command, which needs RESP3.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <unordered_set>
 
@@ -13,14 +17,23 @@ namespace quorate::backup {
 
 class ChangeFeed {
  public:
-  ChangeFeed(const Endpoint& source, size_t max_bytes, RetryPolicy& retry_policy)
-      : server_(source), max_bytes_(max_bytes), retry_policy_(retry_policy) {}
+  enum class Side : uint8_t { kSource, kPool };
+
+  ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, RetryPolicy& retry_policy)
+      : server_(endpoint), side_(side), max_bytes_(max_bytes), retry_policy_(retry_policy) {}
 
   /// On return, every change before the call is among the keys, or there is a gap.
   void catch_up();
   /// Takes the names that have arrived, so that the server need not hold them. Does not wait.
   void listen();
 
+  /// Closes the connection, so that the server holds no names for it. The keys so far stay.
+  void disconnect();
+  /// Counts the key as changed.
+  void add(std::string key);
+
+  /// Returns true if the key is among the keys, or there is a gap.
+  bool covers(const std::string& key) const { return !gap_.empty() || keys_.contains(key); }
   bool is_half_full() const { return bytes_ > max_bytes_ / 2; }
   Words take_keys();
   /// Returns the reason for a gap, or "". The gap is then forgotten.
@@ -28,12 +41,14 @@ class ChangeFeed {
 
  private:
   void subscribe();
-  /// Returns true for the reply to PING.
+  /// Returns true for the reply that catch_up() waits for.
   bool receive();
+  void take_names(Reply& names);
   void open_gap(const char* reason);
   void lose_connection();
 
   Server server_;
+  Side side_;
   size_t max_bytes_;
   RetryPolicy& retry_policy_;
   bool is_subscribed_ = false;

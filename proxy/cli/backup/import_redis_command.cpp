@@ -124,8 +124,9 @@ void follow_until_the_end(Mirror& mirror, Progress& progress, StopSignals& signa
   constexpr int kPauseMs = 50;
   const auto show_lag = [&] {
     const int64_t lag_ms = std::max<int64_t>(unix_ms() - mirror.current_as_of_ms(), 0);
-    progress.show(fmt::format("following: {:.2f} s behind, {} copied again",
-                              static_cast<double>(lag_ms) / 1000, keys_text(mirror.changes())));
+    progress.show(fmt::format("following: {:.2f} s behind, {} copied again, {}",
+                              static_cast<double>(lag_ms) / 1000, keys_text(mirror.changes()),
+                              mirror.is_compared() ? "compared" : "not compared"));
   };
   EnterKey enter;
   signals.tolerate_one();
@@ -185,6 +186,10 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
     const uint64_t count = mirror.copy(has_keys);
     report(fmt::format("copied {} from {} into pool {}", keys_text(count), source.name, pool.name));
     aftermath = "the pool may lack the last changes; import again with --replace";
+    // A replica may still have the old value of a key whose change the pool has reported.
+    if (!options.is_once && !options.skips_comparison && !pool.reads_replicas) {
+      mirror.compare_in_advance();
+    }
     if (!options.is_once) follow_until_the_end(mirror, progress, signals);
     mirror.finish();
     report(fmt::format("copied every change up to {}; the import writes no more",

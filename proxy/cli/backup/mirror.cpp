@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <iterator>
 #include <map>
@@ -10,9 +11,20 @@
 #include <vector>
 
 #include "proxy/cli/backup/key_types.h"
+#include "proxy/common/clock.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
+
+namespace {
+
+/// Tracking does not report SWAPDB. Returns true if the statistics of that command have changed.
+bool has_swapped(Keyspace& keyspace, std::string& statistics) {
+  const std::string now = info_field(keyspace.info("commandstats"), "cmdstat_swapdb");
+  return std::exchange(statistics, now) != now;
+}
+
+}  // namespace
 
 Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& options,
                Progress& progress, RetryPolicy& retry_policy)
@@ -21,9 +33,11 @@ Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& opti
       pool_(pool, retry_policy),
       source_reader_(source, retry_policy),
       pool_reader_(pool, retry_policy),
-      feed_(source, options.backlog_bytes, retry_policy),
+      feed_(source, ChangeFeed::Side::kSource, options.backlog_bytes, retry_policy),
+      pool_feed_(pool, ChangeFeed::Side::kPool, options.backlog_bytes, retry_policy),
       streams_(options.backlog_bytes),
-      only_database_(options.database) {
+      only_database_(options.database),
+      pool_can_swap_(!pool.is_quorum) {
   const uint32_t at_source = source_.count_databases();
   if (only_database_) {
     if (*only_database_ >= at_source) {
@@ -59,20 +73,29 @@ uint64_t Mirror::copy(bool may_have_other_keys) {
   return count;
 }
 
+void Mirror::compare_in_advance() {
+  compares_in_advance_ = true;
+  catch_up_with_pool();
+  if (compares_in_advance_) compare_all();
+}
+
 void Mirror::follow(const std::function<void()>& tick) {
   const int64_t began_ms = unix_ms();
-  feed_.catch_up();
-  if (const std::string gap = take_gap(); gap.empty()) {
-    copy_changes(tick);
+  copy_round(tick);
+  catch_up_with_pool();
+  if (is_compared_) {
+    compare_changes(tick);
+  } else if (compares_in_advance_ && common::monotonic_now() >= compares_all_at_) {
+    compare_all();
   } else {
-    progress_.note(gap + "; copying every key again");
-    progress_.note("copied " + keys_text(copy_all(true)) + " again");
+    pool_feed_.take_keys();
   }
   current_as_of_ms_ = began_ms;
 }
 
 void Mirror::finish() {
-  follow([] {});
+  current_as_of_ms_ = unix_ms();
+  copy_round([] {});
   visit_streams([this](uint32_t database, const Words& keys) {
     copy_keys(database, differences(database, keys));
   });
@@ -90,7 +113,13 @@ Comparison Mirror::compare(bool all) {
       result.has_more = true;
     }
   };
-  if (all) {
+  catch_up_with_pool();
+  pool_feed_.disconnect();
+  if (is_compared()) {
+    visit_pool_changes(check);
+    visit_streams(check);
+    result.compared = survey();
+  } else if (all) {
     progress_.begin("comparing", survey());
     visit_source([&](uint32_t database, const Words& keys) {
       check(database, keys);
@@ -125,11 +154,18 @@ uint64_t Mirror::survey() {
 }
 
 std::string Mirror::take_gap() {
-  // Tracking does not report SWAPDB.
-  std::string swaps = info_field(source_.info("commandstats"), "cmdstat_swapdb");
-  std::swap(swaps, swaps_);
+  const bool is_swapped = has_swapped(source_, swaps_);
   const std::string gap = feed_.take_gap();
-  return gap.empty() && swaps != swaps_ ? "the source has swapped databases" : gap;
+  return gap.empty() && is_swapped ? "the source has swapped databases" : gap;
+}
+
+void Mirror::copy_round(const std::function<void()>& tick) {
+  feed_.catch_up();
+  const std::string gap = take_gap();
+  if (gap.empty()) return copy_changes(tick);
+  is_compared_ = false;
+  progress_.note(gap + "; copying every key again");
+  progress_.note("copied " + keys_text(copy_all(true)) + " again");
 }
 
 uint64_t Mirror::copy_all(bool may_have_other_keys) {
@@ -157,8 +193,9 @@ uint64_t Mirror::copy_keys(uint32_t database, const Words& keys) {
     count += static_cast<uint64_t>(std::ranges::count_if(records, &Record::exists));
     for (const Record& record : records) {
       if (record.is_stream()) streams_.add(database, record.key);
+      if (is_compared_) pool_feed_.add(record.key);  // a write that is lost has no report
     }
-    feed_.listen();
+    listen();
   });
   return count;
 }
@@ -176,7 +213,7 @@ void Mirror::visit_source(const Visit& visit) {
       if (std::erase_if(keys, is_reserved) != 0 && !std::exchange(has_told_of_reserved_, true)) {
         progress_.note("keys that begin with \"~q:\" are left out: quorate reserves that prefix");
       }
-      feed_.listen();
+      listen();
       visit(database, keys);
       return true;
     });
@@ -197,7 +234,7 @@ void Mirror::visit_surplus(const Visit& visit) {
       for (size_t i = 0; i < keys.size(); ++i) {
         if (!exists[i]) surplus.push_back(std::move(keys[i]));
       }
-      feed_.listen();
+      listen();
       visit(database, surplus);
       return true;
     });
@@ -205,15 +242,35 @@ void Mirror::visit_surplus(const Visit& visit) {
 }
 
 uint64_t Mirror::visit_changes(const Visit& visit) {
-  constexpr size_t kKeysAtOnce = 500;
   Words keys = feed_.take_keys();
   std::erase_if(keys, is_reserved);
   if (!keys.empty()) survey();  // a key may be the first of its database
+  visit_in_each_database(keys, visit);
+  return keys.size();
+}
+
+void Mirror::visit_pool_changes(const Visit& visit) {
+  Words keys = pool_feed_.take_keys();
+  std::erase_if(keys, is_reserved);
+  if (!keys.empty() && databases_.size() > 1) {
+    for (const auto& size : pool_.sizes()) {
+      if (databases_.contains(size.first)) used_.insert(size.first);
+    }
+  }
+  visit_in_each_database(keys, visit);
+}
+
+void Mirror::visit_in_each_database(const Words& keys, const Visit& visit) {
+  constexpr size_t kKeysAtOnce = 500;
   for (size_t begin = 0; begin < keys.size(); begin += kKeysAtOnce) {
     const Words some(keys.data() + begin, keys.data() + std::min(keys.size(), begin + kKeysAtOnce));
     for (const uint32_t database : used_) visit(database, some);
   }
-  return keys.size();
+}
+
+void Mirror::listen() {
+  feed_.listen();
+  pool_feed_.listen();
 }
 
 Words Mirror::differences(uint32_t database, const Words& keys) {
@@ -231,9 +288,77 @@ Words Mirror::differences(uint32_t database, const Words& keys) {
         if (!are_alike(*by_key.at(one.key), one, slack_ms)) different.push_back(one.key);
       }
     });
-    feed_.listen();
+    listen();
   });
   return different;
+}
+
+void Mirror::catch_up_with_pool() {
+  // Servers that fail or are refilled cause many gaps, and the rounds must go on meanwhile.
+  constexpr std::chrono::seconds kPause{2};
+  if (!compares_in_advance_) return;
+  bool is_swapped = false;
+  try {
+    pool_feed_.catch_up();
+    is_swapped = pool_can_swap_ && has_swapped(pool_, pool_swaps_);
+  } catch (const Error& error) {
+    return stop_comparing_in_advance(error.what());
+  }
+  std::string gap = pool_feed_.take_gap();
+  if (gap.empty() && is_swapped) gap = "the pool has swapped databases";
+  if (gap.empty()) return;
+  compares_all_at_ = common::monotonic_now() + kPause;
+  if (std::exchange(is_compared_, false))
+    progress_.note(gap + "; every key will be compared again");
+}
+
+void Mirror::compare_all() {
+  const Visit check = [this](uint32_t database, const Words& keys) {
+    keep_differences(database, keys);
+    if (feed_.is_half_full()) copy_changes([] {});
+    if (pool_feed_.is_half_full()) compare_changes([] {});
+  };
+  pool_feed_.take_keys();
+  differing_ = 0;
+  is_compared_ = true;  // from now on, each copied key is compared again
+  progress_.begin("comparing", survey());
+  visit_source([&](uint32_t database, const Words& keys) {
+    check(database, keys);
+    progress_.advance(keys.size());
+  });
+  visit_surplus(check);
+}
+
+void Mirror::compare_changes(const std::function<void()>& tick) {
+  differing_ = 0;
+  visit_pool_changes([&](uint32_t database, const Words& keys) {
+    keep_differences(database, keys);
+    tick();
+  });
+}
+
+void Mirror::keep_differences(uint32_t database, const Words& keys) {
+  constexpr size_t kMaxDiffering = 1000;  // each round reads them
+  if (!is_compared_) return;
+  // A key that has changed at the source is copied again, and compared then.
+  const auto comes_later = [&](const std::string& key) {
+    return feed_.covers(key) || streams_.contains(database, key);
+  };
+  Words different = keys;
+  std::erase_if(different, comes_later);
+  different = differences(database, different);
+  if (different.empty()) return;
+  feed_.catch_up();
+  std::erase_if(different, comes_later);
+  differing_ += different.size();
+  for (std::string& key : different) pool_feed_.add(std::move(key));
+  if (differing_ > kMaxDiffering) stop_comparing_in_advance("the pool differs in many keys");
+}
+
+void Mirror::stop_comparing_in_advance(const std::string& why) {
+  compares_in_advance_ = is_compared_ = false;
+  pool_feed_.disconnect();
+  progress_.note(why + "; every key will be compared after the writers have stopped");
 }
 
 }  // namespace quorate::backup

@@ -3,8 +3,14 @@
 // Invariant: after a round, the pool has every change that the server made before the round began.
 // The feed listens before any key is read, so a key that changes after it was read is copied again.
 // The exception is the consumer groups of streams, which only the last round is sure to have.
+//
+// The keys can be compared in advance, while the writers still run. A second feed then reports the
+// pool's changes, and each round compares the keys that have changed on either side. So each key
+// was equal when it was last compared, or is in one of the feeds, or is a stream. The last
+// comparison reads only these. After a gap in either feed, every key is compared again.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -12,6 +18,7 @@
 #include <string>
 #include <utility>
 
+#include "consensus/base/time.h"
 #include "proxy/cli/backup/change_feed.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
@@ -36,16 +43,22 @@ class Mirror {
   bool pool_has_keys();
   /// Runs the first round. Returns the number of keys.
   uint64_t copy(bool may_have_other_keys);
+  /// Compares every key now, and the changed keys in each further round. If that is not possible,
+  /// says why.
+  void compare_in_advance();
   /// Runs a further round. `tick` is called between its steps.
   void follow(const std::function<void()>& tick);
   /// Runs the last round.
   void finish();
-  /// Compares the streams, the keys that change from now on, and with `all`, every other key.
+  /// Compares the streams, the keys that change from now on, and with `all`, every other key that
+  /// is not known to be equal.
   Comparison compare(bool all);
 
   /// Returns when the last finished round began, in milliseconds since 1970.
   int64_t current_as_of_ms() const { return current_as_of_ms_; }
   uint64_t changes() const { return changes_; }
+  /// Returns true if the last comparison will not have to read every key.
+  bool is_compared() const { return is_compared_ && streams_.is_complete(); }
 
  private:
   using Visit = std::function<void(uint32_t database, const Words& keys)>;
@@ -55,6 +68,7 @@ class Mirror {
   uint64_t survey();
   /// Returns the reason why every key must be copied again, or "".
   std::string take_gap();
+  void copy_round(const std::function<void()>& tick);
   uint64_t copy_all(bool may_have_other_keys);
   uint64_t copy_keys(uint32_t database, const Words& keys);
   void copy_changes(const std::function<void()>& tick);
@@ -64,7 +78,18 @@ class Mirror {
   void visit_surplus(const Visit& visit);
   /// Visits the keys that have changed, in each database. Returns their number.
   uint64_t visit_changes(const Visit& visit);
+  void visit_pool_changes(const Visit& visit);
+  void visit_in_each_database(const Words& keys, const Visit& visit);
+  void listen();
   Words differences(uint32_t database, const Words& keys);
+
+  /// Afterwards the pool's feed has all changes so far, or is_compared() is false.
+  void catch_up_with_pool();
+  void compare_all();
+  void compare_changes(const std::function<void()>& tick);
+  /// Puts the keys that differ into the pool's feed, so that they are compared again.
+  void keep_differences(uint32_t database, const Words& keys);
+  void stop_comparing_in_advance(const std::string& why);
 
   Progress& progress_;
   Keyspace source_;
@@ -72,11 +97,18 @@ class Mirror {
   KeyReader source_reader_;
   KeyReader pool_reader_;
   ChangeFeed feed_;
+  ChangeFeed pool_feed_;
   StreamNames streams_;
   std::optional<uint32_t> only_database_;
+  bool pool_can_swap_;
   std::set<uint32_t> databases_;  // of the source, as far as the pool has them
   std::set<uint32_t> used_;       // those in which either side may have keys
   std::string swaps_;             // the source's statistics of SWAPDB
+  std::string pool_swaps_;
+  bool compares_in_advance_ = false;
+  bool is_compared_ = false;
+  base::Instant compares_all_at_{};  // the end of the pause after a gap in the pool's feed
+  size_t differing_ = 0;             // the keys that keep_differences() has put into that feed
   bool has_told_of_reserved_ = false;
   int64_t current_as_of_ms_ = 0;
   uint64_t changes_ = 0;

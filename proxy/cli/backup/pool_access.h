@@ -22,6 +22,7 @@ struct PoolAccess {
 
   /// Each key has one server, which nothing replaces with its data.
   bool has_single_copies = false;
+  bool reads_replicas = false;
   int64_t process_id = 0;  ///< of the proxy
   uint64_t epoch = 0;
   uint32_t probe_interval_ms = 0;

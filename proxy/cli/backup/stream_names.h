@@ -18,6 +18,9 @@ class StreamNames {
   explicit StreamNames(size_t max_bytes) : max_bytes_(max_bytes) {}
 
   void add(uint32_t database, const std::string& key);
+  bool contains(uint32_t database, const std::string& key) const {
+    return names_.contains({database, key});
+  }
   /// Returns false if the names have exceeded the bound. Then any key may be a stream.
   bool is_complete() const { return bytes_ <= max_bytes_; }
   /// Returns the names in small groups, each with its database.

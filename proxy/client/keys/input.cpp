@@ -89,12 +89,14 @@ Reply Input::element(int depth, uint64_t& bytes) {
   const char type = head.empty() ? '\0' : head.front();
   if (type == '+' || type == ':') return {Reply::Kind::kText, head.substr(1)};
   if (type == '-') return {Reply::Kind::kError, head.substr(1)};
-  const bool has_size = type == '$' || (type == '*' && depth < kDeepest);
+  if (type == '_') return {};
+  const bool has_elements = type == '*' || type == '>' || type == '%';
+  const bool has_size = type == '$' || (has_elements && depth < kDeepest);
   const int64_t size =
       has_size ? base::parse_integer<int64_t>(std::string_view(head).substr(1)).value_or(-2) : -2;
   if (size < -1) throw Error("\"" + printable(head) + "\" is not Redis' protocol");
   if (size == -1) return {};
-  const auto count = static_cast<size_t>(size);
+  const size_t count = static_cast<size_t>(size) * (type == '%' ? 2 : 1);
   require_room(count);  // so that the product cannot overflow
   require_room(bytes += count * (type == '$' ? 1 : sizeof(Reply)));
   if (type == '$') return {Reply::Kind::kText, block(count)};

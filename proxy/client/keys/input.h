@@ -48,6 +48,7 @@ class Input {
   std::string line();
   /// Returns `size` bytes, and takes the CR LF behind them.
   std::string block(size_t size);
+  /// Returns a reply of RESP2. Of RESP3 it knows nil, and takes a map or a push as an array.
   Reply reply();
   /// Returns the words of a command: an array of at most `max_words` strings.
   std::vector<std::string> command(size_t max_words);

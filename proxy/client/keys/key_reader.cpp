@@ -12,6 +12,8 @@ namespace quorate::keys {
 namespace {
 
 constexpr uint64_t kBytesUnderWay = uint64_t{4} << 20;
+/// The largest value whose type a listing tells.
+constexpr uint64_t kListedBytes = uint64_t{8} << 10;
 
 bool is_unknown_command(const Reply& reply) {
   return reply.is_error() && reply.text.starts_with("ERR unknown command");
@@ -34,12 +36,20 @@ void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
 
 }  // namespace
 
-void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink) {
+void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink, const Words& types) {
   server_.use(database);
   side_.use(database);
+  if (!uses_transactions_)
+    retry_policy_.run([this] { uses_transactions_ = may_use_transactions(); });
   std::vector<Wanted> left;
   left.reserve(keys.size());
   for (const std::string& key : keys) left.push_back({key});
+  for (size_t i = 0; i < types.size(); ++i) {
+    if (types[i].empty() || !is_read_in_transaction(types[i])) continue;
+    left[i].type = types[i];
+    left[i].weight = kListedBytes;
+    left[i].is_described = true;
+  }
   const auto forget_done = [&] {
     std::erase_if(left, [](const Wanted& one) { return one.is_done; });
   };
@@ -61,8 +71,21 @@ void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink) {
   }
 }
 
-void KeyReader::describe(std::span<Wanted> keys) {
+bool KeyReader::may_use_transactions() {
+  server_.send(std::vector<Words>{{"MULTI"}, {"EXEC"}});
+  const bool may_begin = !server_.receive().is_error();
+  if (!server_.receive().is_error() && may_begin) return true;
+  server_.disconnect();  // the transaction may still be open
+  return false;
+}
+
+void KeyReader::describe(std::span<Wanted> all) {
   constexpr uint64_t kBytesPerElement = 256;
+  std::vector<std::reference_wrapper<Wanted>> keys;
+  for (Wanted& wanted : all) {
+    if (!std::exchange(wanted.is_described, false)) keys.emplace_back(wanted);
+  }
+  if (keys.empty()) return;
   std::vector<Words> commands;
   for (const Wanted& wanted : keys) {
     commands.push_back({"TYPE", wanted.key});
@@ -99,8 +122,11 @@ void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
   std::vector<Words> commands;
   for (const Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
+    const bool is_transaction = is_read_in_transaction(wanted.type);
+    if (is_transaction) commands.push_back({"MULTI"});
     commands.push_back(command_to_read(wanted.type, wanted.key));
     ask_expiry(wanted.key, commands);
+    if (is_transaction) commands.push_back({"EXEC"});
   }
   server_.send(commands);
   std::vector<Record> records;
@@ -127,8 +153,9 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
   constexpr int kMaxNewExpiries = 3;
   constexpr int kMaxNewTypes = 100;
   if (wanted.type == "none") return Record{wanted.key};
-  Reply value = server_.receive();
-  const int64_t expires_ms = receive_expiry(wanted.key);
+  const bool is_transaction = is_read_in_transaction(wanted.type);
+  Reply value = is_transaction ? receive_transaction(wanted) : server_.receive();
+  const int64_t expires_ms = is_transaction ? wanted.expires_ms : receive_expiry(wanted.key);
   if (value.is_error()) {
     if (value.text == "ERR no such key") return Record{wanted.key};
     if (value.text.starts_with("WRONGTYPE") && ++wanted.changes < kMaxNewTypes) return std::nullopt;
@@ -140,6 +167,13 @@ std::optional<Record> KeyReader::receive_record(Wanted& wanted) {
     return std::nullopt;
   }
   return record_of(wanted.type, wanted.key, std::move(value), expires_ms);
+}
+
+Reply KeyReader::receive_transaction(Wanted& wanted) {
+  for (int queued = 0; queued < 3; ++queued) receive_about(wanted.key);
+  Reply replies = receive_about(wanted.key);
+  wanted.expires_ms = replies.at(1).number();
+  return std::move(replies.at(0));
 }
 
 void KeyReader::ask_expiry(const std::string& key, std::vector<Words>& commands) const {

@@ -2,6 +2,9 @@
 // and expiry. One command reads the whole value, so the value is that of one moment. A key whose
 // type or expiry has changed meanwhile is read again, and so is a hash that has lost a field.
 //
+// Each read of a quorum pool asks several servers. So there, a transaction gets value and expiry in
+// one read, and a key that the listing has found small needs only that pipeline.
+//
 // The sizes limit the replies that are under way. The reader holds a few MiB and one value.
 #pragma once
 
@@ -10,6 +13,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "proxy/client/keys/record.h"
@@ -28,10 +32,13 @@ class KeyReader {
         retry_policy_(retry_policy),
         has_mixed_versions_(endpoint.has_mixed_versions),
         has_memory_usage_(!endpoint.is_quorum),
-        has_field_expiries_(!endpoint.is_quorum) {}
+        has_field_expiries_(!endpoint.is_quorum) {
+    if (!endpoint.is_quorum) uses_transactions_ = false;
+  }
 
-  /// Passes one record for each key to `sink`, also for a key that does not exist.
-  void read(uint32_t database, const Words& keys, const Sink& sink);
+  /// Passes one record for each key to `sink`, also for a key that does not exist. `types` is
+  /// empty, or comes from Keyspace::scan_with_types(). A type may be out of date.
+  void read(uint32_t database, const Words& keys, const Sink& sink, const Words& types = {});
   /// Returns how much two readings of one expiry may differ.
   int64_t slack_ms() const { return has_exact_expiry_ ? 0 : 1000; }
 
@@ -43,13 +50,20 @@ class KeyReader {
     uint64_t weight = 0;               ///< a guess at the bytes of the value
     int changes = 0;                   ///< how often the key has changed while it was read
     bool has_expiring_fields = false;  ///< in this reading or an earlier one
+    bool is_described = false;         ///< the listing's type stands for describe(), once
     bool is_done = false;
   };
 
-  void describe(std::span<Wanted> keys);
+  bool may_use_transactions();
+  bool is_read_in_transaction(std::string_view type) const {
+    return uses_transactions_.value_or(false) && type != "stream";  // the pool refuses XINFO there
+  }
+  void describe(std::span<Wanted> all);
   void fetch(std::span<Wanted> keys, const Sink& sink);
   /// Returns nothing if the key must be read again.
   std::optional<Record> receive_record(Wanted& wanted);
+  /// Returns the reply of the read in a transaction, and sets the key's expiry.
+  Reply receive_transaction(Wanted& wanted);
   void ask_expiry(const std::string& key, std::vector<Words>& commands) const;
   /// Returns the time in milliseconds, -1 for never, or -2 if the key does not exist.
   int64_t receive_expiry(const std::string& key);
@@ -64,8 +78,9 @@ class KeyReader {
   RetryPolicy& retry_policy_;
   bool has_mixed_versions_;
   bool has_memory_usage_;
-  bool has_exact_expiry_ = true;  // PEXPIRETIME, since Redis 7.0
-  bool has_field_expiries_;       // HPEXPIRETIME, since Redis 7.4
+  std::optional<bool> uses_transactions_;  // unknown until the pool was asked
+  bool has_exact_expiry_ = true;           // PEXPIRETIME, since Redis 7.0
+  bool has_field_expiries_;                // HPEXPIRETIME, since Redis 7.4
 };
 
 }  // namespace quorate::keys

@@ -50,8 +50,25 @@ std::map<uint32_t, uint64_t> Keyspace::sizes() {
   return found;
 }
 
+void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit) {
+  scan(
+      database, visit, [] {}, nullptr);
+}
+
+void Keyspace::scan_with_types(uint32_t database,
+                               const std::function<void(const Words&, const Words&)>& visit,
+                               const std::function<void()>& on_restart) {
+  Words types;
+  const auto visit_page = [&](const Words& keys) {
+    types.resize(keys.size());
+    visit(keys, std::exchange(types, {}));
+    return true;
+  };
+  scan(database, visit_page, on_restart, &types);
+}
+
 void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
-                    const std::function<void()>& on_restart) {
+                    const std::function<void()>& on_restart, Words* types) {
   // A server of a quorum pool that restarts gets its slots back in many steps. Each step ends a
   // scan.
   constexpr int kMaxRestarts = 300;
@@ -62,7 +79,12 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
     retry_policy_.run([&] {
       server_.use(database);
       try {
-        auto page = scan_page(server_.connection(), cursor);
+        auto page = scan_page(server_.connection(), cursor, types);
+        // Release 0.2.0 tells no types, and neither does a pool with prefix rules.
+        if (!page && types != nullptr && page.error() == "-ERR syntax error") {
+          types = nullptr;
+          page = scan_page(server_.connection(), cursor);
+        }
         if (!page) server_.refuse_listing(page.error(), "SCAN");
         keys = std::move(page).value();
       } catch (const TransientError& error) {
@@ -73,7 +95,7 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
             std::string_view(error.what()).find("cannot be scanned") != std::string_view::npos;
         if ((have_moved || is_down) && cursor != "0" && restarts++ < kMaxRestarts) {
           cursor = "0";
-          if (on_restart) on_restart();
+          on_restart();
         }
         throw;
       }

@@ -32,15 +32,22 @@ class Keyspace {
   std::map<uint32_t, uint64_t> sizes();
 
   /// Passes every key that exists throughout to `visit`, in pages, and some keys twice. Stops if
-  /// `visit` returns false. Calls `on_restart` before the scan of a quorum pool begins again.
-  void scan(uint32_t database, const std::function<bool(Words&)>& visit,
-            const std::function<void()>& on_restart = {});
+  /// `visit` returns false.
+  void scan(uint32_t database, const std::function<bool(Words&)>& visit);
+  /// Works like scan(), for a quorum pool. `types` has the type of each small key, and "" for the
+  /// others. Calls `on_restart` before the scan begins again.
+  void scan_with_types(uint32_t database,
+                       const std::function<void(const Words& keys, const Words& types)>& visit,
+                       const std::function<void()>& on_restart);
   /// Returns for each key whether it exists.
   std::vector<bool> exist(uint32_t database, const Words& keys);
   /// Writes the records. A record of a key that does not exist deletes the key.
   void write(uint32_t database, std::span<const Record> records);
 
  private:
+  /// Sets `types`, if it is given and the pool tells them, before each call of `visit`.
+  void scan(uint32_t database, const std::function<bool(Words&)>& visit,
+            const std::function<void()>& on_restart, Words* types);
   void write_once(std::span<const Record> records);
 
   Server server_;

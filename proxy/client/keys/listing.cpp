@@ -36,13 +36,24 @@ std::string key_in_dump(std::string_view line) {
 }  // namespace
 
 base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingClient& server,
-                                                              std::string& cursor) {
-  const std::string reply = server.ask({"SCAN", cursor, "COUNT", std::to_string(kKeysPerScanPage)});
+                                                              std::string& cursor,
+                                                              std::vector<std::string>* types) {
+  // A server of a quorum pool counts each key and its meta.
+  const std::string count = std::to_string(kKeysPerScanPage * (types == nullptr ? 1 : 2));
+  const std::string reply = types == nullptr
+                                ? server.ask({"SCAN", cursor, "COUNT", count})
+                                : server.ask({"SCAN", cursor, "COUNT", count, "WITHTYPES"});
   const auto tree = wire::parse_resp_tree(reply);
-  if (!tree || tree.value().elements.size() != 2) return base::Failure{refusal_in(reply)};
-  cursor = tree.value().elements[0].text;
+  if (!tree || tree.value().elements.size() != (types == nullptr ? 2 : 3)) {
+    return base::Failure{refusal_in(reply)};
+  }
+  const auto& parts = tree.value().elements;
+  cursor = parts[0].text;
   std::vector<std::string> page;
-  for (const wire::RespTree& key : tree.value().elements[1].elements) page.emplace_back(key.text);
+  for (const wire::RespTree& key : parts[1].elements) page.emplace_back(key.text);
+  if (types == nullptr) return page;
+  types->clear();
+  for (const wire::RespTree& type : parts[2].elements) types->emplace_back(type.text);
   return page;
 }
 

@@ -20,9 +20,10 @@ namespace quorate::keys {
 inline constexpr size_t kKeysPerScanPage = 500;
 
 /// Returns the keys of one page and advances `cursor`, or returns a refusal. The cursor is "0"
-/// before the first page and after the last one.
-base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingClient& server,
-                                                              std::string& cursor);
+/// before the first page and after the last one. Only a quorum pool accepts `types`, and sets it to
+/// the type of each key, or "" unless the value is small (SCAN … WITHTYPES).
+base::Result<std::vector<std::string>, std::string> scan_page(
+    client::BlockingClient& server, std::string& cursor, std::vector<std::string>* types = nullptr);
 
 /// Returns a refusal, or nullopt after it has passed every key to `visit`. If `visit` returns
 /// false, the dump stops, and the connection must not be used again. `visit` must not use the

@@ -28,7 +28,10 @@ void Expirer::note_state(const Key& key, bool is_present, int64_t expires_at_ms,
   if (is_locked || (is_present && cluster::is_record_key(key.name))) {
     add(key.name, key.hash, after_pause_ms());
   } else if (is_present && expires_at_ms != 0) {
-    add(key.name, key.hash, expires_at_ms);
+    const bool is_new = add(key.name, key.hash, expires_at_ms);
+    if (is_new && lag() > limits::kExpiryTick && !mutated(Mutation::kExpireAtFixedPace)) {
+      credits_ = std::min(credits_ + 2, limits::kMostExpiryChecks);
+    }
   } else {
     index_.erase(key.hash);
   }
@@ -55,17 +58,16 @@ base::Instant Expirer::next_deadline() const {
 
 base::Duration Expirer::lag() const { return std::max(-time_left(), base::Duration{}); }
 
-void Expirer::add(std::string_view key, uint64_t hash, int64_t due_ms) {
+bool Expirer::add(std::string_view key, uint64_t hash, int64_t due_ms) {
   const int64_t now_ms = context_.wall_ms();
   if (due_ms - now_ms > limits::kExpiryHorizon.count()) {
     index_.erase(hash);
-    return schedule_.expect_garbage(due_ms);
+    schedule_.expect_garbage(due_ms);
+    return false;
   }
   const bool is_new = index_.set(key, hash, std::max(due_ms, now_ms));
-  if (is_new && lag() > limits::kExpiryTick && !mutated(Mutation::kExpireAtFixedPace)) {
-    credits_ = std::min(credits_ + 2, limits::kMostExpiryChecks);
-  }
   while (index_.bytes() > max_bytes()) schedule_.expect_garbage(index_.evict_latest());
+  return is_new;
 }
 
 size_t Expirer::max_bytes() const {

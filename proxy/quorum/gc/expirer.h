@@ -47,7 +47,8 @@ class Expirer {
   base::Duration lag() const;
 
  private:
-  void add(std::string_view key, uint64_t hash, int64_t due_ms);
+  /// Returns true if the key is new in the index.
+  bool add(std::string_view key, uint64_t hash, int64_t due_ms);
   size_t max_bytes() const;
   void check(std::string_view key);
   /// Returns the time until the first key is due, which is negative if that key is overdue.
@@ -63,8 +64,8 @@ class Expirer {
   LockWaits& lock_waits_;
 
   ExpiryIndex index_;
-  /// Checks that may start beyond limits::kExpiryChecks. While keys are overdue, each new key adds
-  /// two. So clients cannot write expiring keys faster than they are deleted.
+  /// Checks that may start beyond limits::kExpiryChecks. While keys are overdue, each write of a
+  /// new key adds two. So clients cannot write expiring keys faster than they are deleted.
   uint32_t credits_ = 0;
   std::string name_;  // reused buffers
   redis::QuorumCommand exists_;

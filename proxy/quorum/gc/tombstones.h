@@ -8,11 +8,16 @@
 //   up to the last sweep's watermark    the sweep has seen that (SweepState)
 //   from there to the oldest open write the replica has acknowledged every write (WriteTracker)
 //
+// Once a quorum has the watermark, it outranks each old value. The other replicas then drop these
+// tombstones too, without a watermark of their own. So a full or slow replica does not fill up.
+//
 // The names are only hints: a server drops nothing but unlocked tombstones up to the watermark. A
 // tombstone that is left behind is found by the sweep that makes its replica complete again.
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,13 +26,14 @@
 #include "consensus/base/time.h"
 #include "consensus/base/version.h"
 #include "proxy/quorum/acceptor_requests.h"
-#include "proxy/quorum/bulk_list.h"
 #include "proxy/quorum/context.h"
 #include "proxy/quorum/output.h"
+#include "proxy/quorum/replica_set.h"
 
 namespace quorate::quorum {
 
 class Operations;
+class Servers;
 class SlotOwnership;
 class SweepState;
 class SweepSchedule;
@@ -36,8 +42,8 @@ class WriteTracker;
 class Tombstones {
  public:
   Tombstones(const Context& context, Counters& counters, Operations& operations,
-             AcceptorRequests& requests, SlotOwnership& slots, SweepSchedule& schedule,
-             SweepState& sweep_state, const WriteTracker& writes);
+             AcceptorRequests& requests, const Servers& servers, SlotOwnership& slots,
+             SweepSchedule& schedule, SweepState& sweep_state, const WriteTracker& writes);
 
   /// Records a tombstone that is chosen and not locked.
   void add(uint16_t slot, std::string_view key, const base::Version& version);
@@ -62,16 +68,31 @@ class Tombstones {
     uint16_t slot = 0;
   };
 
+  /// A list of tombstones on its way to the replicas.
+  struct Drop {
+    base::Version watermark;
+    std::string names;  // bulks
+    uint32_t count = 0;
+    ReplicaMask awaited = 0;
+    ReplicaMask acknowledged = 0;
+    ReplicaMask incomplete = 0;  // replicas that get the list after a quorum
+  };
+
   /// Returns the time at which a slot that begins to wait now has its turn.
   base::Instant next_turn() const;
-  void collect(uint16_t slot);
-  /// Sends `keys`, whose tombstones have counters from `lowest` to `highest`.
-  void drop(uint16_t slot, BulkList keys, uint64_t lowest, uint64_t highest);
+  void enqueue(uint16_t slot, uint64_t counter, std::string_view key);
+  /// Returns the highest counter that a quorum may get as its watermark now, or nullopt.
+  std::optional<uint64_t> limit_of(uint16_t slot) const;
+  void begin_turn();
+  /// Sends the next tombstones of the slot whose turn it is.
+  void continue_turn();
+  void send(uint32_t id, Drop& drop, uint16_t slot, ReplicaMask replicas, bool only_drops);
 
   const Context& context_;
   Counters& counters_;
   Operations& operations_;
   AcceptorRequests& requests_;
+  const Servers& servers_;
   SlotOwnership& slots_;
   SweepSchedule& schedule_;
   SweepState& sweep_state_;
@@ -79,8 +100,13 @@ class Tombstones {
 
   std::vector<Queue> queues_;     // by slot; empty until the first tombstone
   base::RingBuffer<Turn> turns_;  // one for each queue with entries
-  size_t bytes_ = 0;
-  uint32_t under_way_ = 0;  // requests
+  Turn turn_;                     // the turn that has begun, with its entries
+  std::string entries_;
+  std::string_view rest_;           // of `entries_`
+  size_t bytes_ = 0;                // of all queues, and of `rest_`
+  std::map<uint32_t, Drop> drops_;  // by AcceptorRequest::step
+  size_t drop_bytes_ = 0;
+  uint32_t next_drop_ = 0;
 };
 
 }  // namespace quorate::quorum

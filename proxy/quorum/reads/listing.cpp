@@ -26,12 +26,20 @@ constexpr std::string_view kMoved = "TRYAGAIN keys have moved between backends: 
 
 constexpr uint32_t kPartOfAll = 1000;  // keys per request when all keys are listed
 
+constexpr std::pair<std::string_view, acceptor::Type> kTypeNames[] = {
+    {"string", acceptor::Type::kString}, {"list", acceptor::Type::kList},
+    {"set", acceptor::Type::kSet},       {"zset", acceptor::Type::kSortedSet},
+    {"hash", acceptor::Type::kHash},     {"stream", acceptor::Type::kStream}};
+
+void append_type_or_nil(acceptor::Type wanted, std::string& out) {
+  for (const auto& [text, type] : kTypeNames) {
+    if (type == wanted) return wire::append_bulk(out, text);
+  }
+  wire::append_null(out, true);
+}
+
 std::optional<acceptor::Type> type_named(std::string_view name) {
-  constexpr std::pair<std::string_view, acceptor::Type> kNames[] = {
-      {"string", acceptor::Type::kString}, {"list", acceptor::Type::kList},
-      {"set", acceptor::Type::kSet},       {"zset", acceptor::Type::kSortedSet},
-      {"hash", acceptor::Type::kHash},     {"stream", acceptor::Type::kStream}};
-  for (const auto& [text, type] : kNames) {
+  for (const auto& [text, type] : kTypeNames) {
     if (equal_ignoring_case(name, text)) return type;
   }
   return std::nullopt;
@@ -71,17 +79,22 @@ std::optional<std::string> Listing::parse(std::span<const std::string_view> argu
     const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
     if (!cursor) return "ERR invalid cursor";
     wanted.cursor = *cursor;
-    for (size_t i = 2; i < arguments.size(); i += 2) {
-      if (i + 1 == arguments.size()) return "ERR syntax error";
-      const std::string_view value = arguments[i + 1];
-      if (equal_ignoring_case(arguments[i], "MATCH")) {
+    for (size_t i = 2; i < arguments.size(); ++i) {
+      const std::string_view option = arguments[i];
+      if (equal_ignoring_case(option, "WITHTYPES")) {
+        wanted.with_types = true;
+        continue;
+      }
+      if (++i == arguments.size()) return "ERR syntax error";
+      const std::string_view value = arguments[i];
+      if (equal_ignoring_case(option, "MATCH")) {
         wanted.pattern = value;
-      } else if (equal_ignoring_case(arguments[i], "COUNT")) {
+      } else if (equal_ignoring_case(option, "COUNT")) {
         const auto count = base::parse_integer<int64_t>(value);
         if (!count) return "ERR value is not an integer or out of range";
         if (*count < 1) return "ERR syntax error";
         wanted.count = static_cast<uint32_t>(std::min<int64_t>(*count, limits::kScanPart));
-      } else if (equal_ignoring_case(arguments[i], "TYPE")) {
+      } else if (equal_ignoring_case(option, "TYPE")) {
         // An unknown type matches no key, as in redis-server.
         wanted.type = type_named(value).value_or(acceptor::Type::kNone);
       } else {
@@ -103,12 +116,26 @@ Listing::Listing(Wanted wanted, std::shared_ptr<const cluster::ReplicaTable> tab
   begin(answers);
 }
 
+bool Listing::is_scanned(cluster::BackendIndex server) const {
+  bool is_asked = false;
+  for (uint16_t slot = 0; slot < cluster::kSlots && !is_asked; ++slot) {
+    last_scanned_of(slot, server, is_asked);
+  }
+  return is_asked;
+}
+
+bool Listing::is_scanned_last(cluster::BackendIndex server) const {
+  bool is_asked = false;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    if (last_scanned_of(slot, server, is_asked) == server) return true;
+  }
+  return false;
+}
+
 cluster::BackendIndex Listing::server_from(size_t index) const {
-  const auto backends = table_->backends();
-  for (; index < backends.size(); ++index) {
-    if (backends[index].admitted() && index != passed_over_) {
-      return static_cast<cluster::BackendIndex>(index);
-    }
+  for (; index < table_->backends().size(); ++index) {
+    const auto server = static_cast<cluster::BackendIndex>(index);
+    if (is_scanned(server)) return server;
   }
   return kNone;
 }
@@ -183,9 +210,8 @@ cluster::BackendIndex Listing::last_scanned_of(uint16_t slot, cluster::BackendIn
 void Listing::ask_part() {
   const cluster::ReplicaBackend& backend = table_->backends()[server_];
   const uint32_t count = is_whole() ? kPartOfAll : wanted_.count;
-  asked_.push_back({0,
-                    backend.serial,
-                    {{table_->pool(), 0, backend.incarnation, {}}, acceptor::Scan{place_, count}}});
+  const acceptor::Scan scan{place_, count, wanted_.with_types && is_scanned_last(server_)};
+  asked_.push_back({0, backend.serial, {{table_->pool(), 0, backend.incarnation, {}}, scan}});
 }
 
 void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
@@ -193,7 +219,7 @@ void Listing::on_answer(uint32_t tag, const acceptor::Answer* answer) {
   if (tag != 0) {
     const bool is_there =
         answer != nullptr && answer->kind == acceptor::AnswerKind::kOk && !answer->blank;
-    if (!is_there) listed_.push_back(checking_[tag - 1]);
+    if (!is_there) listed_.push_back({checking_[tag - 1]});
     --checks_;
   } else if (answer == nullptr || answer->kind != acceptor::AnswerKind::kOk) {
     return end("TRYAGAIN backend " + table_->backends()[server_].name + " cannot be scanned now");
@@ -212,7 +238,7 @@ void Listing::on_type(uint32_t tag, std::string_view reply) {
   if (is_whole()) {
     known_[checking_[tag - 1]].wanted = is_wanted;
   } else if (is_wanted) {
-    listed_.push_back(checking_[tag - 1]);
+    listed_.push_back({checking_[tag - 1]});
   }
   if (--checks_ == 0) go_on();
 }
@@ -264,7 +290,8 @@ void Listing::on_part(const acceptor::Answer& answer) {
       continue;
     }
     if (last_scanned == server_) {
-      listed_.emplace_back(key);
+      const bool is_small = keys.size().value_or(UINT64_MAX) <= limits::kLargestTypedValue;
+      listed_.push_back({std::string(key), is_small ? meta.type : acceptor::Type::kNone});
       continue;
     }
     checking_.emplace_back(key);
@@ -315,17 +342,22 @@ void Listing::end(std::string_view error) {
   is_done_ = true;
 }
 
+void Listing::append_scan_reply(std::string& out) const {
+  wire::append_array(out, wanted_.with_types ? 3 : 2);
+  wire::append_bulk(out, std::to_string(cursor()));
+  wire::append_array(out, listed_.size());
+  for (const Listed& one : listed_) wire::append_bulk(out, one.key);
+  if (!wanted_.with_types) return;
+  wire::append_array(out, listed_.size());
+  for (const Listed& one : listed_) append_type_or_nil(one.type, out);
+}
+
 void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) const {
   ASSERT(is_done_);
   if (&now != table_.get() && layout_of(now) != layout_) return wire::append_error(out, kMoved);
   if (!error_.empty()) return wire::append_error(out, error_);
   switch (wanted_.kind) {
-    case Kind::kScan:
-      wire::append_array(out, 2);
-      wire::append_bulk(out, std::to_string(cursor()));
-      wire::append_array(out, listed_.size());
-      for (const std::string& key : listed_) wire::append_bulk(out, key);
-      return;
+    case Kind::kScan: return append_scan_reply(out);
     case Kind::kKeys:
       wire::append_array(out, count_wanted());
       for (const auto& [key, known] : known_) {
@@ -335,7 +367,7 @@ void Listing::append_reply(const cluster::ReplicaTable& now, std::string& out) c
     case Kind::kSize: return wire::append_integer(out, static_cast<int64_t>(count_wanted()));
     case Kind::kRandomKey:
       if (listed_.empty()) return wire::append_null(out, true);
-      return wire::append_bulk(out, listed_[base::Random(random_).below(listed_.size())]);
+      return wire::append_bulk(out, listed_[base::Random(random_).below(listed_.size())].key);
   }
 }
 

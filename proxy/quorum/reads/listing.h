@@ -9,6 +9,9 @@
 // A transaction may be answered while its keys are still locked, so the meta of a locked key says
 // nothing. The caller reads the TYPE of such a key, and that read waits for the lock.
 //
+// With WITHTYPES, the reply of SCAN has a third element: for each key its type, or nil if the value
+// is large or its size is not known. That is one replica's word, and only saves a backup two reads.
+//
 // A cursor has 53 bits, because some clients store cursors as floating point numbers. A SCAN can
 // skip one server that is unavailable at its start; any other unavailable server is an error. A
 // SCAN also fails, with TRYAGAIN, if the replicas of any slot have changed: it could miss keys that
@@ -48,6 +51,7 @@ class Listing {
     std::optional<std::string> pattern;  ///< no pattern matches every key
     std::optional<redis::acceptor::Type> type;
     uint32_t count = 10;
+    bool with_types = false;
   };
   /// A request to send. Its views point into the listing.
   struct Asked {
@@ -63,7 +67,7 @@ class Listing {
   using Answers = std::function<bool(cluster::BackendSerial)>;
 
   /// Returns an error, without the leading '-', unless the arguments are "SCAN cursor [MATCH p]
-  /// [COUNT n] [TYPE t]", "KEYS p", "DBSIZE" or "RANDOMKEY".
+  /// [COUNT n] [TYPE t] [WITHTYPES]", "KEYS p", "DBSIZE" or "RANDOMKEY".
   static std::optional<std::string> parse(std::span<const std::string_view> arguments,
                                           Wanted& wanted);
 
@@ -105,6 +109,9 @@ class Listing {
   /// Returns the last replica that is scanned for this slot, or kNone if too few replicas are left.
   cluster::BackendIndex last_scanned_of(uint16_t slot, cluster::BackendIndex asker,
                                         bool& is_asked) const;
+  /// Return true if the server is scanned for any slot, and if it is the last one of any slot.
+  bool is_scanned(cluster::BackendIndex server) const;
+  bool is_scanned_last(cluster::BackendIndex server) const;
   cluster::BackendIndex server_from(size_t index) const;
   uint64_t cursor() const;
 
@@ -129,7 +136,13 @@ class Listing {
   };
   size_t count_wanted() const;
 
-  std::vector<std::string> listed_;  // kScan, kRandomKey
+  struct Listed {
+    std::string key;
+    redis::acceptor::Type type = redis::acceptor::Type::kNone;  ///< for WITHTYPES
+  };
+  void append_scan_reply(std::string& out) const;
+
+  std::vector<Listed> listed_;  // kScan, kRandomKey
   size_t held_bytes_ = 0;
   wire::GlobBudget glob_;
   // A tree, because clients can choose names that all have the same std::hash.

@@ -10,12 +10,12 @@ namespace quorate::quorum {
 SweepSchedule::SweepSchedule(const Context& context) : context_(context) {}
 
 void SweepSchedule::want_pass(base::Instant at) {
-  next_full_ = std::min(next_full_, std::max(at, rests_until_));
-  hurry(next_full_);
+  next_full_ = std::min(next_full_, at);
+  wake_for_next_pass();
 }
 
 void SweepSchedule::hurry(base::Instant at) {
-  next_pass_ = std::min(next_pass_, at);
+  next_urgent_ = std::min(next_urgent_, at);
   wake_for_next_pass();
 }
 
@@ -57,25 +57,28 @@ uint32_t SweepSchedule::batch_size() const {
 }
 
 base::Instant SweepSchedule::pass_at() const {
-  if (next_pass_ >= slots_settle_at_) return next_pass_;
-  return std::min(slots_settle_at_, next_pass_ + limits::kLongestSweepDelay);
+  const base::Instant at = std::min(next_urgent_, std::max(next_full_, rests_until_));
+  return at >= slots_settle_at_ ? at : std::min(slots_settle_at_, at + limits::kLongestSweepDelay);
 }
 
 bool SweepSchedule::take_due_pass() {
-  const bool is_full = next_full_ <= context_.now();
-  if (is_full) {
+  is_full_ = std::max(next_full_, rests_until_) <= context_.now();
+  if (is_full_) {
     next_full_ = base::kNever;
     garbage_of_pass_at_ = std::exchange(garbage_at_, base::kNever);
   }
-  next_pass_ = next_full_;
-  return is_full;
+  next_urgent_ = base::kNever;
+  return is_full_;
 }
 
 void SweepSchedule::end_pass(bool is_any_urgent, bool is_lacking) {
   is_resting_ = true;
   garbage_of_pass_at_ = base::kNever;
   const base::Duration length = context_.now() - began_;
-  rests_until_ = context_.now() + std::min(length * limits::kSweepRest, limits::kLongestSweepPause);
+  if (is_full_) {
+    rests_until_ =
+        context_.now() + std::min(length * limits::kSweepRest, limits::kLongestSweepPause);
+  }
   // The pause grows while slots stay urgent.
   if (is_any_urgent) {
     pause_ = std::clamp(pause_ * 2, limits::kSweepSoon,

@@ -1,6 +1,6 @@
-// SweepSchedule: decides when Sweeper runs, and how fast. Every pass is followed by a rest period.
-// A full pass covers all owned slots and waits for the end of that period. An urgent pass covers
-// only slots that move or were never swept, and does not wait.
+// SweepSchedule: decides when Sweeper runs, and how fast. A full pass covers all owned slots, and
+// is followed by a rest. An urgent pass covers only slots that move or were never swept, and does
+// not wait for the end of that rest.
 #pragma once
 
 #include <algorithm>
@@ -61,9 +61,10 @@ class SweepSchedule {
   const Context& context_;
 
   bool is_resting_ = true;
+  bool is_full_ = false;  // the kind of the last pass
   base::Instant wakes_at_ = base::kNever;
   base::Instant began_{};
-  base::Instant next_pass_ = base::kNever;  // urgent or whole
+  base::Instant next_urgent_ = base::kNever;
   base::Instant next_full_ = base::kNever;
   base::Instant rests_until_{};
   base::Instant slots_settle_at_{};

@@ -40,21 +40,12 @@ void SweepState::on_server_back(cluster::BackendSerial backend) {
   if (awaited_.erase(backend) != 0) schedule_.want_pass_soon();
 }
 
-bool SweepState::may_collect(uint16_t slot) const {
+ReplicaMask SweepState::complete_through(uint16_t slot, uint64_t counter) const {
   const SlotSweep& record = records_[slot];
-  // A replica that the pass makes complete would keep the tombstones that are dropped now.
-  return record.complete != 0 &&
-         (!in_pass(slot) || record.up_to_date == ReplicaSet(context_.table(), slot).all());
-}
-
-std::optional<uint64_t> SweepState::complete_through(uint16_t slot, uint8_t replica) const {
-  const SlotSweep& record = records_[slot];
-  if ((record.complete & bit_of(replica)) == 0 && !mutated(Mutation::kWatermarkThoughLacking)) {
-    return std::nullopt;
-  }
-  const bool is_up_to_date =
-      (record.up_to_date & bit_of(replica)) != 0 || mutated(Mutation::kWatermarkThoughMissed);
-  return is_up_to_date ? base::kMaxCounter : record.swept_through;
+  if (mutated(Mutation::kWatermarkThoughLacking)) return ReplicaSet(context_.table(), slot).all();
+  const bool was_swept = counter <= record.swept_through;
+  return was_swept || mutated(Mutation::kWatermarkThoughMissed) ? record.complete
+                                                                : record.up_to_date;
 }
 
 bool SweepState::begin_pass(bool is_full, const WriteTracker& writes) {
@@ -110,7 +101,7 @@ void SweepState::note_scanned(uint16_t slot, ReplicaMask scanned) {
   SlotSweep& record = records_[slot];
   const auto complete = static_cast<ReplicaMask>(set.all() & ~record.lacking);
   record.was_swept = set.is_read_quorum(complete);
-  if (!record.was_swept && !mutated(Mutation::kWatermarkThoughLacking)) return;
+  if (!record.was_swept) return;
   record.complete = complete;
   record.up_to_date = static_cast<ReplicaMask>(complete & ~record.missed);
   record.swept_through = record.watermark.counter;

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <set>
 #include <vector>
 
@@ -45,11 +44,9 @@ class SweepState {
   /// For silent servers, that request waits for on_server_back().
   void note_missed(uint16_t slot, ReplicaMask replicas);
   void on_server_back(cluster::BackendSerial backend);
-  /// Returns false if the slot's tombstones must wait for the end of a pass.
-  bool may_collect(uint16_t slot) const;
-  /// Returns the highest counter that the replica may get as its watermark if no write is open, or
-  /// nullopt if the replica is not complete.
-  std::optional<uint64_t> complete_through(uint16_t slot, uint8_t replica) const;
+  /// Returns the replicas that may get this counter as their watermark. REQUIRES: no write up to it
+  /// is open.
+  ReplicaMask complete_through(uint16_t slot, uint64_t counter) const;
 
   /// Returns false if no slot needs the pass. Otherwise chooses the slots and their watermarks.
   bool begin_pass(bool is_full, const WriteTracker& writes);

@@ -122,7 +122,7 @@ void Sweeper::raise_watermark(uint16_t slot) {
   sweep_state_.note_watermark_sent(slot, record.watermark);
   const ReplicaSet set(context_.table(), slot);
   for (uint8_t i = 0; i < set.count; ++i) {
-    if (!sweep_state_.complete_through(slot, i)) continue;
+    if ((sweep_state_.complete_through(slot, record.watermark.counter) & bit_of(i)) == 0) continue;
     const ReplicaSet::Replica& replica = set.replicas[i];
     ++watermarks_;
     requests_.send({.about = About::kWatermark, .slot = slot, .backend = replica.serial},

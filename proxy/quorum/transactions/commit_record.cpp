@@ -8,7 +8,11 @@ namespace quorate::quorum {
 // A record is a sequence of bulk strings. Each is a step, encoded as for a forward.
 
 std::string encode_record(const std::vector<redis::QuorumCommand>& steps) {
+  constexpr size_t kHeadBytes = 96;  // about what a step needs besides its arguments
+  size_t bytes = 0;
+  for (const redis::QuorumCommand& step : steps) bytes += kHeadBytes + step.size();
   std::string record;
+  record.reserve(bytes);
   std::string encoded;
   for (const redis::QuorumCommand& step : steps) {
     encoded.clear();

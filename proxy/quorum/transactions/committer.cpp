@@ -26,6 +26,7 @@ void Committer::commit(Prepared prepared) {
   const uint64_t number = steps_.next_batch();
   Open& open = open_[number] = {.record_key = RecordKey::of(prepared.id), .outstanding = 1};
   std::vector<bool> is_only_locked = prepared.is_locked;
+  open.confirms.reserve(is_only_locked.size());
   for (redis::TransactionPlan::Task& change : prepared.decision.changes) {
     change.step.set_transaction(prepared.id, static_cast<uint64_t>(context_.wall_us()));
     open.confirms.push_back(std::move(change.step));

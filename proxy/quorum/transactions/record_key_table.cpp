@@ -48,9 +48,15 @@ void RecordKeyTable::free_with_record(const RecordKey& record_key) {
   if (record_key.term != term_) return;
   free(record_key);
   spent_[record_key.number] = true;
-  // A transaction coordinator that is about to end waits for no tick.
-  due_[record_key.number] =
-      slots_[cluster::kTransactionSlot].is_released || !context_.may_coordinate();
+  spent_at_[record_key.number] = context_.now();
+  due_[record_key.number] = is_ending();
+}
+
+void RecordKeyTable::on_tick() {
+  const base::Instant latest = context_.now() - limits::kSpentRecordTime;
+  for (uint16_t number = 0; number < limits::kRecordKeys; ++number) {
+    due_[number] = spent_[number] && (spent_at_[number] <= latest || is_ending());
+  }
 }
 
 std::optional<RecordKey> RecordKeyTable::take_for_release() {
@@ -90,6 +96,10 @@ void RecordKeyTable::follow_term() {
   states_.assign(limits::kRecordKeys, {});
   weight_ = attempts_ = 0;
   spent_ = due_ = {};
+}
+
+bool RecordKeyTable::is_ending() const {
+  return slots_[cluster::kTransactionSlot].is_released || !context_.may_coordinate();
 }
 
 void RecordKeyTable::set(const RecordKey& record_key, const State& state) {

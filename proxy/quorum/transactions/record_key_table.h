@@ -10,10 +10,11 @@
 // this term, so no commit of an earlier term can appear in it afterwards.
 //
 // A record is spent when all its locks have ended. The next commit under the same key replaces it,
-// which saves a write. After a tick, a free key with a spent record is released before its next
-// use.
+// which saves a write. A record that is still there after limits::kSpentRecordTime is released
+// before the next use of its key: it may take the memory that the next commit needs.
 #pragma once
 
+#include <array>
 #include <bitset>
 #include <cstddef>
 #include <cstdint>
@@ -68,7 +69,7 @@ class RecordKeyTable {
   /// free().
   std::optional<RecordKey> take_for_release();
   bool has_spent_records() const { return spent_.any() && is_current({term_}); }
-  void on_tick() { due_ = spent_; }
+  void on_tick();
   /// Records that the state of the record key is not known.
   void mark_unknown(const RecordKey& record_key);
   /// Returns true if the transaction will never confirm another key: it has confirmed them all, or
@@ -86,6 +87,8 @@ class RecordKeyTable {
   };
 
   void follow_term();
+  /// Returns true if this worker waits only for its transactions to hand the role over.
+  bool is_ending() const;
   void set(const RecordKey& record_key, const State& state);
   void recover_if_unknown(uint16_t number);
 
@@ -98,7 +101,8 @@ class RecordKeyTable {
   size_t weight_ = 0;          // of all running attempts
   uint64_t attempts_ = 0;
   std::bitset<limits::kRecordKeys> spent_;  // the keys with a spent record
-  std::bitset<limits::kRecordKeys> due_;    // those of them that had it at the last tick
+  std::bitset<limits::kRecordKeys> due_;    // those of them that are to be released
+  std::array<base::Instant, limits::kRecordKeys> spent_at_{};
 };
 
 }  // namespace quorate::quorum

@@ -10,6 +10,7 @@
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "consensus/ring/hash.h"
+#include "proxy/redis/common/errors.h"
 #include "proxy/redis/prefixes/cross_pool_commands.h"
 #include "proxy/relay/shared/reserved_keys.h"
 
@@ -162,6 +163,7 @@ DispatchResult CrossPoolListings::ask(const Command& command, Arguments words,
     if (const auto error = quorum::Listing::parse(words, wanted)) {
       return replies_.refuse(session, *error);
     }
+    if (wanted.with_types) return replies_.refuse(session, kSyntaxError);
     if (!quorum_driver_.listings().has_room(session, static_cast<size_t>(count)))
       return Wait::kBackend;
   }

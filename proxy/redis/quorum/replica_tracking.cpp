@@ -23,7 +23,8 @@ bool will_report(std::string_view reply, const quorum::FoundState& found) {
   // A replica without the meta may have forgotten a newer tombstone.
   if (element.is_nil()) return !found.is_present;
   const auto meta = element.is_bulk() ? acceptor::parse_meta(element.text) : std::nullopt;
-  return meta && meta->version <= found.version;
+  // The watermark of an absent key is read last, and may have passed a write of the key meanwhile.
+  return meta && meta->version <= found.version && (found.is_present || !meta->present());
 }
 
 bool has_same_replicas(const cluster::ReplicaTable& one, const cluster::ReplicaTable& other) {

@@ -108,6 +108,8 @@ inline constexpr std::array kQuorumFaults = {
           "raises the watermark over a write that a replica has not answered", "forgetting"),
     Fault(quorum::Mutation::kCompleteWithUnchosenWrite, "complete_with_unchosen_write",
           "a replica counts as complete although only a minority has its last write", "forgetting"),
+    Fault(quorum::Mutation::kDropBeforeQuorum, "drop_before_quorum",
+          "an incomplete replica drops tombstones before a quorum has the watermark", "forgetting"),
     Fault(quorum::Mutation::kExpireUnread, "expire_unread",
           "deletes a key because the expiry index says so", "expiry"),
     Fault(quorum::Mutation::kExpireAtFixedPace, "expire_at_fixed_pace",

@@ -742,11 +742,11 @@ Answer AcceptorModel::on(const Target& target, const RaiseWatermark& it) {
     return answer;
   }
   const Version watermark{it.term, it.counter};
-  const bool only_drops =
-      it.tombstones.count != 0 && mutated(quorum::Mutation::kDropWithoutWatermark);
-  if (slot.gc_watermark < watermark && !only_drops) {
+  const bool only_drops = it.only_drops || (it.tombstones.count != 0 &&
+                                            mutated(quorum::Mutation::kDropWithoutWatermark));
+  if (slot.gc_watermark < watermark) {
     if (const Answer nack = refuse_writes(true); nack.kind != AnswerKind::kOk) return nack;
-    slot.gc_watermark = watermark;
+    if (!only_drops) slot.gc_watermark = watermark;
     slot.high_water = std::max(slot.high_water, it.counter);
   }
   for (const std::string_view key : bulks(it.tombstones.bytes)) {

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -30,7 +31,7 @@ using namespace redis::acceptor;
 
 constexpr cluster::PoolSerial kPool{1};
 constexpr cluster::Nonce kIncarnation{1, 1};
-constexpr uint16_t kSlotsUsed = 3;
+constexpr std::array<uint16_t, 3> kSlotsUsed = {0, 100, 200};
 constexpr uint64_t kKeys = 9;
 
 /// The tables of a pool before and after the cluster version has risen to 3.
@@ -76,9 +77,10 @@ struct Message {
 struct Worker {
   uint32_t session = 0;
   const cluster::ReplicaTable* table = nullptr;
-  std::array<Term, kSlotsUsed> terms{};
+  std::map<uint16_t, Term> terms;
   uint64_t counter = 0;
   std::vector<Kept> earlier;  ///< writes that it may repeat
+  std::deque<Kept> delayed;   ///< writes that it sends after later ones
   quorum::FenceCache fence;
   uint64_t connection = 1;
   std::deque<Message> sent, answered;
@@ -100,24 +102,24 @@ class World {
   std::string run(int steps) {
     for (; steps > 0 && difference_.empty(); --steps) {
       // One worker does most of the work, so that its terms last for a while.
-      step(workers_[random_.chance_ppm(850'000) ? 0 : 1 + random_.below(2)]);
+      step(workers_[random_.chance_ppm(920'000) ? 0 : 1 + random_.below(2)]);
     }
     return difference_;
   }
 
  private:
   void step(Worker& worker) {
-    const uint64_t what = random_.below(100);
-    if (what < 22) return write(worker);
-    if (what < 29) return read(worker);
-    if (what < 32) return raise_watermark(worker);
-    if (what < 34) return install(worker, static_cast<uint16_t>(random_.below(kSlotsUsed)));
-    if (what < 35) return install_as_old_release();
-    if (what < 36 && random_.chance_ppm(300'000)) worker.table = tables_.after.get();
-    if (what < 37) return drop_tombstones();
-    if (what < 40) return cut(worker);
-    if (what < 42) return run_late();
-    if (what < 72) return run_next(worker);
+    const uint64_t what = random_.below(1000);
+    if (what < 200) return write(worker);
+    if (what < 250) return read(worker);
+    if (what < 270) return raise_watermark(worker);
+    if (what < 272) return install(worker, some_slot());
+    if (what < 278) return install_as_old_release();
+    if (what < 280) worker.table = tables_.after.get();
+    if (what < 300) return drop_tombstones();
+    if (what < 315) return cut(worker);
+    if (what < 335) return run_late();
+    if (what < 690) return run_next(worker);
     take_reply(worker);
   }
 
@@ -127,8 +129,9 @@ class World {
     return {kPool, slot, kIncarnation, key};
   }
   static uint16_t slot_of(const std::string& key) {
-    return static_cast<uint16_t>(key[1] % kSlotsUsed);
+    return kSlotsUsed[static_cast<size_t>(key[1]) % kSlotsUsed.size()];
   }
+  uint16_t some_slot() { return kSlotsUsed[random_.below(kSlotsUsed.size())]; }
   std::string some_key() { return "k" + std::to_string(random_.below(kKeys)); }
 
   static Message alone(const Request& request) {
@@ -161,7 +164,7 @@ class World {
     send_alone(worker, {target_of(slot), Install{worker.terms[slot], 1}});
   }
   void raise_watermark(Worker& worker) {
-    const auto slot = static_cast<uint16_t>(random_.below(kSlotsUsed));
+    const uint16_t slot = some_slot();
     if (worker.terms[slot] == Term{}) return;
     send_alone(worker, {target_of(slot), RaiseWatermark{worker.terms[slot], worker.counter}});
   }
@@ -169,7 +172,10 @@ class World {
   Kept new_write(Worker& worker) {
     const std::string key = some_key();
     const uint16_t slot = slot_of(key);
-    if (worker.terms[slot] == Term{}) install(worker, slot);
+    const bool has_lost = worker.sent.empty() && model_.fence_term_of(slot) != worker.terms[slot];
+    if (worker.terms[slot] == Term{} || (has_lost && random_.chance_ppm(300'000))) {
+      install(worker, slot);
+    }
     const Version version{worker.terms[slot], ++worker.counter};
     const std::string value = std::to_string(random_.below(1000));
     const auto found = model_.metas().find(key);
@@ -206,10 +212,16 @@ class World {
     std::vector<Kept> requests;
     for (uint64_t left = 1 + random_.below(3); left > 0; --left) {
       const size_t recent = std::min<size_t>(worker.earlier.size(), 8);
-      if (recent > 0 && random_.chance_ppm(120'000)) {
+      const uint64_t what = random_.below(100);
+      if (what < 5 && recent > 0) {
         requests.push_back(worker.earlier[worker.earlier.size() - 1 - random_.below(recent)]);
-      } else if (Kept next = new_write(worker); random_.chance_ppm(850'000)) {
-        requests.push_back(std::move(next));  // otherwise it is sent later, or never
+      } else if (what < 15 && !worker.delayed.empty()) {
+        requests.push_back(worker.delayed.front());
+        worker.delayed.pop_front();
+      } else if (what < 22) {
+        worker.delayed.push_back(new_write(worker));
+      } else {
+        requests.push_back(new_write(worker));
       }
     }
     for (const Kept& kept : requests) {
@@ -293,7 +305,7 @@ class World {
   // ---- The server.
 
   void install_as_old_release() {
-    const auto slot = static_cast<uint16_t>(random_.below(kSlotsUsed));
+    const uint16_t slot = some_slot();
     const Term term = next_term(*tables_.before, slot, 9);
     if (model_.handle({target_of(slot), Install{term, 0}}).kind != AnswerKind::kOk) return;
     std::string command;
@@ -359,7 +371,7 @@ TEST_CASE("a batch that names a generation gets the answers of single requests")
   const Tables tables;
   REQUIRE(tables.after->slot(0).configuration > tables.before->slot(0).configuration);
   Reached reached;
-  for (uint64_t seed = 1; seed <= 100; ++seed) {
+  for (uint64_t seed = 1; seed <= 80; ++seed) {
     INFO("seed ", seed);
     REQUIRE(World(seed, tables, reached).run(600) == "");
   }

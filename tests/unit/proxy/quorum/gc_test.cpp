@@ -45,6 +45,68 @@ TEST_CASE("quorum: a replica that is down does not stop the others from dropping
   for (uint32_t i = 0; i < 2; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
+TEST_CASE("quorum: a full replica drops its tombstones, but only behind a quorum") {
+  Scene scene(1);
+  scene.pass(100ms);
+  scene.backend(2).set_nack(acceptor::Nack::kOutOfMemory);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"set", "{k}j", "v", "px", "10"}) == "ok +OK");
+  scene.pass(100ms);
+  scene.hold(0, 1);
+  scene.pass(300ms);
+  CHECK(scene.backend(2).metas().contains("{k}j"));
+  scene.flow(0, 1);
+  CHECK(scene.backend(2).metas().empty());
+  CHECK(scene.backend(2).gc_watermark_of(scene.slot()).is_zero());
+}
+
+TEST_CASE("quorum: the tombstones of one slot do not flood a connection") {
+  Scene scene(1);
+  scene.pass(100ms);
+  const std::string prefix = "{k}" + std::string(quorum::limits::kBulkNameBytes / 4, 'x');
+  for (int i = 0; i < 40; ++i) {
+    REQUIRE(scene.call(0, {"set", prefix + std::to_string(i), "v"}) == "ok +OK");
+    REQUIRE(scene.call(0, {"del", prefix + std::to_string(i)}) == "ok :1");
+  }
+  scene.hold_answers(0, 0);
+  scene.pass(300ms);
+  CHECK(scene.backend(0).metas().size() >= 20);
+  scene.flow(0, 0);
+  scene.pass(1ms);
+  scene.pass(1ms);
+  CHECK(scene.backend(0).metas().empty());
+}
+
+TEST_CASE("quorum: a key that is deleted all the time leaves room for the other tombstones") {
+  Scene scene(1, 3, 3, quorum::limits::kPartSize, 1000);
+  scene.pass(100ms);
+  for (int i = 0; i < 30; ++i) {
+    REQUIRE(scene.call(0, {"set", "{k}j", "x", "nx"}) == "ok +OK");
+    REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
+    REQUIRE(scene.call(0, {"set", "{k}j", "x", "nx"}) == "ok +OK");
+    for (uint32_t backend = 0; backend < 3; ++backend) scene.hold(0, backend);
+    scene.submit(0, {"del", "{k}j"});  // the key is in use at each turn of its slot
+    scene.pass(130ms);
+    for (uint32_t backend = 0; backend < 3; ++backend) scene.flow(0, backend);
+  }
+  CHECK(scene.counters(0).sweeps == 1);
+  CHECK(scene.alarms(0).gc_lag == 0s);
+}
+
+TEST_CASE("quorum: many keys that expire at once are checked a few at a time") {
+  Scene scene(1);
+  for (uint32_t i = 0; i < 3 * quorum::limits::kExpiryChecks; ++i) {
+    scene.submit(0, {"set", "{k}" + std::to_string(i), "v", "px", "100"});
+  }
+  scene.pass(50ms);
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  scene.pass(200ms);
+  for (uint32_t i = 0; i < 2; ++i) scene.flow(0, i);
+  scene.hold(0, 1);
+  scene.pass(10ms);
+  CHECK(scene.counters(0).expiries == 2 * quorum::limits::kExpiryChecks);
+}
+
 TEST_CASE("quorum: a new owner frees the keys that expire under it, and those that were left") {
   Scene scene(2);
   REQUIRE(scene.call(0, {"set", "{k}soon", "v", "px", "10"}) == "ok +OK");

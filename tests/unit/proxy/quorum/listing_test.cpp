@@ -98,6 +98,7 @@ class Pool {
   }
 
   std::set<cluster::BackendIndex> silent;
+  std::set<cluster::BackendIndex> scanned;
   int64_t now_ms = 1000;
   cluster::ClusterMap& map() { return map_; }
   const std::shared_ptr<const cluster::ReplicaTable>& table() const { return table_; }
@@ -116,6 +117,7 @@ class Pool {
     std::string reply;
     std::string cursor = "0";
     if (const auto* scan = std::get_if<acceptor::Scan>(&asked.request.what)) {
+      scanned.insert(index);
       const auto& keys = stored_[index];
       size_t place = std::stoul(std::string(scan->cursor));
       const size_t end = std::min<size_t>(keys.size(), place + scan->count);
@@ -126,6 +128,7 @@ class Pool {
         for (const std::string& text : {key->first, meta}) {
           reply += "$" + std::to_string(text.size()) + "\r\n" + text + "\r\n";
         }
+        if (scan->with_sizes) reply += key->first == "large" ? ":8193\r\n" : ":8192\r\n";
       }
       if (end < keys.size()) cursor = std::to_string(end);
       answer.reply = reply;
@@ -164,6 +167,24 @@ TEST_CASE("every key is told once, however many have it and whatever the parts")
     CHECK(pool.ask({"DBSIZE"}) == ":100\r\n");
     CHECK(Pool::bulks_of(pool.ask({"RANDOMKEY"})).size() == 1);
   }
+}
+
+TEST_CASE("a server whose keys are not needed is not scanned") {
+  Pool pool(3);
+  pool.put("k", "abc");
+  CHECK(pool.scan("10") == std::vector<std::string>{"k"});
+  CHECK(pool.scanned == std::set<cluster::BackendIndex>{1, 2});
+}
+
+TEST_CASE("WITHTYPES tells the type only of a value that is known to be small") {
+  Pool pool(3);
+  pool.put("lagging", "ab");
+  pool.put("large", "abc");
+  pool.put("small", "abc", 1, acceptor::Type::kHash);
+  const std::string first = pool.ask({"SCAN", "0", "WITHTYPES", "COUNT", "10"});
+  CHECK(first.ends_with("*1\r\n$7\r\nlagging\r\n*1\r\n_\r\n"));
+  CHECK(pool.ask({"SCAN", Pool::bulks_of(first).front(), "WITHTYPES"}) ==
+        "*3\r\n$1\r\n0\r\n*2\r\n$5\r\nlarge\r\n$5\r\nsmall\r\n*2\r\n_\r\n$4\r\nhash\r\n");
 }
 
 TEST_CASE("a key that only a majority has is told, whichever that is") {
@@ -215,10 +236,10 @@ TEST_CASE("a server that falls silent in the middle of a SCAN is an error, and i
   Pool pool(3);
   for (const std::string& key : hundred()) pool.put(key, "abc");
   const std::string cursor = Pool::bulks_of(pool.ask({"SCAN", "0", "COUNT", "10"})).front();
-  pool.silent = {1, 2};
-  CHECK(pool.ask({"SCAN", cursor, "COUNT", "1000"}).starts_with("*2"));  // scans the first server
-  pool.silent = {0};
-  CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("-TRYAGAIN backend a "));
+  pool.silent = {0, 2};
+  CHECK(pool.ask({"SCAN", cursor, "COUNT", "1000"}).starts_with("*2"));  // scans only server b
+  pool.silent = {1};
+  CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("-TRYAGAIN backend b "));
   pool.silent.clear();
   CHECK(pool.ask({"SCAN", cursor, "COUNT", "10"}).starts_with("*2"));
 }

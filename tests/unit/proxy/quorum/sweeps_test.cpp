@@ -123,6 +123,22 @@ TEST_CASE("quorum: a watermark is above nothing that is under way") {
   CHECK(scene.call(0, {"get", "{k}"}) == "ok $1 v");
 }
 
+TEST_CASE("quorum: a pass that is requested during another one waits for the rest") {
+  Scene scene(1);
+  scene.pass(100ms);
+  scene.backend(2).set_nack(acceptor::Nack::kOutOfMemory);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.hold(0, 1);
+  scene.pass_until_sweeping(0);
+  scene.submit(0, {"set", "{k}j", "v"});
+  scene.flow(0, 1);
+  scene.hold(0, 1);
+  scene.pass(2s);
+  scene.flow(0, 1);
+  scene.pass(10s);
+  CHECK(scene.counters(0).sweeps == 2);
+}
+
 TEST_CASE("quorum: an earlier owner cannot add a key behind a sweep") {
   Scene scene(2);
   scene.cut(0, 0);
