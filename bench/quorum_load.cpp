@@ -2,13 +2,16 @@
 // for bench/quorum:
 //
 //   quorum_load --host A --port P --connections N --requests N --keys N --value-size BYTES
-//                   [--wait REPLICAS]
+//                   [--wait REPLICAS] [--owners FILE]
 //
 // The program uses one thread and epoll. Each connection sends SET (and WAIT, in one write) and
 // waits for the replies. The output is "sets-per-second p50 p99", with latencies in microseconds.
 // The program exits with code 1 unless SET returns +OK and WAIT confirms the requested replicas.
 // Keys look like redis-benchmark's and are drawn from a fixed seed. Pipelining and reconnecting are
 // not supported.
+//
+// FILE has a port for each key. As with a cluster client, each of the N clients then has a
+// connection to each of these ports, and sends a SET to the port of its key.
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -20,6 +23,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
+#include <fstream>
 #include <map>
 #include <random>
 #include <string>
@@ -55,11 +59,11 @@ class Options {
   std::map<std::string, std::string> given_;
 };
 
-int connect_to(const Options& options) {
+int connect_to(const Options& options, uint32_t port) {
   const int descriptor = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   sockaddr_in address{};
   address.sin_family = AF_INET;
-  address.sin_port = htons(static_cast<uint16_t>(options.figure("--port")));
+  address.sin_port = htons(static_cast<uint16_t>(port));
   const bool known = ::inet_pton(AF_INET, options.text("--host").c_str(), &address.sin_addr) == 1;
   if (descriptor < 0 || !known ||
       ::connect(descriptor, reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) {
@@ -84,9 +88,10 @@ class Loop {
       expected_ += ":" + replicas + "\r\n";
     }
     latencies_.reserve(requests_);
-    connections_.resize(options.figure("--connections"));
+    read_ports(options);
+    connections_.resize(options.figure("--connections") * ports_.size());
     for (uint32_t i = 0; i < connections_.size(); ++i) {
-      connections_[i].descriptor = connect_to(options);
+      connections_[i].descriptor = connect_to(options, ports_[i % ports_.size()]);
       epoll_event event{.events = EPOLLIN, .data = {.u32 = i}};
       ::epoll_ctl(epoll_, EPOLL_CTL_ADD, connections_[i].descriptor, &event);
     }
@@ -94,11 +99,11 @@ class Loop {
 
   void run() {
     const auto start = Clock::now();
-    for (Connection& connection : connections_) ask(connection);
+    for (size_t client = 0; client < connections_.size() / ports_.size(); ++client) ask(client);
     epoll_event events[256];
     while (latencies_.size() < requests_) {
       const int count = ::epoll_wait(epoll_, events, 256, -1);
-      for (int i = 0; i < count; ++i) take(connections_[events[i].data.u32]);
+      for (int i = 0; i < count; ++i) take(events[i].data.u32);
     }
     const double seconds = std::chrono::duration<double>(Clock::now() - start).count();
     std::printf("%.0f %.1f %.1f\n", static_cast<double>(latencies_.size()) / seconds,
@@ -112,11 +117,25 @@ class Loop {
     std::string reply{};
   };
 
-  void ask(Connection& connection) {
+  void read_ports(const Options& options) {
+    port_of_key_.resize(keys_);
+    if (!options.has("--owners")) return ports_.push_back(options.figure("--port"));
+    std::ifstream file(options.text("--owners"));
+    for (size_t& index : port_of_key_) {
+      uint32_t port = 0;
+      if (!(file >> port)) fail("--owners needs a port for each key");
+      index = static_cast<size_t>(std::ranges::find(ports_, port) - ports_.begin());
+      if (index == ports_.size()) ports_.push_back(port);
+    }
+  }
+
+  void ask(size_t client) {
     if (asked_ == requests_) return;
     ++asked_;
+    const auto number = static_cast<unsigned>(random_() % keys_);
+    Connection& connection = connections_[client * ports_.size() + port_of_key_[number]];
     char key[32];
-    std::snprintf(key, sizeof key, "key:%012u", static_cast<unsigned>(random_() % keys_));
+    std::snprintf(key, sizeof key, "key:%012u", number);
     command_ = "*3\r\n$3\r\nSET\r\n$16\r\n";
     command_.append(key).append("\r\n$").append(std::to_string(value_.size())).append("\r\n");
     command_.append(value_).append("\r\n").append(wait_);
@@ -128,7 +147,8 @@ class Loop {
     }
   }
 
-  void take(Connection& connection) {
+  void take(size_t index) {
+    Connection& connection = connections_[index];
     char buffer[4096];
     const ssize_t count = ::recv(connection.descriptor, buffer, sizeof buffer, 0);
     if (count <= 0) fail("a connection was closed");
@@ -139,7 +159,7 @@ class Loop {
     if (connection.reply.size() < expected_.size()) return;
     connection.reply.clear();
     latencies_.push_back(std::chrono::duration<double>(Clock::now() - connection.asked).count());
-    ask(connection);
+    ask(index / ports_.size());
   }
 
   double percentile(double part) {
@@ -155,8 +175,10 @@ class Loop {
   const int epoll_;
   std::string wait_;
   std::string expected_;
-  std::vector<Connection> connections_;
-  std::vector<double> latencies_;  // seconds
+  std::vector<uint32_t> ports_;
+  std::vector<size_t> port_of_key_;      // indexes into ports_
+  std::vector<Connection> connections_;  // by client, and then by port
+  std::vector<double> latencies_;        // seconds
   std::mt19937 random_{42};
   size_t asked_ = 0;
   std::string command_;

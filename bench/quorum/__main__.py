@@ -26,6 +26,7 @@ def main():
     import garbage
     import memory
     import msets
+    import owners
     import pauses
     import repair
     import report
@@ -41,6 +42,7 @@ def main():
         "commands": lambda: commands.measure(*(7, 100_000) if full else (3, 40_000)),
         "latency": lambda: cost.latencies(3 if full else 1),
         "waited": lambda: waited.measure(run.build, *(3, 1.5) if full else (1, 0.3)),
+        "owners": lambda: owners.measure(run.build, *(5, 50_000) if full else (3, 15_000)),
         "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),
         "msets": lambda: msets.measure(*(5, 6400) if full else (3, 1600)),
         "transfers": lambda: transfers.measure(*(1_000_000, 3) if full else (100_000, 2)),

@@ -129,6 +129,21 @@ def _waited(_, it):
     return [*lines, ""]
 
 
+def _owners(_, it):
+    lines = ["All rows have the same load generator, and the same number of clients in all. Each client "
+             "waits for its reply. A cluster client sends each SET to the owner of its key.", "",
+             "| clients | through | CPU µs of servers and proxies | times one proxy | p50 ms | times one proxy |",
+             "|---|---|---|---|---|---|"]
+    for row in it.owners:
+        one = next(other for other in it.owners if other["clients"] == row["clients"])
+        cpu, p50 = (row[name] / one[name] for name in ("cpu_us", "p50_us"))
+        targets = (None, None) if row is one else (1.15, 1.15) if "cluster" in row["who"] else (1.8, None)
+        lines.append(f"| {row['clients']} | {row['who']} | {row['cpu_us']:.1f} | "
+                     f"{cpu:.2f}{_verdict(cpu, targets[0])} | {row['p50_us'] / 1000:.2f} | "
+                     f"{p50:.2f}{_verdict(p50, targets[1])} |")
+    return [*lines, ""]
+
+
 def _verdict(value, target):
     return "" if target is None else f" ({target} {'reached' if value <= target else '**missed**'})"
 
@@ -349,6 +364,7 @@ SECTIONS = {
     "commands": ("CPU time of other commands", _commands),
     "latency": ("Latency of one client that waits for each answer", _latency),
     "waited": ("SET replicated to three servers, 50 clients", _waited),
+    "owners": ("SET through one proxy and through three", _owners),
     "transactions": ("Commands of several keys, and scripts", _transactions),
     "msets": ("MSET of 10 keys beside SET", _msets),
     "transfers": ("Backup and import", _transfers),

@@ -35,7 +35,9 @@ struct Format {
   // ---- The map.
 
   static void fields(auto& io, Is<Nonce> auto& m) { io.unbounded(m.high, m.low); }
-  static void fields(auto& io, Is<FilePool> auto& m) { io(m.name, m.has_tls); }
+  static void fields(auto& io, Is<FilePool> auto& m) {
+    io(m.name, m.has_tls, m.client_address, m.has_client_tls);
+  }
   static void fields(auto& io, Is<Member> auto& m) {
     io(m.id, m.name, m.address, m.role);
     if (io.version() >= 2) io(m.release);

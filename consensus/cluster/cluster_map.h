@@ -63,6 +63,9 @@ enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 struct FilePool {
   std::string name;
   bool has_tls = false;  ///< for any of its servers
+  /// The "host:port" to which cluster clients are sent for the member's slots. May be empty.
+  std::string client_address{};
+  bool has_client_tls = false;  ///< at `client_address`
 
   bool operator==(const FilePool&) const = default;
 };
@@ -132,6 +135,7 @@ struct PoolSpec {
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
+  bool has_redis_cluster_slots() const { return placement.hash == ring::HashKind::kRedisCluster; }
   bool operator==(const PoolSpec&) const = default;
 };
 

@@ -20,6 +20,7 @@
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
+//                     HashKind::kRedisCluster, and its ranges of slots (slot_targets.h)
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

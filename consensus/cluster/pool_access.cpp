@@ -10,11 +10,6 @@ namespace quorate::cluster {
 
 namespace {
 
-const FilePool* in_file_of(const Member& member, const Pool& pool) {
-  const auto found = std::ranges::lower_bound(member.pools, pool.spec.name, {}, &FilePool::name);
-  return found != member.pools.end() && found->name == pool.spec.name ? &*found : nullptr;
-}
-
 std::vector<SessionId> possible_owners(const ClusterMap& map, const Pool& pool) {
   std::vector<SessionId> owners;
   for (const auto& [id, session] : map.sessions) {
@@ -24,6 +19,11 @@ std::vector<SessionId> possible_owners(const ClusterMap& map, const Pool& pool) 
 }
 
 }  // namespace
+
+const FilePool* in_file_of(const Member& member, const Pool& pool) {
+  const auto found = std::ranges::lower_bound(member.pools, pool.spec.name, {}, &FilePool::name);
+  return found != member.pools.end() && found->name == pool.spec.name ? &*found : nullptr;
+}
 
 bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool) {
   const auto found = map.members.find(member);
@@ -78,7 +78,9 @@ Verdict check(const ClusterMap& map, const NotePools& change) {
   if (!map.members.contains(change.member)) {
     return refuse(RefusalKind::kNotFound, "there is no such member");
   }
-  const auto is_too_long = [](const FilePool& pool) { return pool.name.size() > kMaxNameBytes; };
+  const auto is_too_long = [](const FilePool& pool) {
+    return pool.name.size() > kMaxNameBytes || pool.client_address.size() > kMaxNameBytes;
+  };
   if (change.pools.size() > kMaxPools || std::ranges::any_of(change.pools, is_too_long) ||
       !std::ranges::is_sorted(change.pools, {}, &FilePool::name)) {
     return refuse(RefusalKind::kInvalid, "the pools of a file are too many, or not in order");

@@ -17,6 +17,8 @@
 
 namespace quorate::cluster {
 
+/// Returns what the member has recorded about the pool, or nullptr.
+const FilePool* in_file_of(const Member& member, const Pool& pool);
 /// Returns false if the member's file lacks the pool, and the servers may need TLS. A member that
 /// has not named its pools counts as having all.
 bool may_connect(const ClusterMap& map, MemberId member, const Pool& pool);

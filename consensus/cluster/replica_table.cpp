@@ -38,6 +38,7 @@ std::shared_ptr<const ReplicaTable> ReplicaTable::build(const ClusterMap& map, c
   table->index_ = map.index;
   table->pool_ = pool.serial;
   table->pool_name_ = pool.spec.name;
+  if (pool.spec.has_redis_cluster_slots()) table->hash_ = ring::HashKind::kRedisCluster;
   table->hash_tag_ = pool.spec.placement.hash_tag;
   table->replicas_ = pool.spec.replicas;
   table->has_transactions_ = map.cluster_version >= 3;
@@ -84,7 +85,7 @@ uint16_t ReplicaTable::slot_of(std::string_view key) const {
     return kTransactionSlot;
   const std::string_view hashed =
       hash_tag_.empty() ? key : ring::hashed_part(key, hash_tag_[0], hash_tag_[1]);
-  return slot_of_hash(ring::hash_of(ring::HashKind::kXxh3, hashed));
+  return slot_of_position(ring::position_of(hash_, ring::hash_of(hash_, hashed)));
 }
 
 const ReplicaBackend* ReplicaTable::find_backend(BackendSerial serial) const {
@@ -100,7 +101,8 @@ const ReplicaSession* ReplicaTable::find_session(SessionId id) const {
 void ReplicaTable::candidates(uint16_t slot, std::vector<SessionId>& out) const {
   std::vector<std::pair<uint64_t, SessionId>> scored;
   for (const ReplicaSession& session : sessions_) {
-    if (session.coordinator) scored.emplace_back(candidate_score(session.name, slot), session.id);
+    if (session.coordinator)
+      scored.emplace_back(candidate_score(session.name, slot, hash_), session.id);
   }
   std::ranges::sort(scored, std::greater<>());
   out.clear();
@@ -109,8 +111,8 @@ void ReplicaTable::candidates(uint16_t slot, std::vector<SessionId>& out) const 
 
 bool ReplicaTable::says_the_same_as(const ReplicaTable& other) const {
   return cluster_ == other.cluster_ && pool_ == other.pool_ && pool_name_ == other.pool_name_ &&
-         hash_tag_ == other.hash_tag_ && replicas_ == other.replicas_ && slots_ == other.slots_ &&
-         backends_ == other.backends_ && sessions_ == other.sessions_ &&
+         hash_ == other.hash_ && hash_tag_ == other.hash_tag_ && replicas_ == other.replicas_ &&
+         slots_ == other.slots_ && backends_ == other.backends_ && sessions_ == other.sessions_ &&
          has_transactions_ == other.has_transactions_;
 }
 

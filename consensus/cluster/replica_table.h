@@ -90,7 +90,7 @@ class ReplicaTable {
   /// it installs a term. That came with the same cluster version.
   bool has_generations() const { return has_transactions_; }
 
-  /// Returns the upper 12 bits of XXH3 of the key or of its hash tag; see also record_keys.h.
+  /// Returns the upper 12 bits of the hash of the key or of its hash tag; see also record_keys.h.
   uint16_t slot_of(std::string_view key) const;
   /// REQUIRES: slot < kSlots.
   const SlotView& slot(uint16_t slot) const { return slots_[slot]; }
@@ -117,6 +117,7 @@ class ReplicaTable {
   Index index_ = 0;
   PoolSerial pool_{};
   std::string pool_name_;
+  ring::HashKind hash_ = ring::HashKind::kXxh3;
   std::string hash_tag_;  // empty, or the opening and the closing character
   uint32_t replicas_ = 0;
   bool has_transactions_ = false;

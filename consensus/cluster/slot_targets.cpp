@@ -35,7 +35,8 @@ std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, c
   return places;
 }
 
-uint64_t candidate_score(std::string_view name, uint16_t slot) {
+uint64_t candidate_score(std::string_view name, uint16_t slot, ring::HashKind hash) {
+  if (hash == ring::HashKind::kRedisCluster) slot /= kSlotsInRange;
   std::string key(name);
   key.push_back(static_cast<char>(slot & 0xFF));
   key.push_back(static_cast<char>(slot >> 8));

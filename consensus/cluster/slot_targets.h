@@ -13,8 +13,16 @@
 
 namespace quorate::cluster {
 
-/// Returns the upper 12 bits of a key's hash, so that a slot is an arc of the ring.
-constexpr uint16_t slot_of_hash(uint64_t hash) { return static_cast<uint16_t>(hash >> 52); }
+/// With HashKind::kRedisCluster, a slot consists of so many adjacent slots of Redis Cluster.
+inline constexpr uint32_t kRedisSlotsInSlot = ring::kRedisClusterSlots / kSlots;
+/// With HashKind::kRedisCluster, so many adjacent slots have the same candidates. Cluster clients
+/// then get few ranges. Longer ranges would make the owners' shares more uneven.
+inline constexpr uint16_t kSlotsInRange = 32;
+
+/// Returns the upper 12 bits of a key's position, so that a slot is an arc of the ring.
+constexpr uint16_t slot_of_position(uint64_t position) {
+  return static_cast<uint16_t>(position >> 52);
+}
 /// Returns the ring position at which the search for a slot's replicas starts.
 constexpr uint64_t position_of_slot(uint16_t slot) { return uint64_t{slot} << 52; }
 
@@ -24,6 +32,6 @@ std::vector<std::vector<BackendSerial>> places_of_slots(const ClusterMap& map, c
 
 /// Returns a coordinator's rendezvous hash for a slot; the highest score is the first candidate.
 /// The score depends on the name, so a restarted proxy gets its old slots back.
-uint64_t candidate_score(std::string_view name, uint16_t slot);
+uint64_t candidate_score(std::string_view name, uint16_t slot, ring::HashKind hash);
 
 }  // namespace quorate::cluster

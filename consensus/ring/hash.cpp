@@ -131,7 +131,8 @@ uint32_t hsieh(std::string_view key) {
 /// so they would place keys differently on ARM.
 uint32_t twemproxy_hash(HashKind kind, std::string_view key) {
   switch (kind) {
-    case HashKind::kXxh3: break;
+    case HashKind::kXxh3:
+    case HashKind::kRedisCluster: break;
     case HashKind::kOneAtATime: return one_at_a_time(key);
     case HashKind::kMd5: return md5(key)[0];
     case HashKind::kCrc16: return crc16_uncut(key);
@@ -149,8 +150,8 @@ uint32_t twemproxy_hash(HashKind kind, std::string_view key) {
 }
 
 constexpr std::array<std::string_view, kHashKinds> kHashNames = {
-    "xxh3",     "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a", "fnv1_64",
-    "fnv1a_64", "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins"};
+    "xxh3",     "one_at_a_time", "md5",      "crc16", "crc32",  "crc32a",  "fnv1_64",
+    "fnv1a_64", "fnv1_32",       "fnv1a_32", "hsieh", "murmur", "jenkins", "redis-cluster"};
 
 }  // namespace
 
@@ -160,6 +161,8 @@ uint64_t seeded_hash_of(uint64_t seed, std::string_view key) {
 
 uint64_t hash_of(HashKind kind, std::string_view key) {
   if (kind == HashKind::kXxh3) return XXH3_64bits(key.data(), key.size());
+  // The low 16 bits of twemproxy's untruncated crc16 are CRC16 (XMODEM).
+  if (kind == HashKind::kRedisCluster) return crc16_uncut(key) % kRedisClusterSlots;
   return twemproxy_hash(kind, key);
 }
 

@@ -1,5 +1,5 @@
 // Key hashes: XXH3 for quorate's own rings, and twemproxy's twelve, bit for bit, for rings that
-// existed before quorate did.
+// existed before quorate did. Redis Cluster's slot number is a hash for quorum pools.
 //
 // Twemproxy's hashes deviate from the standard algorithms, but they determine where existing data
 // is. So the deviations are kept, as in an x86 build (signed char; ARM differs on bytes >= 0x80):
@@ -32,19 +32,28 @@ enum class HashKind : uint8_t {
   kHsieh,
   kMurmur,
   kJenkins,
+  kRedisCluster,  ///< CRC16 modulo kRedisClusterSlots
 };
 
-inline constexpr uint8_t kHashKinds = 13;
+inline constexpr uint8_t kHashKinds = 14;
 
-/// Returns 64 bits for XXH3, and 32 bits for twemproxy's hashes.
+/// The number of slots in a Redis Cluster.
+inline constexpr uint32_t kRedisClusterSlots = 16384;
+
+constexpr bool is_twemproxy_hash(HashKind kind) {
+  return kind != HashKind::kXxh3 && kind != HashKind::kRedisCluster;
+}
+
+/// Returns 64 bits for XXH3, 32 bits for twemproxy's hashes, and 14 bits for kRedisCluster.
 uint64_t hash_of(HashKind kind, std::string_view key);
 /// Returns XXH3 with a seed. Clients cannot make keys collide unless they know the seed.
 uint64_t seeded_hash_of(uint64_t seed, std::string_view key);
 
-/// Returns the position of a hash on a ring of 2^64 places. A 32-bit hash fills the high half,
-/// which preserves its order relative to 32-bit tokens.
+/// Returns the position of a hash on a ring of 2^64 places. A shorter hash fills the high bits,
+/// which preserves its order relative to tokens of its length.
 constexpr uint64_t position_of(HashKind kind, uint64_t hash) {
-  return kind == HashKind::kXxh3 ? hash : hash << 32;
+  if (kind == HashKind::kXxh3) return hash;
+  return hash << (kind == HashKind::kRedisCluster ? 50 : 32);
 }
 
 /// Returns the name used in the configuration: "xxh3", "fnv1a_64", …

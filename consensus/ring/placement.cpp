@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <bit>
 #include <limits>
 #include <unordered_map>
 #include <unordered_set>
@@ -136,9 +137,7 @@ std::optional<std::string> problem_with(const PlacementSpec& spec, NodeSpan node
 }
 
 uint16_t redis_cluster_slot(std::string_view key) {
-  // The low 16 bits of twemproxy's untruncated crc16 are CRC16 (XMODEM).
-  const uint64_t crc = hash_of(HashKind::kCrc16, hashed_part(key, '{', '}'));
-  return static_cast<uint16_t>(crc % kRedisClusterSlots);
+  return static_cast<uint16_t>(hash_of(HashKind::kRedisCluster, hashed_part(key, '{', '}')));
 }
 
 Placement Placement::of_redis_cluster(std::span<const uint32_t> owners) {
@@ -154,7 +153,7 @@ Placement Placement::build(const PlacementSpec& spec, NodeSpan nodes) {
   ASSERT(!problem_with(spec, nodes).has_value());
   Placement placement;
   placement.spec_ = spec;
-  placement.position_shift_ = position_of(spec.hash, 1) == 1 ? 0 : 32;
+  placement.position_shift_ = std::countr_zero(position_of(spec.hash, 1));
   placement.zones_ = number_zones(nodes);
 
   std::vector<RingPoint> points;

@@ -50,8 +50,6 @@ constexpr uint32_t max_weight(Distribution distribution) {
 
 inline constexpr uint32_t kMaxPointsPerWeight = 10'000;
 
-/// The number of slots in a Redis Cluster.
-inline constexpr uint32_t kRedisClusterSlots = 16384;
 /// Returns CRC16 of the key or of its hash tag, modulo kRedisClusterSlots.
 uint16_t redis_cluster_slot(std::string_view key);
 
@@ -127,7 +125,7 @@ class Placement {
   uint64_t key_hash(std::string_view key) const;
 
   PlacementSpec spec_;
-  int position_shift_ = 0;        // 32 for hashes of 32 bits
+  int position_shift_ = 0;        // the bits that a hash has less than 64
   Ring ring_;                     // empty for kModula and kRandom
   Slots slots_;                   // empty for the other distributions
   std::vector<uint32_t> zones_;   // dense number of each node's zone

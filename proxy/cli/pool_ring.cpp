@@ -114,7 +114,7 @@ std::vector<PoolRing> rings_of_proxy(const std::string& admin, int& exit_code, s
 }  // namespace
 
 uint16_t PoolRing::slot_of(const std::string& key) const {
-  return cluster::slot_of_hash(placement.explain(key).hash);
+  return cluster::slot_of_position(placement.position(key));
 }
 
 std::vector<uint32_t> PoolRing::holders(const std::string& key) const {

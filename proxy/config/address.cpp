@@ -159,6 +159,10 @@ Parsed parse_address(std::string_view text) {
   return parse_tcp(text, host, text.substr(colon + 1));
 }
 
+bool is_wildcard_host(const Address& address) {
+  return address.host == "0.0.0.0" || address.host == "::";
+}
+
 bool is_loopback(const Address& address) {
   if (address.is_unix() || base::equal_ignoring_case(address.host, "localhost")) return true;
   const auto bytes = binary(address.host);

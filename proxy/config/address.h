@@ -15,6 +15,9 @@ base::Result<Address, std::string> parse_address(std::string_view text);
 /// Returns true for a unix socket, "localhost", 127.0.0.0/8 and ::1.
 bool is_loopback(const Address& address);
 
+/// Returns true for "0.0.0.0" and "::".
+bool is_wildcard_host(const Address& address);
+
 /// Returns true if listeners on the two addresses would conflict: they have the same socket path,
 /// or the same port and host. A wildcard conflicts with every host of its family.
 bool overlap(const Address& a, const Address& b);

@@ -195,7 +195,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 53> kPoolKeys{{
+constexpr std::array<Key<P>, 54> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -236,6 +236,7 @@ constexpr std::array<Key<P>, 53> kPoolKeys{{
      &P::sentinel_password,
      {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"emulate_cluster", &P::emulate_cluster, {.only = Protocol::kRedis}},
+    {"advertise", &P::advertise, {.only = Protocol::kRedis}},
     {"close_on_failure", &P::close_on_failure, {.only = Protocol::kRedis}},
 
     {"connect_timeout", &PoolLimits::connect_timeout, live(between(1ms, 1h))},

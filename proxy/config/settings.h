@@ -146,11 +146,12 @@ struct PoolSettings {
   Discovery discovery = Discovery::kNone;  ///< this block is for redis pools only
   Duration discovery_interval = 1s;
   Reads reads = Reads::kPrimary;
-  std::string sentinel_name{};      ///< the sentinels' name for the primary
-  std::string sentinel_user{};      ///< the login at the sentinels themselves
-  std::string sentinel_password{};  ///< empty if the sentinels need no password
-  bool emulate_cluster = false;     ///< act as a Redis Cluster of one node with all slots
-  bool close_on_failure = false;    ///< a backend failure closes the client, without an error reply
+  std::string sentinel_name{};         ///< the sentinels' name for the primary
+  std::string sentinel_user{};         ///< the login at the sentinels themselves
+  std::string sentinel_password{};     ///< empty if the sentinels need no password
+  bool emulate_cluster = false;        ///< answer the commands of cluster clients
+  std::optional<Address> advertise{};  ///< for cluster clients; default: an entry of `listen`
+  bool close_on_failure = false;  ///< a backend failure closes the client, without an error reply
 
   PoolLimits limits{};
 

@@ -76,6 +76,7 @@
 #include "proxy/redis/filters/prefix_router.h"
 #include "proxy/redis/filters/reserved_key_filter.h"
 #include "proxy/redis/filters/shard_guard.h"
+#include "proxy/redis/filters/slot_redirects.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
@@ -276,8 +277,9 @@ class RedisDialect final : public relay::Dialect {
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
+  SlotRedirects slot_redirects_{relay_, replies_};
   FilterChain listener_filters_{relay_, {&prefix_router_, &guarded_scripts_}};
-  FilterChain pool_filters_{relay_, {&shard_guard_, &reserved_key_filter_}};
+  FilterChain pool_filters_{relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_}};
 
   // Entry points for replies and commands.
   Redirects redirects_{relay_, read_transactions_, rounds_, transactions_};

@@ -28,6 +28,7 @@
 #include "consensus/cluster/consistency.h"
 #include "proxy/session/blocked_command.h"
 #include "proxy/session/client_filter.h"
+#include "proxy/session/client_routing.h"
 #include "proxy/session/dump.h"
 #include "proxy/session/pacing.h"
 #include "proxy/session/postponed_reads.h"
@@ -117,6 +118,7 @@ struct ClientDetails {
   size_t question_bytes = 0;            ///< its CLIENT LIST or KILL, while others come first
   bool no_evict = false;                ///< CLIENT NO-EVICT, which only CLIENT LIST shows
   bool follows_redirects = false;       ///< CLIENT CAPA redirect, which only CLIENT LIST shows
+  ClientRouting routing;                ///< only in a pool that shows its owners to cluster clients
 };
 
 /// The remaining length of a refused or streaming memcached request.

@@ -518,8 +518,10 @@ void Worker::flush() {
     upcalls_.on_gathering(number_, std::move(gathering));
   }
   core_.turn.gatherings.clear();
-  if (!core_.turn.forwards.empty()) [[unlikely]]
+  if (!core_.turn.forwards.empty()) [[unlikely]] {
     upcalls_.on_forwards(std::exchange(core_.turn.forwards, {}));
+    core_.turn.forwards.reserve(relay::kUsualForwards);
+  }
   if (!core_.turn.invalidations.empty()) [[unlikely]]
     upcalls_.on_invalidations(std::exchange(core_.turn.invalidations, {}));
   if (!core_.turn.slot_requests.empty()) [[unlikely]]

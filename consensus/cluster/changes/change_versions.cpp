@@ -53,6 +53,7 @@ ClusterVersion version_needed(ring::HashKind hash) {
     case ring::HashKind::kHsieh:
     case ring::HashKind::kMurmur:
     case ring::HashKind::kJenkins: return kFirstClusterVersion;
+    case ring::HashKind::kRedisCluster: return 3;
   }
   return kNewestClusterVersion;
 }

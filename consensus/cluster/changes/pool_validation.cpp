@@ -141,6 +141,9 @@ std::optional<std::string> problem_with(const PoolSpec& spec) {
     return "a pool's name must be 1 to 64 characters from A-Z a-z 0-9 _ -";
   }
   if (auto problem = replicas_problem(spec)) return problem;
+  if (spec.has_redis_cluster_slots() && (!spec.is_quorum() || spec.placement.hash_tag != "{}")) {
+    return R"(hash "redis-cluster" needs a quorum pool with the hash tag "{}")";
+  }
   if (spec.min_up == 0 && spec.on_eject != OnEject::kKeep) {
     return "min_up = 0 needs on_eject = \"keep\"";
   }

@@ -63,11 +63,12 @@ void edit(std::vector<SlotRun>& runs, uint32_t first, uint32_t count, Edit chang
 }
 
 /// Returns the slot's first candidate, or 0. The newer session wins if two have the same name.
-SessionId first_candidate(const std::vector<const Session*>& coordinators, uint16_t slot) {
+SessionId first_candidate(const std::vector<const Session*>& coordinators, uint16_t slot,
+                          ring::HashKind hash) {
   SessionId best{};
   uint64_t best_score = 0;
   for (const Session* session : coordinators) {
-    const uint64_t score = candidate_score(session->name, slot);
+    const uint64_t score = candidate_score(session->name, slot, hash);
     if (best == SessionId{} || score >= best_score) {
       best = session->id;
       best_score = score;
@@ -115,7 +116,7 @@ void assign_missing_owners(const ClusterMap& map, Pool& pool) {
       SlotRun& alone = result.emplace_back(run);
       alone.first = one;
       alone.count = 1;
-      alone.owner = first_candidate(coordinators, one);
+      alone.owner = first_candidate(coordinators, one, pool.spec.placement.hash);
     }
   }
   slots = joined(result);

@@ -129,6 +129,9 @@ void check_consistency(const PoolSettings& pool, const TableFindings& table, boo
   if (pool.bounded_loss && pool.consistency != Consistency::kAsync) {
     table.error("bounded_loss", "bounded_loss: needs consistency \"async\"");
   }
+  if (pool.hash == HashKind::kRedisCluster && !pool.is_quorum()) {
+    table.error("hash", R"(hash "redis-cluster" needs consistency "quorum")");
+  }
   if (pool.has_shards() && !pool.is_quorum()) return check_shards(pool, table, is_alone);
   if (!pool.is_quorum()) {
     if (pool.replicas != 1) {
@@ -161,9 +164,13 @@ void check_consistency(const PoolSettings& pool, const TableFindings& table, boo
     refuse("distribution", "distribution " + toml_of(pool.distribution) + " with " + mode +
                                "; replicas are placed on a \"ring\" only");
   }
-  if (table.are_valid({"hash"}) && pool.hash != HashKind::kXxh3) {
+  if (table.are_valid({"hash"}) && ring::is_twemproxy_hash(pool.hash)) {
     refuse("hash", "hash " + toml_of(pool.hash) + " with " + mode +
-                       "; replicas are placed by \"xxh3\" only");
+                       R"(; replicas are placed by "xxh3" or "redis-cluster" only)");
+  }
+  if (table.are_valid({"hash_tag"}) && pool.hash == HashKind::kRedisCluster &&
+      pool.hash_tag != "{}") {
+    refuse("hash_tag", R"(hash_tag: hash "redis-cluster" needs "{}", as in Redis Cluster)");
   }
   if (table.are_valid({"on_eject"}) && pool.on_eject != OnEject::kKeep) {
     refuse("on_eject",

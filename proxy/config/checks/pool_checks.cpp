@@ -96,6 +96,15 @@ void check_discovery(const PoolSettings& pool, const TableFindings& table) {
   ignored("min_up", pool.min_up != defaults.min_up);
 }
 
+void check_advertise(const PoolSettings& pool, const TableFindings& table) {
+  if (!pool.advertise || !table.are_valid({"advertise"})) return;
+  if (pool.advertise->is_unix() || pool.advertise->port == 0 || is_wildcard_host(*pool.advertise)) {
+    table.error("advertise", "advertise: needs a host and a port to which clients can connect");
+  } else if (!pool.emulate_cluster) {
+    table.warning("advertise", "advertise has no effect without emulate_cluster");
+  }
+}
+
 void check_weights(const PoolSettings& pool, const TableFindings& table) {
   const uint32_t heaviest = ring::max_weight(pool.distribution);
   uint64_t weights = 0;
@@ -303,6 +312,7 @@ void check_unused(const PoolSettings& pool, const TableFindings& table) {
 void check_pool(const PoolSettings& pool, const TableFindings& table) {
   check_pool_times(pool, table);
   check_discovery(pool, table);
+  check_advertise(pool, table);
   check_placement(pool, table);
   check_ejection(pool, table);
   check_backends(pool, table);

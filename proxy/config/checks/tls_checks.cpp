@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "backends/tls/profile.h"
+#include "proxy/config/address.h"
 #include "proxy/config/checks/table_findings.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/parser/nearest.h"
@@ -104,8 +105,8 @@ const TlsSettings* TlsUses::listen_with(const Address& address, const TableFindi
     return nullptr;
   }
   const auto& loaded = profile->loaded.profile;
-  const bool is_wildcard = address.host == "0.0.0.0" || address.host == "::";
-  if (loaded == nullptr || address.host.empty() || is_wildcard || !profile->server_name.empty())
+  if (loaded == nullptr || address.host.empty() || is_wildcard_host(address) ||
+      !profile->server_name.empty())
     return profile;
   const tls::Certificate& own = loaded->chain().front();
   if ((has_dns_name(address) || own.dns_names.empty()) && !loaded->covers(address.host)) {

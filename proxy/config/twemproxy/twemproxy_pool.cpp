@@ -41,7 +41,7 @@ std::string set_listen(TwemproxyPool& pool, const std::string& value) {
 
 std::string set_hash(TwemproxyPool& pool, const std::string& value) {
   pool.hash = ring::hash_named(value);
-  const bool twemproxys = pool.hash && pool.hash != HashKind::kXxh3;
+  const bool twemproxys = pool.hash && ring::is_twemproxy_hash(*pool.hash);
   return twemproxys ? "" : in_quotes(value) + " is not a twemproxy hash";
 }
 

@@ -4,6 +4,7 @@
 
 #include "consensus/base/assert.h"
 #include "proxy/config/dns_names.h"
+#include "proxy/control/plan/cluster_nodes.h"
 #include "proxy/control/plan/server_plan.h"
 
 namespace quorate::control {
@@ -328,6 +329,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
       }
     } else if (agreed != nullptr && agreed->spec.protocol == from.protocol) {
       place(*plan, *pool, from, map, *agreed);
+      pool->cluster_nodes = cluster_nodes_of(settings.cluster, from, map, *agreed);
     } else {
       add_placeholder_pool(*plan, *pool, from);
     }

@@ -44,6 +44,15 @@ void add_prefix_differences(const config::Settings& settings, const config::Pool
   }
 }
 
+/// Returns why a quorum pool of the cluster cannot get the hash of the file, or an empty text.
+std::string fixed_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed) {
+  if (!agreed.is_quorum() || agreed.placement.hash == pool.hash) return {};
+  return "pool " + pool.name + ": the cluster uses hash \"" +
+         std::string(ring::name_of(agreed.placement.hash)) +
+         "\", and the hash of a quorum pool cannot change; change the file, or create a new pool "
+         "and run quorate import";
+}
+
 }  // namespace
 
 cluster::BackendSpec spec_of(const config::BackendSettings& backend) {
@@ -115,6 +124,9 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
     }
     const cluster::Pool* agreed = map.find_pool(pool.name);
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    if (agreed != nullptr && old != running.pools.end() && old->hash != pool.hash) {
+      if (std::string why = fixed_hash(pool, agreed->spec); !why.empty()) return why;
+    }
     const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
     if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;
     return "the cluster has a pool " + pool.name +
@@ -163,6 +175,8 @@ std::vector<std::string> differences(const config::Settings& settings,
           where + "the cluster uses consistency \"" + to_string(agreed->spec.consistency) +
           "\", unlike the configuration file; change the file, or run quorate pool set -p " +
           pool.name + " --consistency " + to_string(pool.consistency));
+    } else if (std::string why = fixed_hash(pool, agreed->spec); !why.empty()) {
+      found.push_back(std::move(why));
     } else if (agreed->spec != seed.spec) {
       found.push_back(where + "the cluster's settings differ from the configuration file");
     }

@@ -1,10 +1,15 @@
 #include "proxy/redis/connection/cluster_emulation.h"
 
+#include <algorithm>
+#include <array>
+#include <iterator>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/slot_targets.h"
 
 namespace quorate::redis {
 
@@ -18,7 +23,7 @@ constexpr int kBusOffset = 10000;
 /// The address at which the client can connect to this proxy again.
 struct OwnAddress {
   std::string host;  ///< empty means the host that the client already uses, as in Redis
-  int64_t port = 0;
+  uint16_t port = 0;
 };
 
 OwnAddress own_address(const Session& session) {
@@ -32,56 +37,157 @@ OwnAddress own_address(const Session& session) {
           .port = base::parse_integer<uint16_t>(text.substr(colon + 1)).value_or(0)};
 }
 
-std::string info_text() {
+bool is_on_this_machine(const session::PeerAddress& peer) {
+  constexpr std::array<uint8_t, 16> kLoopback{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1};
+  constexpr std::array<uint8_t, 13> kMapped{0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 127};
+  if (peer.ip_bytes == 4) return peer.ip[0] == 127;
+  return std::ranges::equal(peer.ip, kLoopback) ||
+         std::equal(kMapped.begin(), kMapped.end(), peer.ip.begin());
+}
+
+/// The cluster that one client sees.
+struct ShownCluster {
+  /// Slots of Redis Cluster, including `last`.
+  struct Range {
+    int64_t first = 0;
+    int64_t last = 0;
+    size_t node = 0;
+  };
+
+  std::vector<relay::ClusterNode> nodes;  ///< this proxy is the first
+  std::vector<Range> ranges;              ///< ascending
+
+  std::vector<Range> ranges_of(size_t node) const {
+    std::vector<Range> own;
+    std::ranges::copy_if(ranges, std::back_inserter(own),
+                         [node](const Range& range) { return range.node == node; });
+    return own;
+  }
+  /// Each node of a Redis Cluster has an epoch of its own.
+  uint32_t epoch_of(size_t node) const { return cluster::number(nodes[node].session) + 1; }
+};
+
+ShownCluster shown_cluster(const Session& session, const PoolPlan& pool,
+                           const std::string& run_id) {
+  ShownCluster shown{.nodes = {{.id = run_id}}, .ranges = {{0, kLastSlot, 0}}};
+  if (sees_owners(session, pool)) {
+    shown = {.nodes = pool.cluster_nodes->nodes, .ranges = {}};
+    for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+      const size_t node = node_of_slot(pool, slot);
+      const int64_t first = int64_t{slot} * cluster::kRedisSlotsInSlot;
+      if (shown.ranges.empty() || shown.ranges.back().node != node) {
+        shown.ranges.push_back({.first = first, .node = node});
+      }
+      shown.ranges.back().last = first + cluster::kRedisSlotsInSlot - 1;
+    }
+  }
+  if (relay::ClusterNode& self = shown.nodes.front(); self.host.empty()) {
+    OwnAddress own = own_address(session);
+    self.host = std::move(own.host);
+    self.port = own.port;
+  }
+  return shown;
+}
+
+std::string info_text(const ShownCluster& shown) {
+  size_t with_slots = 0;
+  uint32_t epoch = 0;
+  for (size_t node = 0; node < shown.nodes.size(); ++node) {
+    if (!shown.ranges_of(node).empty()) ++with_slots;
+    epoch = std::max(epoch, shown.epoch_of(node));
+  }
+  std::string text = "cluster_state:ok\r\n";
+  const auto add = [&text](std::string_view name, size_t value) {
+    text.append(name).append(":").append(std::to_string(value)).append("\r\n");
+  };
+  add("cluster_slots_assigned", ring::kRedisClusterSlots);
+  add("cluster_slots_ok", ring::kRedisClusterSlots);
+  add("cluster_slots_pfail", 0);
+  add("cluster_slots_fail", 0);
+  add("cluster_known_nodes", shown.nodes.size());
+  add("cluster_size", with_slots);
+  add("cluster_current_epoch", epoch);
+  add("cluster_my_epoch", shown.epoch_of(0));
+  add("cluster_stats_messages_sent", 0);
+  add("cluster_stats_messages_received", 0);
+  add("total_cluster_links_buffer_limit_exceeded", 0);
+  return text;
+}
+
+std::string nodes_text(const ShownCluster& shown) {
   std::string text;
-  for (const std::string_view line :
-       {"cluster_state:ok", "cluster_slots_assigned:16384", "cluster_slots_ok:16384",
-        "cluster_slots_pfail:0", "cluster_slots_fail:0", "cluster_known_nodes:1", "cluster_size:1",
-        "cluster_current_epoch:1", "cluster_my_epoch:1", "cluster_stats_messages_sent:0",
-        "cluster_stats_messages_received:0", "total_cluster_links_buffer_limit_exceeded:0"}) {
-    text.append(line).append("\r\n");
+  for (size_t i = 0; i < shown.nodes.size(); ++i) {
+    const relay::ClusterNode& node = shown.nodes[i];
+    text += node.id + " " + node.host + ":" + std::to_string(node.port) + "@" +
+            std::to_string(node.port + kBusOffset) + (i == 0 ? " myself,master" : " master") +
+            " - 0 0 " + std::to_string(shown.epoch_of(i)) + " connected";
+    for (const ShownCluster::Range& range : shown.ranges_of(i)) {
+      text += " " + std::to_string(range.first) + "-" + std::to_string(range.last);
+    }
+    text += "\n";
   }
   return text;
 }
 
-void append_slots(std::string& out, const std::string& id, const OwnAddress& own) {
-  wire::append_array(out, 1);
-  wire::append_array(out, 3);
-  wire::append_integer(out, 0);
-  wire::append_integer(out, kLastSlot);
-  wire::append_array(out, 4);
-  wire::append_bulk(out, own.host);
-  wire::append_integer(out, own.port);
-  wire::append_bulk(out, id);
-  wire::append_array(out, 0);
+void append_slots(std::string& out, const ShownCluster& shown) {
+  wire::append_array(out, shown.ranges.size());
+  for (const ShownCluster::Range& range : shown.ranges) {
+    const relay::ClusterNode& node = shown.nodes[range.node];
+    wire::append_array(out, 3);
+    wire::append_integer(out, range.first);
+    wire::append_integer(out, range.last);
+    wire::append_array(out, 4);
+    wire::append_bulk(out, node.host);
+    wire::append_integer(out, node.port);
+    wire::append_bulk(out, node.id);
+    wire::append_array(out, 0);
+  }
 }
 
-void append_shards(std::string& out, const std::string& id, const OwnAddress& own, bool resp3) {
-  wire::append_array(out, 1);
-  wire::append_map(out, 2, resp3);
-  wire::append_bulk(out, "slots");
-  wire::append_array(out, 2);
-  wire::append_integer(out, 0);
-  wire::append_integer(out, kLastSlot);
-  wire::append_bulk(out, "nodes");
-  wire::append_array(out, 1);
-  wire::append_map(out, 7, resp3);
+void append_shards(std::string& out, const ShownCluster& shown, bool resp3) {
   const auto add = [&out](std::string_view name, std::string_view value) {
     wire::append_bulk(out, name);
     wire::append_bulk(out, value);
   };
-  add("id", id);
-  wire::append_bulk(out, "port");
-  wire::append_integer(out, own.port);
-  add("ip", own.host);
-  add("endpoint", own.host);
-  add("role", "master");
-  wire::append_bulk(out, "replication-offset");
-  wire::append_integer(out, 0);
-  add("health", "online");
+  wire::append_array(out, shown.nodes.size());
+  for (size_t i = 0; i < shown.nodes.size(); ++i) {
+    const relay::ClusterNode& node = shown.nodes[i];
+    const std::vector<ShownCluster::Range> ranges = shown.ranges_of(i);
+    wire::append_map(out, 2, resp3);
+    wire::append_bulk(out, "slots");
+    wire::append_array(out, 2 * ranges.size());
+    for (const ShownCluster::Range& range : ranges) {
+      wire::append_integer(out, range.first);
+      wire::append_integer(out, range.last);
+    }
+    wire::append_bulk(out, "nodes");
+    wire::append_array(out, 1);
+    wire::append_map(out, 7, resp3);
+    add("id", node.id);
+    wire::append_bulk(out, "port");
+    wire::append_integer(out, node.port);
+    add("ip", node.host);
+    add("endpoint", node.host);
+    add("role", "master");
+    wire::append_bulk(out, "replication-offset");
+    wire::append_integer(out, 0);
+    add("health", "online");
+  }
 }
 
 }  // namespace
+
+bool sees_owners(const Session& session, const PoolPlan& pool) {
+  return pool.cluster_nodes && own_address(session).port == pool.cluster_nodes->listen_port &&
+         (!pool.cluster_nodes->has_loopback || is_on_this_machine(session.peer));
+}
+
+size_t node_of_slot(const PoolPlan& pool, uint16_t slot) {
+  const std::vector<relay::ClusterNode>& nodes = pool.cluster_nodes->nodes;
+  const auto owner =
+      std::ranges::find(nodes, pool.replica_table->slot(slot).owner, &relay::ClusterNode::session);
+  return owner == nodes.end() ? 0 : static_cast<size_t>(owner - nodes.begin());
+}
 
 bool ClusterEmulation::needs_no_cluster(const Command& command) const {
   constexpr uint32_t kFirstWithKeyslot = 901;
@@ -96,39 +202,34 @@ bool ClusterEmulation::needs_no_cluster(const Command& command) const {
 
 DispatchResult ClusterEmulation::run(const Command& command) {
   Session& session = command.session;
-  if (!relay_.pools[session.pool].plan->emulates_cluster && !needs_no_cluster(command)) {
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
+  if (!pool.emulates_cluster && !needs_no_cluster(command)) {
     return replies_.refuse(session, "ERR This instance has cluster support disabled");
   }
-  const std::string& id = relay_.facts.run_id;
-  const OwnAddress own = own_address(session);
+  const auto shown = [&] { return shown_cluster(session, pool, relay_.facts.run_id); };
   text_.clear();
   switch (command.spec.id) {
     case RedisCommand::kAsking:
     case RedisCommand::kReadonly:
     case RedisCommand::kReadwrite: return replies_.ok(session);
     case RedisCommand::kClusterInfo:
-      wire::append_verbatim(text_, info_text(), is_resp3(session));
+      wire::append_verbatim(text_, info_text(shown()), is_resp3(session));
       break;
-    case RedisCommand::kClusterMyid: wire::append_bulk(text_, id); break;
+    case RedisCommand::kClusterMyid: wire::append_bulk(text_, shown().nodes.front().id); break;
     case RedisCommand::kClusterKeyslot:
       wire::append_integer(text_, ring::redis_cluster_slot(command.arguments[2]));
       break;
-    case RedisCommand::kClusterSlots: append_slots(text_, id, own); break;
-    case RedisCommand::kClusterShards: append_shards(text_, id, own, is_resp3(session)); break;
-    case RedisCommand::kClusterNodes: {
-      const std::string port = std::to_string(own.port);
-      const std::string line =
-          id + " " + own.host + ":" + port + "@" + std::to_string(own.port + kBusOffset) +
-          " myself,master - 0 0 1 connected 0-" + std::to_string(kLastSlot) + "\n";
-      wire::append_verbatim(text_, line, is_resp3(session));
+    case RedisCommand::kClusterSlots: append_slots(text_, shown()); break;
+    case RedisCommand::kClusterShards: append_shards(text_, shown(), is_resp3(session)); break;
+    case RedisCommand::kClusterNodes:
+      wire::append_verbatim(text_, nodes_text(shown()), is_resp3(session));
       break;
-    }
     case RedisCommand::kClusterLinks:
     case RedisCommand::kClusterReplicas:
     case RedisCommand::kClusterSlaves: wire::append_array(text_, 0); break;
     default:
-      if (command.spec.name == "cluster|myshardid") {  // the only node names its shard
-        wire::append_bulk(text_, id);
+      if (command.spec.name == "cluster|myshardid") {  // a shard has only one node
+        wire::append_bulk(text_, shown().nodes.front().id);
         break;
       }
       return replies_.refuse(

@@ -13,6 +13,8 @@ using quorum::End;
 namespace {
 
 constexpr std::string_view kNoRoom = "no room";
+/// Enough for what QuorumCommand::encode() puts before the arguments of most commands.
+constexpr size_t kCommandHeadBytes = 64;
 
 /// Returns one byte for `end`, followed by the reply.
 std::string encode_outcome(End end, std::string_view reply) {
@@ -50,6 +52,7 @@ void Forwards::send(const QuorumPool& pool, const quorum::Output::Forwarded& for
                     .slot = forwarded.slot,
                     .id = static_cast<uint64_t>(forwarded.id),
                     .seen = forwarded.seen};
+  forward.bytes.reserve(forwarded.command->size() + kCommandHeadBytes);
   forwarded.command->encode(forward.bytes);
   forward.is_local = forwarded.to == relay_.pools.plan().session;
   relay_.turn.forwards.push_back(std::move(forward));

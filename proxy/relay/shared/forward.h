@@ -49,6 +49,10 @@ struct Forward {
   bool is_restricted = false;  ///< the sender has only observer_secret
 };
 
+/// A list of forwards goes to another thread. It begins with this capacity, so that it seldom
+/// grows.
+inline constexpr size_t kUsualForwards = 6;
+
 /// Returns the worker that handles `slot` in a process with `workers` workers.
 inline uint32_t worker_of(uint16_t slot, uint32_t workers) { return slot % workers; }
 

@@ -75,6 +75,21 @@ struct PrefixPlan : cluster::PrefixRule {
   bool operator==(const PrefixPlan&) const = default;
 };
 
+/// A proxy as cluster clients see it.
+struct ClusterNode {
+  cluster::SessionId session{};  ///< 0 if the proxy has none
+  std::string id;                ///< 40 hexadecimal digits
+  std::string host{};            ///< empty if the proxy advertises no address
+  uint16_t port = 0;
+};
+
+/// The proxies to which cluster clients are sent for the keys of a quorum pool.
+struct ClusterNodes {
+  std::vector<ClusterNode> nodes;  ///< this proxy, and then the other owners that have an address
+  uint16_t listen_port = 0;        ///< only the clients of this port see the other owners
+  bool has_loopback = false;       ///< only clients on this machine can use the addresses
+};
+
 /// What a pool is to this proxy. Only the workers' plan has pools that are not kServed.
 enum class Presence : uint8_t {
   kServed,
@@ -113,6 +128,8 @@ struct PoolPlan {
   bool reads_early = false;  ///< the replies to reads do not wait for replicas
   bool fails_over = false;   ///< another server takes the keys of a server that does not answer
   bool emulates_cluster = false;
+  /// Set if the pool emulates a cluster, and has the slots of Redis Cluster.
+  std::optional<ClusterNodes> cluster_nodes;
   bool closes_on_failure = false;  ///< a backend failure closes the affected clients
   /// The replicas of each of `nodes` that may serve reads: those that discovery has found, or the
   /// replicas that are in sync.

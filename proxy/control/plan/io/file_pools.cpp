@@ -8,6 +8,7 @@
 #include "consensus/cluster/pool_access.h"
 #include "proxy/common/log.h"
 #include "proxy/config/login.h"
+#include "proxy/control/plan/cluster_nodes.h"
 
 namespace quorate::control {
 
@@ -23,6 +24,11 @@ std::vector<cluster::FilePool> pools_in_file(const config::Settings& settings,
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (agreed != nullptr && agreed->spec.protocol != pool.protocol) continue;
     pools.push_back({pool.name, config::has_backend_tls(pool)});
+    if (agreed == nullptr) continue;
+    const auto address = advertised_address(settings.cluster, pool, *agreed);
+    if (!address || address->text().size() > cluster::kMaxNameBytes) continue;
+    pools.back().client_address = address->text();
+    pools.back().has_client_tls = static_cast<bool>(address->tls);
   }
   std::ranges::sort(pools, {}, &cluster::FilePool::name);
   return pools;

@@ -7,10 +7,13 @@ namespace quorate::control {
 
 bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
-  // The plan does not depend on members. Sessions matter only as owners of slots.
+  // Members matter only for their advertised addresses, and sessions only as owners of slots.
+  const bool shows_owners = std::ranges::any_of(
+      map_->pools, [](const auto& entry) { return entry.second.spec.has_redis_cluster_slots(); });
   return before->pools != map_->pools || before->backends != map_->backends ||
          before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
-         (before->sessions != map_->sessions && has_replicas());
+         (before->sessions != map_->sessions && has_replicas()) ||
+         (shows_owners && before->members != map_->members);
 }
 
 bool Topology::renew_canary_pass(base::WallTime now) {

@@ -20,25 +20,25 @@ constexpr size_t kCopiesOfReply = 4;
 }  // namespace
 
 void Forwarding::deliver(std::vector<relay::Forward> forwards) {
-  std::vector<std::vector<relay::Forward>> here(workers_.size());
-  std::vector<relay::Forward> others;
+  std::vector<std::vector<relay::Forward>> here;  // by worker
   for (relay::Forward& forward : forwards) {
     if (!forward.is_local) {
       relay::cut(forward, peer::kPieceBytes);
-      others.push_back(std::move(forward));
       continue;
     }
     if (forward.is_reply) admit_reply(forward);
     const auto workers = static_cast<uint32_t>(workers_.size());
     const uint32_t target =
         forward.is_reply ? forward.header.worker : relay::worker_of(forward.header.slot, workers);
+    here.resize(workers);
     here[target].push_back(std::move(forward));
   }
   for (size_t i = 0; i < here.size(); ++i) {
     if (!here[i].empty()) workers_[i]->take_forwards(std::move(here[i]));
   }
-  if (others.empty()) return;
-  mailbox_.post([this, others = std::move(others)]() mutable { send(others); });
+  std::erase_if(forwards, [](const relay::Forward& forward) { return forward.is_local; });
+  if (forwards.empty()) return;
+  mailbox_.post([this, others = std::move(forwards)]() mutable { send(others); });
 }
 
 void Forwarding::deliver_invalidations(std::vector<relay::RemoteInvalidation> invalidations) {
@@ -164,6 +164,7 @@ void Forwarding::admit_reply(relay::Forward& forward) {
 bool Forwarding::put(uint32_t worker, relay::Forward forward) {
   if (worker >= workers_.size()) return false;
   incoming_.resize(workers_.size());
+  incoming_[worker].reserve(relay::kUsualForwards);
   incoming_[worker].push_back(std::move(forward));
   return true;
 }

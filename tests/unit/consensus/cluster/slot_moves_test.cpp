@@ -238,6 +238,34 @@ TEST_CASE("an empty place is nobody, and keys fall on slots by their tag") {
   CHECK(table->slot_of("") < kSlots);
 }
 
+TEST_CASE("a pool with Redis Cluster's hash has its slots, and each owner has whole ranges") {
+  ClusterMap map;
+  for (const uint64_t i : {1u, 2u, 3u}) done(map, cluster::session(i, "proxy" + std::to_string(i)));
+  DefinePool pool = pool_of(3);
+  pool.spec.placement = {.hash = ring::HashKind::kRedisCluster, .hash_tag = "{}"};
+  CHECK(refused(map, pool) == RefusalKind::kClusterVersion);
+  done(map, RaiseVersion{3});
+  DefinePool other = pool;
+  other.spec.placement.hash_tag = "<>";
+  CHECK(refused(map, other) == RefusalKind::kInvalid);
+  done(map, pool);
+  other.spec.placement = {.hash = ring::HashKind::kXxh3, .hash_tag = "{}"};
+  CHECK(refused(map, other) == RefusalKind::kConflict);
+
+  const auto table = ReplicaTable::build(map, store(map));
+  CHECK(table->slot_of("somekey") == 11058 / 4);  // the examples of CLUSTER KEYSLOT
+  CHECK(table->slot_of("foo{hash_tag}") == 2515 / 4);
+  CHECK(table->slot_of("~q:t:5") == 0);
+  done(map, EndSession{SessionId{1}, SessionEnd::kLost});
+  std::vector<SessionId> candidates;
+  for (uint16_t slot = 0; slot < kSlots; ++slot) {
+    REQUIRE(table->slot(slot).owner == table->slot(slot - slot % kSlotsInRange).owner);
+    table->candidates(slot, candidates);
+    REQUIRE(candidates[0] == table->slot(slot).owner);
+    REQUIRE(run_of(store(map), slot).owner == candidates[candidates[0] == SessionId{1} ? 1 : 0]);
+  }
+}
+
 TEST_CASE("a table that says the same need not be told again") {
   ClusterMap map = map_of(3);
   const auto before = ReplicaTable::build(map, store(map));

@@ -95,9 +95,9 @@ TEST_CASE("a hash depends on the bytes only, not on where they lie or what follo
   }
 }
 
-TEST_CASE("every hash but xxh3 fits 32 bits, and lies in the high half of the ring's places") {
+TEST_CASE("every hash of twemproxy fits 32 bits, and lies in the high half of the ring's places") {
   for (const HashKind kind : all_hashes()) {
-    if (kind == HashKind::kXxh3) continue;
+    if (!is_twemproxy_hash(kind)) continue;
     const uint64_t hash = hash_of(kind, "some key");
     CHECK(hash <= UINT32_MAX);
     CHECK(position_of(kind, hash) == hash << 32);

@@ -32,6 +32,7 @@ uint32_t largest_share(const PoolSettings& pool) {
 
 TEST_CASE("of all hashes and distributions exactly those are warned of that pile keys up") {
   for (const auto& hash : choices<HashKind>()) {
+    if (hash.value == HashKind::kRedisCluster) continue;  // only for quorum pools
     for (const auto& distribution : choices<Distribution>()) {
       if (distribution.value == Distribution::kRandom) continue;  // has its own warning
       INFO("hash " << hash.text << ", distribution " << distribution.text);

@@ -127,7 +127,7 @@ void Draw::replicate(PoolSettings& pool) {
   pool.protocol = Protocol::kRedis;
   pool.consistency = Consistency::kQuorum;
   pool.replicas = coin() ? 3 : 5;
-  pool.hash = HashKind::kXxh3;
+  if (pool.hash != HashKind::kRedisCluster || pool.hash_tag != "{}") pool.hash = HashKind::kXxh3;
   pool.distribution = Distribution::kRing;
   pool.on_eject = OnEject::kKeep;
   pool.discovery = Discovery::kNone;
@@ -144,6 +144,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.bounded_loss = false;
   if (pool.reads == Reads::kEarly) pool.reads = Reads::kPrimary;
   if (cluster.grouped() && coin()) replicate(pool);
+  if (pool.hash == HashKind::kRedisCluster && !pool.is_quorum()) pool.hash = HashKind::kXxh3;
   pool.name = "pool-" + std::to_string(index);
   if (pool.protocol == Protocol::kRedis) {
     pool.operator_commands = false;

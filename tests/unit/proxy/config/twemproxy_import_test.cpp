@@ -176,7 +176,7 @@ TEST_CASE("the TOML places every key where the YAML does, for each hash and dist
       "  servers:\n  - 10.0.0.1:6379:1\n  - 10.0.0.2:6379:3\n  - 10.0.0.3:11211:2\n",
       "  servers:\n  - a:1:1 one\n  - a:2:1 two\n  - /run/c:5\n  - ::1:11211:2\n"};
   base::Random random(60);
-  for (uint8_t kind = 1; kind < ring::kHashKinds; ++kind) {
+  for (uint8_t kind = 1; ring::is_twemproxy_hash(static_cast<ring::HashKind>(kind)); ++kind) {
     const std::string hash(ring::name_of(static_cast<ring::HashKind>(kind)));
     for (const char* distribution : {"ketama", "modula"}) {
       for (const std::string& list : servers) {

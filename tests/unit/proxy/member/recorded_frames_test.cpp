@@ -181,7 +181,7 @@ TEST_CASE("the numbers of the released values of enums never change") {
   {
     using enum ring::HashKind;
     CHECK(count_from_zero(kXxh3, kOneAtATime, kMd5, kCrc16, kCrc32, kCrc32a, kFnv1_64, kFnv1a_64,
-                          kFnv1_32, kFnv1a_32, kHsieh, kMurmur, kJenkins));
+                          kFnv1_32, kFnv1a_32, kHsieh, kMurmur, kJenkins, kRedisCluster));
   }
   {
     using enum cluster::Consistency;
