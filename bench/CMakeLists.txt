@@ -1,7 +1,7 @@
 # Benchmark programs. Only the bench targets of the Makefile build and run them.
 #   placement_bench   measures the time to place a key
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
-#   quorum_load   SET, and SET with WAIT, for `make bench-quorum` (bench/quorum)
+#   quorum_load       SET, for `make bench-quorum` (bench/quorum)
 #   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench-shards`
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
 add_executable(placement_bench micro/placement_bench.cpp)

@@ -1,12 +1,11 @@
-// quorum_load: a closed loop of SET on N connections, each with or without a WAIT behind it,
-// for bench/quorum:
+// quorum_load: a closed loop of SET on N connections, for bench/quorum:
 //
 //   quorum_load --host A --port P --connections N --requests N --keys N --value-size BYTES
-//                   [--wait REPLICAS] [--owners FILE]
+//                   [--owners FILE]
 //
-// The program uses one thread and epoll. Each connection sends SET (and WAIT, in one write) and
-// waits for the replies. The output is "sets-per-second p50 p99", with latencies in microseconds.
-// The program exits with code 1 unless SET returns +OK and WAIT confirms the requested replicas.
+// The program uses one thread and epoll. Each connection sends SET and
+// waits for the reply. The output is "sets-per-second p50 p99", with latencies in microseconds.
+// The program exits with code 1 unless SET returns +OK.
 // Keys look like redis-benchmark's and are drawn from a fixed seed. Pipelining and reconnecting are
 // not supported.
 //
@@ -81,12 +80,6 @@ class Loop {
         keys_(options.figure("--keys")),
         value_(options.figure("--value-size"), 'x'),
         epoll_(::epoll_create1(EPOLL_CLOEXEC)) {
-    expected_ = "+OK\r\n";
-    if (options.has("--wait")) {
-      const std::string replicas = options.text("--wait");
-      wait_ = "WAIT " + replicas + " 0\r\n";
-      expected_ += ":" + replicas + "\r\n";
-    }
     latencies_.reserve(requests_);
     read_ports(options);
     connections_.resize(options.figure("--connections") * ports_.size());
@@ -138,7 +131,7 @@ class Loop {
     std::snprintf(key, sizeof key, "key:%012u", number);
     command_ = "*3\r\n$3\r\nSET\r\n$16\r\n";
     command_.append(key).append("\r\n$").append(std::to_string(value_.size())).append("\r\n");
-    command_.append(value_).append("\r\n").append(wait_);
+    command_.append(value_).append("\r\n");
     connection.asked = Clock::now();
     // A command is far smaller than an empty socket buffer.
     if (::send(connection.descriptor, command_.data(), command_.size(), MSG_NOSIGNAL) !=
@@ -173,8 +166,7 @@ class Loop {
   const uint32_t keys_;
   const std::string value_;
   const int epoll_;
-  std::string wait_;
-  std::string expected_;
+  const std::string expected_ = "+OK\r\n";
   std::vector<uint32_t> ports_;
   std::vector<size_t> port_of_key_;      // indexes into ports_
   std::vector<Connection> connections_;  // by client, and then by port

@@ -1,8 +1,23 @@
 #include "backends/link/backend.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace quorate::link {
+
+void Backend::reuse(std::string label, uint32_t reuses, base::Instant now) {
+  label_ = std::move(label);
+  reuses_ = reuses;
+  counters = {.in_flight = counters.in_flight, .connected = counters.connected};
+  databases.clear();
+  server_version.clear();
+  description = {};
+  described = {};
+  last_refusal.clear();
+  known_fence = 0;
+  refuses_echo = false;
+  end_backoff(now);
+}
 
 Link& Backend::main_link(Flavor flavor, uint32_t place) {
   auto& main = links_of(flavor).main;

@@ -100,6 +100,12 @@ class Backend {
     backoff_ = limits_.reconnect_backoff;
   }
 
+  /// Makes this removed backend stand for another server, and forgets what it knew about the former
+  /// one. The Link objects stay, because sessions may refer to them. REQUIRES: all links are
+  /// closed.
+  void reuse(std::string label, uint32_t reuses, base::Instant now);
+  uint32_t reuses() const { return reuses_; }
+
   /// Returns true during a switchover from this backend, a shard's primary, to a replica.
   bool is_switching_over() const { return (flags_ & kSwitchingOver) != 0; }
   void set_switching_over(bool is_moving) { set(kSwitchingOver, is_moving); }
@@ -271,7 +277,8 @@ class Backend {
 
   const uint32_t number_;
   const uint32_t pool_;
-  const std::string label_;
+  std::string label_;
+  uint32_t reuses_ = 0;
   PoolLimits limits_;
   base::Duration first_check_{};
 

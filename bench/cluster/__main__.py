@@ -1,5 +1,5 @@
 """`make bench-cluster`: measures a cluster's commit rate, its failover time against Redis Sentinel,
-and the time to detect dead leaders and proxies.
+the time to detect dead leaders and proxies, the cost of many backends, and that of TCP for a sidecar.
 
     cluster --build build                 everything; writes bench/results/ (20 minutes)
     cluster --build build --mode quick    a short round into BUILD/bench-results
@@ -20,7 +20,9 @@ def main():
     import changes
     import deaths
     import failover
+    import fleet
     import leaders
+    import listeners
     import report
     import spread
 
@@ -31,6 +33,8 @@ def main():
         "failover": lambda: failover.measure(20 if full else 2, 4 if full else 1),
         "leaders": lambda: leaders.measure({3: 60, 5: 40} if full else {3: 5, 5: 3}),
         "deaths": lambda: deaths.measure(20 if full else 3),
+        "fleet": lambda: fleet.measure(fleet.FLEETS if full else fleet.FLEETS[:3], 10 if full else 4),
+        "listeners": lambda: listeners.measure(5 if full else 2),
     }
     run.measure(parts, report.write)
 

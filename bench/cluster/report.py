@@ -21,9 +21,11 @@ def spans(values):
 class Measured:
     """The saved results of all parts."""
 
+    PARTS = ("changes", "spread", "failover", "leaders", "deaths")
+
     def __init__(self, kept):
         self.loads = {}
-        for part in ("changes", "spread", "failover", "leaders", "deaths"):
+        for part in self.PARTS:
             with open(os.path.join(kept, part + ".json"), encoding="utf-8") as file:
                 found = json.load(file)
             setattr(self, part, found["values"])
@@ -33,7 +35,42 @@ class Measured:
         return f"Load average during the run: {self.loads[part]:.0f}."
 
 
+def _write_fleet(folder, kept):
+    """Writes fleet.md from those of its two parts that have run."""
+    def saved(part):
+        path = os.path.join(kept, part + ".json")
+        if not os.path.exists(path):
+            return None
+        with open(path, encoding="utf-8") as file:
+            return json.load(file)
+
+    lines = []
+    if fleet := saved("fleet"):
+        lines += ["## Many backends", "",
+                  "The proxies have no clients. The time until all are ready includes founding the cluster. "
+                  f"The CPU is that of the busiest proxy. Load average during the run: {fleet['load']:.0f}.", "",
+                  "| backends | pools | consistency | voters | ready s | % of a core | /metrics KiB | CPU ms | status KiB | CPU ms |",
+                  "|--:|--:|---|--:|--:|--:|--:|--:|--:|--:|"]
+        lines += [f"| {one['backends']:,} | {one['pools']} | {one['consistency']} | {one['voters'] or 'alone'} | "
+                  f"{one['ready']:.1f} | {100 * one['idle']:.1f} | "
+                  + " | ".join(f"{size / 1024:.0f} | {ms(cpu):.0f}" for size, cpu in (one["metrics"], one["status"])) + " |"
+                  for one in fleet["values"]] + [""]
+    if listeners := saved("listeners"):
+        lines += ["## A sidecar's listener", "", "The proxy's CPU µs for one GET, without pipelining. The server is on TCP.", "",
+                  "| clients | TCP | unix socket | saved |", "|--:|--:|--:|--:|"]
+        lines += [f"| {clients} | {1e6 * one['tcp']:.1f} | {1e6 * one['unix']:.1f} | {100 * (1 - one['unix'] / one['tcp']):.0f} % |"
+                  for clients, one in listeners["values"].items()] + [""]
+    if lines:
+        text = "\n".join(["# The cost of a fleet", "", *lines])
+        with open(os.path.join(folder, "fleet.md"), "w", encoding="utf-8") as file:
+            file.write(text)
+        print(text)
+
+
 def write(folder, kept):
+    _write_fleet(folder, kept)
+    if not all(os.path.exists(os.path.join(kept, part + ".json")) for part in Measured.PARTS):
+        return
     it = Measured(kept)
     _write_values(folder, it)
     lines = ["# A cluster: commit rate and failover times", "",

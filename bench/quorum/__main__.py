@@ -34,14 +34,12 @@ def main():
     import resync
     import transactions
     import transfers
-    import waited
 
     full = run.full
     parts = {
         "cost": lambda: cost.measure(*(3, 1.5) if full else (1, 0.3)),
         "commands": lambda: commands.measure(*(7, 100_000) if full else (3, 40_000)),
         "latency": lambda: cost.latencies(3 if full else 1),
-        "waited": lambda: waited.measure(run.build, *(3, 1.5) if full else (1, 0.3)),
         "owners": lambda: owners.measure(run.build, *(5, 50_000) if full else (3, 15_000)),
         "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),
         "msets": lambda: msets.measure(*(5, 6400) if full else (3, 1600)),

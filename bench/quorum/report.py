@@ -118,17 +118,6 @@ def _latency(_, it):
     return [*lines, ""]
 
 
-def _waited(_, it):
-    lines = ["WAIT 2 confirms that both replicas of a plain primary have the write, but a failover "
-             "may still lose it. A write that a quorum pool acknowledges survives the loss of any "
-             "minority of its servers.", "",
-             "| | SET/s | p50 ms | p99 ms | CPU µs of servers and proxies |", "|---|---|---|---|---|"]
-    for who, rows in it.waited.items():
-        rate, p50, p99, used = (middle(column) for column in zip(*rows))
-        lines.append(f"| {who} | {rate:.0f} | {p50 / 1000:.2f} | {p99 / 1000:.2f} | {used:.1f} |")
-    return [*lines, ""]
-
-
 def _owners(_, it):
     lines = ["All rows have the same load generator, and the same number of clients in all. Each client "
              "waits for its reply. A cluster client sends each SET to the owner of its key.", "",
@@ -363,7 +352,6 @@ SECTIONS = {
     "cost": ("CPU of all servers and proxies for a command", _cost),
     "commands": ("CPU time of other commands", _commands),
     "latency": ("Latency of one client that waits for each answer", _latency),
-    "waited": ("SET replicated to three servers, 50 clients", _waited),
     "owners": ("SET through one proxy and through three", _owners),
     "transactions": ("Commands of several keys, and scripts", _transactions),
     "msets": ("MSET of 10 keys beside SET", _msets),

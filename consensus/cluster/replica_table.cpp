@@ -20,9 +20,10 @@ ReplicaList turned(const SlotReplicas& from, uint16_t slot,
   replica_set.count = from.count;
   for (uint8_t i = 0; i < from.count; ++i) {
     const SlotReplicas::Place& place = from.places[(i + slot) % from.count];
-    const auto found = std::ranges::find(backends, place.backend, &ReplicaBackend::serial);
+    const auto found =
+        std::ranges::lower_bound(backends, place.backend, {}, &ReplicaBackend::serial);
     replica_set.places[i].may_return = place.former != BackendSerial{};
-    if (place.backend == BackendSerial{} || found == backends.end()) continue;
+    if (found == backends.end() || found->serial != place.backend) continue;
     replica_set.places[i].backend = static_cast<BackendIndex>(found - backends.begin());
     replica_set.places[i].joined = place.joined;
   }

@@ -7,6 +7,7 @@
 // The proposer of EndMove must ensure that the new replicas have all keys: the map cannot check it.
 #include <algorithm>
 #include <array>
+#include <unordered_map>
 #include <utility>
 
 #include "consensus/base/assert.h"
@@ -16,25 +17,34 @@
 namespace quorate::cluster::steps {
 namespace {
 
+/// The set may be a duplicate until tidy().
 uint16_t add_set(Pool& pool, const SlotReplicas& replica_set) {
-  const auto found = std::ranges::find(pool.replica_sets, replica_set);
-  if (found == pool.replica_sets.end()) {
-    pool.replica_sets.push_back(replica_set);
-    return static_cast<uint16_t>(pool.replica_sets.size() - 1);
-  }
-  return static_cast<uint16_t>(found - pool.replica_sets.begin());
+  pool.replica_sets.push_back(replica_set);
+  return static_cast<uint16_t>(pool.replica_sets.size() - 1);
 }
+
+struct HashOfReplicas {
+  size_t operator()(const SlotReplicas& replica_set) const {
+    size_t hash = 0;
+    for (const SlotReplicas::Place& place : replica_set.all()) {
+      hash = hash * kMaxBackends + number(place.backend) + place.joined;
+    }
+    return hash;
+  }
+};
 
 /// Removes unused and duplicate replica sets, orders the rest by first use, and merges equal runs.
 void tidy(Pool& pool) {
   std::vector<SlotReplicas> sets;
+  std::unordered_map<SlotReplicas, uint16_t, HashOfReplicas> numbers;
   std::vector<uint16_t> renamed(pool.replica_sets.size(), SlotRun::kNowhere);
   const auto rename = [&](uint16_t& set) {
     if (set == SlotRun::kNowhere) return;
     if (renamed[set] == SlotRun::kNowhere) {
-      const auto known = std::ranges::find(sets, pool.replica_sets[set]);
-      renamed[set] = static_cast<uint16_t>(known - sets.begin());
-      if (known == sets.end()) sets.push_back(pool.replica_sets[set]);
+      const auto [known, is_new] =
+          numbers.try_emplace(pool.replica_sets[set], static_cast<uint16_t>(sets.size()));
+      renamed[set] = known->second;
+      if (is_new) sets.push_back(known->first);
     }
     set = renamed[set];
   };

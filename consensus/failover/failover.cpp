@@ -11,12 +11,14 @@ Failover::~Failover() = default;
 Failover::Output Failover::step(const cluster::ClusterMap& map, base::Instant now) {
   Output output;
   if (map.index != matched_ || map.index == 0) match_shards(map, output);
-  for (const auto& [number, controller] : controllers_) controller->step(map, now, output);
+  for (const auto& [number, controller] : controllers_)
+    controller->step(map, servers_, now, output);
   return output;
 }
 
 void Failover::match_shards(const cluster::ClusterMap& map, Output& output) {
   matched_ = map.index;
+  servers_ = 0;
   std::erase_if(numbers_, [&](const auto& entry) {
     const auto& [serial, name] = entry.first;
     const auto pool = map.pools.find(serial);
@@ -28,6 +30,7 @@ void Failover::match_shards(const cluster::ClusterMap& map, Output& output) {
   for (const auto& [serial, pool] : map.pools) {
     if (pool.spec.protocol != cluster::Protocol::kRedis) continue;
     for (const cluster::Shard& shard : pool.shards) {
+      servers_ += 1 + shard.replicas.size();
       if (!numbers_.try_emplace({serial, shard.name}, next_number_).second) continue;
       controllers_[next_number_] = std::make_unique<ShardController>(
           next_number_, serial, shard.name, draw_, answering_others_);
@@ -59,10 +62,12 @@ void Failover::on_proposal_end(Ticket ticket, bool is_applied, base::Instant now
 
 ServerReport Failover::report_of(const cluster::ClusterMap& map,
                                  cluster::BackendSerial backend) const {
-  for (const auto& [number, controller] : controllers_) {
-    if (controller->serves(backend)) return controller->report_of(map, backend);
-  }
-  return {};
+  const auto named = map.backends.find(backend);
+  if (named == map.backends.end()) return {};
+  const auto number = numbers_.find({named->second.pool, shard_name_of(named->second.spec)});
+  if (number == numbers_.end()) return {};
+  const ShardController& controller = *controllers_.at(number->second);
+  return controller.serves(backend) ? controller.report_of(map, backend) : ServerReport();
 }
 
 ShardController* Failover::find(Ticket ticket) const {

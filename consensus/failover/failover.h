@@ -94,6 +94,7 @@ class Failover {
   std::map<std::pair<cluster::PoolSerial, std::string>, uint64_t> numbers_;
   std::map<uint64_t, std::unique_ptr<ShardController>> controllers_;  ///< by Ticket::shard
   uint64_t next_number_ = 1;
+  size_t servers_ = 0;       ///< the primaries and replicas of all shards
   raft::Index matched_ = 0;  ///< the index of the map whose shards have controllers
 };
 

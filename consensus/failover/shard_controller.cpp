@@ -18,8 +18,8 @@ std::string warning_of(const ServerState& seen, bool is_used) {
 
 }  // namespace
 
-void ShardController::step(const cluster::ClusterMap& map, base::Instant now,
-                           Failover::Output& output) {
+void ShardController::step(const cluster::ClusterMap& map, size_t servers_in_cluster,
+                           base::Instant now, Failover::Output& output) {
   if (std::exchange(stepped_, map.index) != map.index || now >= due_) {
     const cluster::Pool& pool = map.pools.at(pool_);
     const cluster::Shard& shard = *pool.find_shard(name_);
@@ -27,7 +27,7 @@ void ShardController::step(const cluster::ClusterMap& map, base::Instant now,
     if (servers_.notice_primary_term()) primary_term_ = {};
     primary_ = shard.primary.backend;
     if (servers_.may_decide()) decide();
-    due_ = servers_.close();
+    due_ = servers_.close(servers_in_cluster);
   }
   output.wake = std::min(output.wake, due_);
 }

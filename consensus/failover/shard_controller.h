@@ -26,7 +26,8 @@ class ShardController {
 
   /// Does nothing unless the map or an answer is new, or a time has come. REQUIRES: `map` has the
   /// shard.
-  void step(const cluster::ClusterMap& map, base::Instant now, Failover::Output& output);
+  void step(const cluster::ClusterMap& map, size_t servers_in_cluster, base::Instant now,
+            Failover::Output& output);
 
   void on_poll_reply(LogicalTime request, ServerState server_state, base::Instant now);
   /// Returns the servers, for an answer after which the next step must run.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "consensus/base/pacing.h"
 #include "consensus/cluster/failover_mutation.h"
 
 namespace quorate::failover {
@@ -11,6 +12,9 @@ namespace {
 using std::chrono::milliseconds;
 
 constexpr milliseconds kBetweenPolls{100};
+/// Keeps the leader of steady shards at 333 polls a second.
+constexpr milliseconds kTimePerSteadyPoll{3};
+constexpr milliseconds kUntilSteady{2'000};
 /// The least time between polls of a server that fails them at once.
 constexpr milliseconds kAfterFailedPoll{20};
 constexpr milliseconds kAfterFailedProposal{20};
@@ -94,17 +98,50 @@ bool ShardServers::may_decide() const {
   return proposal_ == 0 && shard_->index > outdated_index_ && now_ >= rest_until_;
 }
 
-base::Instant ShardServers::close() {
+bool ShardServers::is_steady() const {
+  const ServerState* primary = sound_primary();
+  if (!may_decide() || primary == nullptr || primary->view != shard_->view || shard_->is_fencing ||
+      shard_->failover_target != cluster::BackendSerial{}) {
+    return false;
+  }
+  return std::ranges::all_of(entries_, [this](const auto& one) {
+    const auto& [backend, entry] = one;
+    const PollStatus& known = entry.poll_status;
+    if (state_of(backend) != cluster::BackendState::kUp || !known.seen || !known.refusal.empty() ||
+        known.silent_from <= now_ - kBetweenPolls) {
+      return false;
+    }
+    // The voters' health checks find a restart before the next poll does.
+    const std::string& run_id = map_->backends.at(backend).run_id;
+    if (!run_id.empty() && run_id != known.run_id) return false;
+    const cluster::ShardReplica* replica = shard_->find_replica(backend);
+    return backend == shard_->primary.backend ||
+           (replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync &&
+            known.seen->is_linked);
+  });
+}
+
+base::Instant ShardServers::close(size_t servers_in_cluster) {
   if (proposal_ == 0 && shard_->index > outdated_index_) pinned_ = {};
-  base::Instant wake = now_ + kBetweenPolls;
+  if (std::exchange(steady_index_, shard_->index) != shard_->index || !is_steady())
+    steady_from_ = now_;
+  const base::Duration longer = base::paced(kBetweenPolls, servers_in_cluster, kTimePerSteadyPoll);
+  const bool is_slow = longer > kBetweenPolls && now_ - steady_from_ >= kUntilSteady;
+  base::Instant wake = now_ + (is_slow ? longer : kBetweenPolls);
   if (rest_until_ > now_) wake = std::min(wake, rest_until_);
   for (auto& [backend, entry] : entries_) {
-    if (entry.request != 0 || backend == pinned_) continue;
-    if (entry.poll_at <= now_) {
-      poll(backend, entry);
-    } else {
-      wake = std::min(wake, entry.poll_at);
+    if (entry.request == 0 && backend != pinned_) {
+      const base::Instant answered = entry.poll_status.answered_at;
+      const bool is_hurried = entry.poll_at < answered + kBetweenPolls;
+      const base::Instant due =
+          is_slow && !is_hurried ? base::end_of_batch(answered + longer) : entry.poll_at;
+      if (due <= now_) {
+        poll(backend, entry);
+      } else {
+        wake = std::min(wake, due);
+      }
     }
+    if (entry.request != 0) wake = std::min(wake, now_ + kBetweenPolls);
   }
   return wake;
 }

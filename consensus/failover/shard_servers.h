@@ -63,8 +63,9 @@ class ShardServers {
   bool notice_primary_term();
   /// Returns false while a proposal is open, or the map does not show it yet.
   bool may_decide() const;
-  /// Sends the polls that are due, and returns the time of the next step.
-  base::Instant close();
+  /// Sends the polls that are due, and returns the time of the next step. With many
+  /// `servers_in_cluster`, a shard that has been steady for a while is polled less often.
+  base::Instant close(size_t servers_in_cluster);
   /// Gives up all servers.
   void finish(Failover::Output& output) const;
 
@@ -139,6 +140,8 @@ class ShardServers {
   };
 
   void match_servers();
+  /// Returns true if the map and the last polls show a primary with all its replicas in sync.
+  bool is_steady() const;
   void judge_mark(cluster::BackendSerial backend, ServerState& seen) const;
   bool can_send(cluster::BackendSerial backend, const Entry& entry) const;
   void poll(cluster::BackendSerial backend, Entry& entry);
@@ -167,6 +170,8 @@ class ShardServers {
   uint32_t proposed_index_ = 0;  // the index that the last proposal expects
   uint32_t outdated_index_ = 0;  // the map is behind while the shard's index is not above this
   base::Instant rest_until_{};
+  uint32_t steady_index_ = 0;        // the shard's index at the last step
+  base::Instant steady_from_{};      // the last step at which the shard was not steady
   cluster::BackendSerial pinned_{};  // gets no poll, because the proposal confirms its last one
 };
 

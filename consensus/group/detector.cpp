@@ -2,47 +2,73 @@
 
 #include <algorithm>
 
+#include "consensus/base/pacing.h"
+
 namespace quorate::group {
 namespace {
 
 Duration milliseconds(uint32_t count) { return std::chrono::milliseconds(count); }
 
+/// Keeps an idle voter at 1,000 probes a second.
+constexpr Duration kTimePerSteadyProbe = std::chrono::milliseconds(1);
+/// Keeps any voter at 2,500 probes a second. Probes that time out on a busy host cause more probes.
+constexpr uint32_t kProbesPerBatch = 50;
+
 }  // namespace
 
+Duration Detector::steady_interval(const cluster::DetectionSpec& spec, size_t backends) {
+  return base::paced(milliseconds(spec.interval_ms), backends, kTimePerSteadyProbe);
+}
+
 void Detector::follow(const cluster::ClusterMap& map, Instant now) {
-  next_ = now;  // on_time() computes the real deadline
   std::erase_if(watches_, [&](const auto& entry) {
-    const auto backend = map.backends.find(entry.first);
-    const bool stays = backend != map.backends.end() &&
-                       backend->second.state != cluster::BackendState::kRemoved &&
-                       backend->second.spec.address == entry.second.address;
-    if (!stays && entry.second.probe != 0) under_way_.erase(entry.second.probe);
-    return !stays;
+    const auto& [serial, watch] = entry;
+    const auto backend = map.backends.find(serial);
+    if (backend != map.backends.end() && backend->second.state != cluster::BackendState::kRemoved &&
+        backend->second.spec.address == watch.address) {
+      return false;
+    }
+    under_way_.erase(watch.probe);
+    waiting_.erase({watch.next, serial});
+    deadlines_.erase({watch.deadline, serial});
+    return true;
   });
   for (const auto& [serial, backend] : map.backends) {
     if (backend.state == cluster::BackendState::kRemoved) continue;
     const auto [place, is_new] = watches_.try_emplace(serial);
     Watch& watch = place->second;
     watch.spec = map.pools.at(backend.pool).spec.detection;
-    if (!is_new) continue;
+    const Duration interval = milliseconds(watch.spec.interval_ms);
+    const bool is_out = backend.state == cluster::BackendState::kJoining ||
+                        backend.state == cluster::BackendState::kEjected;
+    const bool has_changed = std::exchange(watch.is_out, is_out) != is_out;
+    if (!is_new) {
+      if (has_changed) bring_forward(serial, watch, watch.ordered + interval);
+      continue;
+    }
     watch.address = backend.spec.address;
     // A random start spreads the probes of different backends and voters over time.
-    const auto spread = static_cast<uint64_t>(milliseconds(watch.spec.interval_ms).count());
+    const auto spread = static_cast<uint64_t>(interval.count());
     watch.next = now + Duration(static_cast<int64_t>(random_.below(spread + 1)));
-    watch.ordered = now - milliseconds(watch.spec.interval_ms);
+    watch.ordered = now - interval;
+    waiting_.emplace(watch.next, serial);
   }
 }
 
 void Detector::rest() {
   watches_.clear();
   under_way_.clear();
+  waiting_.clear();
+  deadlines_.clear();
 }
 
 void Detector::order(BackendSerial serial, Watch& watch, Instant now) {
+  waiting_.erase({watch.next, serial});
   watch.probe = ++last_probe_;
   watch.ordered = now;
   watch.deadline = now + milliseconds(watch.spec.deadline_ms);
-  watch.next = now + milliseconds(watch.spec.interval_ms);
+  watch.next = base::kNever;
+  deadlines_.emplace(watch.deadline, serial);
   under_way_[watch.probe] = serial;
   orders_.push_back({watch.probe, serial, watch.deadline});
 }
@@ -56,15 +82,24 @@ void Detector::on_result(const ProbeResult& result, Instant now) {
     }
     return;
   }
-  Watch& watch = watches_.at(found->second);
-  under_way_.erase(found);
-  finish(watch, result, now);
-  next_ = std::min(next_, watch.next);
+  finish(found->second, watches_.at(found->second), result, now);
 }
 
-void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
+void Detector::finish(BackendSerial serial, Watch& watch, const ProbeResult& result, Instant now) {
+  under_way_.erase(watch.probe);
+  deadlines_.erase({watch.deadline, serial});
   watch.probe = watch.expired = 0;
-  watch.next = std::max(watch.next, now);
+  count(watch, result, now);
+  const bool is_steady = watch.is_out ? watch.failures > 0 : result.answered && !watch.is_unreached;
+  const Duration interval = milliseconds(watch.spec.interval_ms);
+  const Duration longer = steady_interval(watch.spec, watches_.size());
+  const Instant due = is_steady && longer > interval ? base::end_of_batch(watch.ordered + longer)
+                                                     : watch.ordered + interval;
+  watch.next = std::max(std::min(watch.next, due), now);
+  waiting_.emplace(watch.next, serial);
+}
+
+void Detector::count(Watch& watch, const ProbeResult& result, Instant now) {
   watch.is_silent = !result.answered;
   if (result.undecided) {
     watch.failures = 0;
@@ -76,7 +111,6 @@ void Detector::finish(Watch& watch, const ProbeResult& result, Instant now) {
     watch.failures = 0;
     watch.answers = std::min(watch.answers, UINT32_MAX - 1) + 1;
     if (watch.answers >= watch.spec.readmit_count) watch.is_unreached = false;
-    watch.latency = result.latency;
     watch.failure.clear();
     watch.run_id = result.run_id.substr(0, cluster::kMaxNameBytes);
     if (watch.answers == watch.spec.readmit_count) {
@@ -101,23 +135,45 @@ void Detector::on_traffic(BackendSerial backend, Instant now) {
   if (found == watches_.end()) return;
   Watch& watch = found->second;
   const Instant soonest = watch.ordered + milliseconds(watch.spec.interval_ms) / 4;
-  watch.next = std::min(watch.next, std::max(now, soonest));
-  if (watch.probe == 0) next_ = std::min(next_, watch.next);
+  bring_forward(backend, watch, std::max(now, soonest));
+}
+
+void Detector::bring_forward(BackendSerial serial, Watch& watch, Instant next) {
+  if (next >= watch.next) return;
+  if (waiting_.erase({watch.next, serial}) != 0) waiting_.emplace(next, serial);
+  watch.next = next;
 }
 
 void Detector::on_time(Instant now) {
-  if (now < next_) return;
-  next_ = base::kNever;
-  for (auto& [serial, watch] : watches_) {
-    if (watch.probe != 0 && now >= watch.deadline) {
-      const uint64_t expired = watch.probe;
-      under_way_.erase(expired);
-      finish(watch, {.answered = false, .failure = "no answer in time"}, now);
-      watch.expired = expired;
-    }
-    if (watch.probe == 0 && now >= watch.next) order(serial, watch, now);
-    next_ = std::min(next_, watch.probe != 0 ? watch.deadline : watch.next);
+  while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
+    const BackendSerial serial = deadlines_.begin()->second;
+    Watch& watch = watches_.at(serial);
+    const uint64_t expired = watch.probe;
+    finish(serial, watch, {.answered = false, .failure = "no answer in time"}, now);
+    watch.expired = expired;
   }
+  if (now >= batch_end_) {
+    batch_end_ = base::end_of_batch(now);
+    batch_orders_ = 0;
+  }
+  while (!waiting_.empty() && waiting_.begin()->first <= now && batch_orders_ < kProbesPerBatch) {
+    ++batch_orders_;
+    const BackendSerial serial = waiting_.begin()->second;
+    order(serial, watches_.at(serial), now);
+  }
+}
+
+Instant Detector::next_deadline() const {
+  Instant next = waiting_.empty() ? base::kNever : waiting_.begin()->first;
+  if (batch_orders_ == kProbesPerBatch) next = std::max(next, batch_end_);
+  if (!deadlines_.empty()) next = std::min(next, deadlines_.begin()->first);
+  return news_.empty() ? next : std::min(next, next_news_);
+}
+
+std::vector<Event> Detector::take_news(Instant now) {
+  if (news_.empty() || now < next_news_) return {};
+  next_news_ = now + base::pause_after_pass(watches_.size());
+  return std::exchange(news_, {});
 }
 
 std::vector<ProbeSummary> Detector::summaries(Instant now) const {
@@ -135,19 +191,6 @@ void Detector::describe(LinkState& state) const {
     if (watch.is_unreached) state.unreached_backends.push_back(serial);
     if (watch.is_silent) state.silent_backends.push_back(serial);
   }
-}
-
-std::vector<BackendStatus> Detector::status() const {
-  std::vector<BackendStatus> all;
-  for (const auto& [serial, watch] : watches_) {
-    all.push_back({.backend = serial,
-                   .probed = watch.probed,
-                   .answers = watch.answers > 0,
-                   .failures = watch.failures,
-                   .latency = watch.latency,
-                   .failure = watch.failure});
-  }
-  return all;
 }
 
 }  // namespace quorate::group

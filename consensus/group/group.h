@@ -43,21 +43,11 @@ struct SessionStatus {
   Instant heard{};
 };
 
-struct BackendStatus {
-  BackendSerial backend{};
-  bool probed = false;
-  bool answers = false;   ///< this voter's last probe succeeded
-  uint32_t failures = 0;  ///< consecutive failed probes
-  Duration latency{};     ///< the latency of the last reply
-  std::string failure;    ///< the error of the last probe
-};
-
 struct GroupStatus {
   raft::Status raft;
   SessionId session{};                    ///< this process's session, or 0
   std::vector<ObserverStatus> observers;  ///< the observers connected to this voter
-  std::vector<BackendStatus> backends;
-  std::vector<SessionStatus> sessions;  ///< empty unless this member leads
+  std::vector<SessionStatus> sessions;    ///< empty unless this member leads
   bool leads = false;
   bool removed = false;  ///< this member is not in the group any more
 };

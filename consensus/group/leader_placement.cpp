@@ -86,7 +86,13 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
 std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
     const cluster::ClusterMap& map, const raft::Configuration& configuration,
     const Connectivity& table, raft::MemberId leader, base::Instant now) {
-  const auto own = fitness_of(map, configuration, table, leader, true);
+  const bool is_all_reached = std::ranges::all_of(table.members, [](const auto& one) {
+    const LinkState& state = one.second;
+    return state.unreached_members.empty() && state.unreached_backends.empty() &&
+           state.silent_backends.empty();
+  });
+  const auto own =
+      is_all_reached ? std::nullopt : fitness_of(map, configuration, table, leader, true);
   Fitness best = own.value_or(Fitness{});
   raft::MemberId target = leader;
   for (const raft::MemberId id : configuration.voters) {

@@ -83,9 +83,8 @@ struct ProbeResult {
   uint64_t probe = 0;  ///< copied from the ProbeOrder
   bool answered = false;
   bool undecided = false;  ///< not answered, but no failure yet: the backend may only be busy
-  Duration latency{};
-  std::string run_id;   ///< identifies the server process that replied; may be empty
-  std::string failure;  ///< the error text, for logs
+  std::string run_id;      ///< identifies the server process that replied; may be empty
+  std::string failure;     ///< the error text, for logs
 };
 
 // ---- Events for the log.

@@ -226,7 +226,7 @@ void Group::State::read(raft::ReadId id, Instant now) {
 void Group::State::finish_event() {
   watch_leader();
   watch_configuration();
-  for (Event& event : detector_.take_news()) {
+  for (Event& event : detector_.take_news(now_)) {
     events_.push_back(std::move(event));
     report_wanted_ = decision_wanted_ = true;
     next_flood_ = now_;
@@ -361,7 +361,6 @@ GroupStatus Group::State::status() const {
   return {.raft = raft_.status(),
           .session = session_,
           .observers = feed_.status(),
-          .backends = detector_.status(),
           .sessions = leads_ ? ejection_vote_.sessions() : std::vector<SessionStatus>{},
           .leads = leads_,
           .removed = removed_};

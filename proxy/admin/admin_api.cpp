@@ -93,6 +93,11 @@ void timeline(const Call& call) {
   call.guard_client_data()(json(200, call.pages.timeline(*since_ms)));
 }
 
+void metrics_route(const Call& call) {
+  call.pages.metrics(call.request.query.find("full") != std::string::npos,
+                     call.send_as(kPrometheus));
+}
+
 void status_route(const Call& call) { call.pages.status(call.has_token(), call.send_as(kJson)); }
 
 void top(const Call& call) { call.respond(json(200, call.pages.top(call.has_token()))); }
@@ -183,7 +188,7 @@ struct Route {
 constexpr Route kRoutes[] = {
     {"GET", "/livez", [](const Call& call) { call.respond(text(200, "ok\n")); }},
     {"GET", "/readyz", readyz},
-    {"GET", "/metrics", [](const Call& call) { call.pages.metrics(call.send_as(kPrometheus)); }},
+    {"GET", "/metrics", metrics_route},
     {.method = "GET", .path = "/api/v1/status", .handle = status_route, .takes_token = true},
     {"GET", "/api/v1/members", [](const Call& call) { call.pages.members(call.send_as(kJson)); }},
     {.method = "GET", .path = "/api/v1/timeline", .handle = timeline, .takes_token = true},

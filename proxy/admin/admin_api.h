@@ -5,7 +5,7 @@
 //   GET  /drills/N.html    the report of a drill, as a page
 //   GET  /livez            200 while the process runs
 //   GET  /readyz           200 if the proxy is ready, else 503; ?verbose adds the reasons
-//   GET  /metrics          Prometheus text
+//   GET  /metrics          Prometheus text; ?full has all details also with many backends
 //   GET  /api/v1/status    pools and backends, as JSON
 //   GET  /api/v1/members   the group's members, as its leader sees them
 //   GET  /api/v1/timeline  what this proxy has seen happen; ?since_ms=N leaves older events out
@@ -57,7 +57,7 @@ class Pages {
  public:
   virtual ~Pages() = default;
   virtual Readiness readiness() = 0;
-  virtual void metrics(std::function<void(std::string)> answer) = 0;
+  virtual void metrics(bool is_full, std::function<void(std::string)> answer) = 0;
   virtual void status(bool names_clients, std::function<void(std::string json)> answer) = 0;
   virtual void members(std::function<void(std::string json)> answer) = 0;
   virtual std::string ring() = 0;

@@ -16,7 +16,7 @@ const BackendSettings* entry_at(const PoolSettings& pool, const Address& address
   for (const BackendSettings& backend : pool.backends) {
     const Address& own = backend.address;
     const bool is_there =
-        own.host == address.host && own.port == address.port && own.path == address.path;
+        own.port == address.port && own.host == address.host && own.path == address.path;
     if (is_there && (listed == nullptr || backend.name == name)) listed = &backend;
   }
   return listed;

@@ -136,6 +136,10 @@ class Membership {
   virtual void renew_tls(const tls::Choice&) {}
   /// Calls `answer` once, but never after close().
   virtual void request(group::Request request, Answer answer) = 0;
+  /// Requests changes whose outcome does not matter. A proxy that is alone makes one map of them.
+  virtual void request_all(const std::vector<cluster::Change>& changes) {
+    for (const cluster::Change& change : changes) request(change, [](const group::Outcome&) {});
+  }
   virtual void on_probe(const group::ProbeResult&) {}
   /// Returns true if the membership schedules the probes. Otherwise the pools' intervals apply.
   virtual bool orders_probes() const { return false; }

@@ -77,6 +77,11 @@ void Standalone::request(group::Request request, Answer answer) {
   answer(outcome);
 }
 
+void Standalone::request_all(const std::vector<cluster::Change>& changes) {
+  for (const cluster::Change& change : changes) decide(change);
+  publish();
+}
+
 void Standalone::list_members(std::function<void(MemberTable)> answer) {
   answer({.term = 0,
           .rows = {{"-", 0, "-", "alone", map_.index, uint64_t{0}, 0.0, kVersion,

@@ -22,6 +22,7 @@ class Standalone final : public Membership {
   void resume(cluster::ClusterMap map, std::vector<cluster::DefinePool> seeds);
 
   void request(group::Request request, Answer answer) override;
+  void request_all(const std::vector<cluster::Change>& changes) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return published_; }
   MemberStatus member_status() const override;
   void list_members(std::function<void(MemberTable)> answer) override;

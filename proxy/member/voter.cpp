@@ -272,7 +272,9 @@ void Voter::pump() {
   port_->flush();
   // flush() may have closed a connection, which can produce more output.
   if (again_) return pump();
-  timer_.start_at(group_->next_deadline(), [this] {
+  // A timer of 0 ms that is started from a timer would keep libuv from reading its sockets.
+  const base::Instant soonest = common::monotonic_now() + std::chrono::milliseconds(1);
+  timer_.start_at(std::max(group_->next_deadline(), soonest), [this] {
     group_->on_time(common::monotonic_now());
     pump();
   });

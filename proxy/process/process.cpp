@@ -14,6 +14,7 @@
 #include "proxy/control/faults/running_drill.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/plan/io/file_pools.h"
+#include "proxy/control/plan/io/removed_backends.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/random_hex.h"
@@ -164,6 +165,7 @@ void Process::list_components() {
   components_.add(drills_);
   components_.add(stats_);
   components_.emplace<control::FilePools>(settings_);
+  components_.emplace<control::RemovedBackends>();
   components_.add(quorum_controller_);
   components_.add(busy_scripts_);
   components_.add(fault_distributor_);
@@ -401,7 +403,10 @@ void Process::start_workers() {
   // The first plan may not have come from a map, and its listeners are bound only now.
   pages_.on_plan();
   health_checker_.on_plan();
-  tick_timer_.repeat(kTick, kTick, [this] { components_.on_tick(); });
+  tick_timer_.repeat(kTick, kTick, [this] {
+    if (topology_.is_plan_behind()) publish_plan();
+    components_.on_tick();
+  });
 }
 
 std::string Process::write_addresses() const {

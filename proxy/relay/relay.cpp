@@ -69,6 +69,9 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   for (cluster::BackendId id = 0; id < backend_count; ++id) {
     link::Backend* known = core_.backends.find(id);
     if (id < plan->backends.size() && plan->backends[id] != nullptr) {
+      if (known != nullptr && known->removed() && known->reuses() != plan->backends[id]->reuses) {
+        recovery_.on_reused(*known, *plan->backends[id]);
+      }
       if (core_.backends.adopt(plan->backends[id])) newly_ejected.push_back(id);
     } else if (known != nullptr && !known->removed()) {
       if (core_.primaries.is_in_shard(*known)) {

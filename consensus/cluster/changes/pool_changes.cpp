@@ -642,10 +642,11 @@ Applied carry_out(ClusterMap& map, const NoteIdentity& change) {
   Backend& backend = map.backends.at(change.backend);
   const bool another =
       !backend.run_id.empty() && spec_of(map, backend).is_quorum() && !is_new(map, backend);
-  const uint64_t epoch = change_ring(map, backend.pool, [&] {
-    backend.run_id = change.run_id;
-    if (another) forget_memory(map, backend);
-  });
+  backend.run_id = change.run_id;
+  // The ring does not depend on a run_id, and a start notes that of every backend.
+  const uint64_t epoch = another
+                             ? change_ring(map, backend.pool, [&] { forget_memory(map, backend); })
+                             : map.pools.at(backend.pool).epoch;
   return {number(change.backend), epoch};
 }
 

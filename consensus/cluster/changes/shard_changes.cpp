@@ -120,10 +120,12 @@ void settle_shards(const ClusterMap& map, Pool& pool) {
   if (pool.shards.empty() && !needs_shards(pool.spec, backends)) return;
   std::erase_if(pool.shards,
                 [&](Shard& shard) { return !forget_removed_servers(map, pool, shard); });
+  std::set<std::string> names;
+  for (const Shard& shard : pool.shards) names.insert(shard.name);
   for (const auto& [serial, backend] : map.backends) {
     if (backend.pool != pool.serial || backend.state == BackendState::kRemoved) continue;
     const std::string& name = shard_name_of(backend.spec);
-    if (pool.find_shard(name) != nullptr) continue;
+    if (!names.insert(name).second) continue;
     const bool is_new =
         has_shard_replicas(pool.spec.consistency) && backend.state == BackendState::kJoining;
     // The server may have a fence from an earlier shard. The leader lifts it only in an open shard.

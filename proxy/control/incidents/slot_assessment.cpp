@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -31,24 +32,25 @@ bool PoolAssessment::is_copy(cluster::BackendSerial serial) const {
 }
 
 void PoolAssessment::assess_slots(const cluster::Pool& agreed) {
-  const auto able_in = [this](const cluster::SlotReplicas& replica_set) {
-    return std::ranges::count_if(replica_set.all(), [this](const auto& place) {
-      const auto id = ids_.find(place.backend);
-      return id != ids_.end() && !is_unusable(id->second) &&
-             situation_.map.backends.at(place.backend).incarnation;
-    });
-  };
-  // After a recovery, a slot has fewer members than `replicas`.
-  const auto copies_in = [this](const cluster::SlotReplicas& replica_set) {
-    return std::ranges::count_if(replica_set.all(),
-                                 [this](const auto& one) { return is_copy(one.backend); });
-  };
-  // Thousands of runs share a few sets of members.
+  // A large pool has thousands of replica sets, so each backend is judged only once.
+  std::unordered_set<cluster::BackendSerial> able;
+  std::unordered_set<cluster::BackendSerial> copies;
+  for (const auto& [serial, id] : ids_) {
+    const auto backend = situation_.map.backends.find(serial);
+    if (backend == situation_.map.backends.end() || is_unusable(id)) continue;
+    if (backend->second.incarnation) able.insert(serial);
+    if (is_copy(serial)) copies.insert(serial);
+  }
   std::vector<uint8_t> has_majority;
   std::vector<uint8_t> is_thin;
   for (const cluster::SlotReplicas& replica_set : agreed.replica_sets) {
-    has_majority.push_back(able_in(replica_set) > replica_set.count / 2 ? 1 : 0);
-    is_thin.push_back(std::cmp_less(copies_in(replica_set), agreed.spec.replicas) ? 1 : 0);
+    const auto count_in = [&replica_set](const auto& serials) {
+      return std::ranges::count_if(
+          replica_set.all(), [&](const auto& place) { return serials.contains(place.backend); });
+    };
+    has_majority.push_back(count_in(able) > replica_set.count / 2 ? 1 : 0);
+    // After a recovery, a slot has fewer members than `replicas`.
+    is_thin.push_back(std::cmp_less(count_in(copies), agreed.spec.replicas) ? 1 : 0);
   }
   uint32_t frozen = 0;
   uint32_t lacking = 0;

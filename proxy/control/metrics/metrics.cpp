@@ -3,7 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <span>
+#include <array>
 
 #include "proxy/control/metrics/metrics_page.h"
 
@@ -97,9 +97,17 @@ constexpr CounterMetric<BackendCounters> kBackendMetrics[] = {
      &BackendCounters::repeated_rounds},
 };
 
+/// A compact page has these only as sums for each pool: they are above 0 for any backend in use.
+constexpr std::array kSummedByPool = {
+    &BackendCounters::connected,   &BackendCounters::replies,  &BackendCounters::request_bytes,
+    &BackendCounters::reply_bytes, &BackendCounters::connects, &BackendCounters::rounds};
+/// The latency buckets of a backend on a compact page: 2 ms, 33 ms and 524 ms.
+constexpr std::array<size_t, 3> kCompactBuckets = {7, 11, 15};
+
 struct PoolSum {
   std::string labels;
   PoolCounters counters;
+  BackendCounters of_backends;
   quorum::Counters replication;
   session::ClientMemory client_memory;
   size_t largest_client = 0;
@@ -142,10 +150,12 @@ void add(BackendCounters& sum, const BackendCounters& more) {
 using Page = MetricsPage;
 
 void render_histogram(Page& page, const std::string& labels,
-                      const link::LatencyHistogram& histogram) {
+                      const link::LatencyHistogram& histogram, bool is_coarse) {
+  if (page.is_compact() && histogram.count() == 0) return;
   uint64_t count = 0;
   for (size_t i = 0; i < link::LatencyHistogram::kBounds; ++i) {
     count += histogram.buckets[i];
+    if (is_coarse && std::ranges::count(kCompactBuckets, i) == 0) continue;
     const double bound = static_cast<double>(link::LatencyHistogram::bound_us(i)) / 1e6;
     page.sample(fmt::format("{},le=\"{}\"", labels, bound), count, "_bucket");
   }
@@ -239,6 +249,10 @@ std::vector<PoolSum> sum_pools(const relay::ServingPlan& plan,
         pools[pool.id].replication.*metric.counter += pool.replication.*metric.counter;
       }
     }
+    for (const auto& backend : report.backends) {
+      if (backend.id >= plan.backends.size() || plan.backends[backend.id] == nullptr) continue;
+      add(pools[plan.backends[backend.id]->pool].of_backends, backend.counters);
+    }
   }
   std::erase_if(pools, [](const PoolSum& pool) { return pool.labels.empty(); });
   return pools;
@@ -274,19 +288,22 @@ std::vector<BackendSum> sum_backends(const relay::ServingPlan& plan,
   return backends;
 }
 
-template <class Counters, class Sum>
-void render_counters(Page& page, std::span<const CounterMetric<Counters>> rows,
-                     const std::vector<Sum>& sums) {
-  while (!rows.empty()) {
-    size_t samples = 1;
-    while (samples < rows.size() && rows[samples].name.empty()) ++samples;
-    page.family(rows[0].name, rows[0].type, rows[0].help);
-    for (const Sum& sum : sums) {
-      for (const auto& row : rows.first(samples)) {
-        page.sample(sum.labels + row.label, sum.counters.*row.counter);
+void render_backend_counters(Page& page, const std::vector<PoolSum>& pools,
+                             const std::vector<BackendSum>& backends) {
+  for (const auto& row : kBackendMetrics) {
+    if (!row.name.empty()) page.family(row.name, row.type, row.help);
+    if (page.is_compact() && std::ranges::count(kSummedByPool, row.counter) != 0) {
+      for (const PoolSum& pool : pools) page.sample(pool.labels, pool.of_backends.*row.counter);
+      continue;
+    }
+    for (const BackendSum& backend : backends) {
+      const uint64_t value = backend.counters.*row.counter;
+      if (row.counter == &BackendCounters::requests) {
+        page.sample(backend.labels, value);
+      } else {
+        page.detail(backend.labels + row.label, value);
       }
     }
-    rows = rows.subspan(samples);
   }
 }
 
@@ -307,7 +324,7 @@ void render_commands(Page& page, const std::vector<PoolSum>& pools) {
     for (size_t i = 0; i < link::kCommandClassNames.size(); ++i) {
       render_histogram(page,
                        fmt::format("{},class=\"{}\"", pool.labels, link::kCommandClassNames[i]),
-                       pool.counters.latency_by_class[i]);
+                       pool.counters.latency_by_class[i], false);
     }
   }
 }
@@ -320,13 +337,16 @@ void render_error_replies(Page& page, const std::vector<BackendSum>& backends) {
     for (size_t i = 0; i < link::kErrorCodeNames.size(); ++i) {
       const uint64_t count = one.counters.error_replies[i];
       if (count == 0 && static_cast<link::ErrorCode>(i) > link::ErrorCode::kMisconf) continue;
-      page.sample(fmt::format("{},code=\"{}\"", one.labels, link::kErrorCodeNames[i]), count);
+      page.detail(fmt::format("{},code=\"{}\"", one.labels, link::kErrorCodeNames[i]), count);
     }
   }
 }
 
 void render_pools(Page& page, const std::vector<PoolSum>& pools) {
-  render_counters<PoolCounters>(page, kPoolMetrics, pools);
+  for (const auto& row : kPoolMetrics) {
+    page.family(row.name, row.type, row.help);
+    for (const PoolSum& pool : pools) page.sample(pool.labels, pool.counters.*row.counter);
+  }
   page.family("quorate_client_limits_reached_total", "counter",
               "Clients that were closed or refused, by the configuration key of the limit.");
   for (const PoolSum& pool : pools) {
@@ -351,17 +371,20 @@ void render_pools(Page& page, const std::vector<PoolSum>& pools) {
   for (const PoolSum& pool : pools) page.sample(pool.labels, pool.epoch);
 }
 
-void render_backends(Page& page, const std::vector<BackendSum>& backends) {
+void render_backends(Page& page, const std::vector<PoolSum>& pools,
+                     const std::vector<BackendSum>& backends) {
   page.family("quorate_backend_up", "gauge", "1 if the backend is neither ejected nor down.");
   for (const BackendSum& one : backends) page.sample(one.labels, one.ejected || one.down ? 0 : 1);
   page.family("quorate_backend_ejected", "gauge", "1 if the backend is ejected.");
-  for (const BackendSum& one : backends) page.sample(one.labels, one.ejected ? 1 : 0);
+  for (const BackendSum& one : backends) page.detail(one.labels, one.ejected ? 1 : 0);
   page.family("quorate_backend_draining", "gauge", "1 if the backend is draining or drained.");
-  for (const BackendSum& one : backends) page.sample(one.labels, one.draining ? 1 : 0);
-  render_counters<BackendCounters>(page, kBackendMetrics, backends);
+  for (const BackendSum& one : backends) page.detail(one.labels, one.draining ? 1 : 0);
+  render_backend_counters(page, pools, backends);
   page.family("quorate_backend_latency_seconds", "histogram",
               "Time from a command's arrival to its reply.");
-  for (const BackendSum& one : backends) render_histogram(page, one.labels, one.counters.latency);
+  for (const BackendSum& one : backends) {
+    render_histogram(page, one.labels, one.counters.latency, page.is_compact());
+  }
 }
 
 /// Writes nothing if there is no quorum pool.
@@ -409,7 +432,7 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   page.family("quorate_backend_damaged", "gauge",
               "1 if the backend recently sent a reply that shows damaged data.");
   for (const BackendSum& backend : backends) {
-    if (backend.slots != nullptr) page.sample(backend.labels, backend.damaged ? 1 : 0);
+    if (backend.slots != nullptr) page.detail(backend.labels, backend.damaged ? 1 : 0);
   }
   page.family("quorate_backend_slots", "gauge",
               "Slots of a quorum pool that the backend holds (held), is receiving (arriving), "
@@ -417,6 +440,10 @@ void render_replication(Page& page, const std::vector<PoolSum>& pools,
   for (const BackendSum& backend : backends) {
     if (backend.slots == nullptr) continue;
     page.sample(backend.labels + ",kind=\"held\"", backend.slots->held);
+    if (page.is_compact() && backend.slots->arriving == 0 &&
+        backend.slots->wanted == backend.slots->held) {
+      continue;
+    }
     page.sample(backend.labels + ",kind=\"arriving\"", backend.slots->arriving);
     page.sample(backend.labels + ",kind=\"wanted\"", backend.slots->wanted);
   }
@@ -439,19 +466,29 @@ std::string render_refusals(const std::map<std::string_view, uint64_t>& admin,
   return page.take();
 }
 
+bool needs_compact_metrics(const relay::ServingPlan& plan) {
+  constexpr int kMaxBackendsInFull = 200;
+  constexpr int kBackendsForPool = 4;  // a pool's metrics are about as large as theirs
+  const auto backends = std::ranges::count_if(
+      plan.backends, [](const auto& one) { return one != nullptr && !one->is_placeholder(); });
+  const auto pools =
+      std::ranges::count_if(plan.pools, [](const auto& one) { return one != nullptr; });
+  return backends + kBackendsForPool * pools > kMaxBackendsInFull;
+}
+
 std::string render_metrics(const relay::ServingPlan& plan,
                            const std::vector<relay::WorkerReport>& reports,
                            const GroupReport& group,
                            const std::map<cluster::PoolSerial, cluster::RebalanceStatus>& motions,
-                           const ProcessUsage& usage, std::string_view version) {
+                           const ProcessUsage& usage, std::string_view version, bool is_compact) {
   const std::vector<PoolSum> pools = sum_pools(plan, reports, motions);
   const std::vector<BackendSum> backends = sum_backends(plan, reports, motions);
-  Page page;
+  Page page(is_compact);
   render_process(page, usage, version);
   render_group(page, group);
   render_pools(page, pools);
   render_commands(page, pools);
-  render_backends(page, backends);
+  render_backends(page, pools, backends);
   render_error_replies(page, backends);
   render_replication(page, pools, backends);
   page.family("quorate_worker_buffered_bytes", "gauge",

@@ -26,6 +26,10 @@ inline std::string escaped(std::string_view text) {
 
 class MetricsPage {
  public:
+  /// A compact page leaves out details, to stay small with many backends.
+  explicit MetricsPage(bool is_compact = false) : is_compact_(is_compact) {}
+  bool is_compact() const { return is_compact_; }
+
   void family(std::string_view name, std::string_view type, std::string_view help) {
     name_ = name;
     fmt::format_to(out(), "# HELP {} {}\n# TYPE {} {}\n", name, help, name, type);
@@ -38,10 +42,16 @@ class MetricsPage {
       fmt::format_to(out(), "{}{}{{{}}} {}\n", name_, suffix, labels, value);
     }
   }
+  /// Writes a sample that a compact page leaves out while it is 0.
+  template <class Value>
+  void detail(std::string_view labels, Value value) {
+    if (!is_compact_ || value != 0) sample(labels, value);
+  }
   std::string take() { return std::move(text_); }
 
  private:
   std::back_insert_iterator<std::string> out() { return std::back_inserter(text_); }
+  const bool is_compact_;
   std::string text_;
   std::string_view name_;
 };

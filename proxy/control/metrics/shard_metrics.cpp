@@ -33,6 +33,14 @@ void render_family(MetricsPage& page, std::string_view name, std::string_view he
   for (const auto& [labels, subject] : subjects) page.sample(labels, value_of(subject));
 }
 
+/// Writes a gauge that is usually 0; see MetricsPage::detail().
+template <class Subject, class Value>
+void render_details(MetricsPage& page, std::string_view name, std::string_view help,
+                    const Labelled<Subject>& subjects, Value value_of) {
+  page.family(name, "gauge", help);
+  for (const auto& [labels, subject] : subjects) page.detail(labels, value_of(subject));
+}
+
 void render_losses(MetricsPage& page, const Labelled<const cluster::Losses*>& pools) {
   render_family(page, "quorate_failovers_total", "Unplanned changes of a shard's primary.", pools,
                 [](const auto* losses) { return losses->count; });
@@ -53,9 +61,9 @@ void render_shards(MetricsPage& page, const Labelled<ShardStats>& shards) {
       page, "quorate_shard_copies",
       "The primary and the replicas that are in sync, without ejected and failing servers.", shards,
       [](const auto& shard) { return shard.copies; });
-  render_family(page, "quorate_shard_only_one_copy",
-                "1 if a shard of a pool with replicas has exactly one server left.", shards,
-                [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
+  render_details(page, "quorate_shard_only_one_copy",
+                 "1 if a shard of a pool with replicas has exactly one server left.", shards,
+                 [](const auto& shard) { return shard.lacks_copy ? 1 : 0; });
 }
 
 void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
@@ -65,23 +73,23 @@ void render_servers(MetricsPage& page, const Labelled<ServerStats>& servers) {
     page.sample(fmt::format("{},role=\"{}\"", labels, server.role), 1);
     if (server.lag) lags.emplace_back(labels, *server.lag);
   }
-  render_family(page, "quorate_shard_join_refused",
-                "1 if the server is not admitted to its shard, or its last join failed.", servers,
-                [](const auto& server) { return server.join_refusal->text.empty() ? 0 : 1; });
-  render_family(page, "quorate_shard_failed_joins", "Joins of the server that failed in a row.",
-                servers, [](const auto& server) { return server.join_refusal->failed_joins; });
-  render_family(page, "quorate_replica_lag_bytes",
-                "Bytes of the primary's replication stream that the replica lacks.", lags,
-                [](const auto& lag) { return lag.bytes; });
-  render_family(page, "quorate_replica_lag_seconds",
-                "Age of the oldest byte that the replica lacks.", lags,
-                [](const auto& lag) { return std::chrono::duration<double>(lag.time).count(); });
+  render_details(page, "quorate_shard_join_refused",
+                 "1 if the server is not admitted to its shard, or its last join failed.", servers,
+                 [](const auto& server) { return server.join_refusal->text.empty() ? 0 : 1; });
+  render_details(page, "quorate_shard_failed_joins", "Joins of the server that failed in a row.",
+                 servers, [](const auto& server) { return server.join_refusal->failed_joins; });
+  render_details(page, "quorate_replica_lag_bytes",
+                 "Bytes of the primary's replication stream that the replica lacks.", lags,
+                 [](const auto& lag) { return lag.bytes; });
+  render_details(page, "quorate_replica_lag_seconds",
+                 "Age of the oldest byte that the replica lacks.", lags,
+                 [](const auto& lag) { return std::chrono::duration<double>(lag.time).count(); });
 }
 
 }  // namespace
 
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
-                                 const ProgressTable& progress) {
+                                 const ProgressTable& progress, bool is_compact) {
   const auto labels_of = [](const cluster::Pool& pool, const cluster::Shard& shard) {
     return fmt::format("pool=\"{}\",shard=\"{}\"", escaped(pool.spec.name),
                        escaped(cluster::shown_shard_name(shard.name)));
@@ -107,7 +115,7 @@ std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& 
                      escaped(backend.spec.address)),
          {role_in(*shard, serial), progress.lag_of(*shard, serial), &backend.join_refusal}});
   }
-  MetricsPage page;
+  MetricsPage page(is_compact);
   render_losses(page, pools);
   render_shards(page, shards);
   render_servers(page, servers);

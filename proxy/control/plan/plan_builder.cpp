@@ -1,6 +1,8 @@
 #include "proxy/control/plan/plan_builder.h"
 
 #include <algorithm>
+#include <functional>
+#include <set>
 
 #include "consensus/base/assert.h"
 #include "proxy/config/dns_names.h"
@@ -36,13 +38,10 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
 }
 
 /// Returns the address. Adds the backend's name if the pool has this address twice.
-std::string label_of(const cluster::ClusterMap& map, const cluster::Backend& backend) {
-  const cluster::BackendSpec& spec = backend.spec;
-  const bool twice = std::ranges::any_of(map.backends, [&](const auto& entry) {
-    const cluster::Backend& other = entry.second;
-    return &other != &backend && other.pool == backend.pool &&
-           other.state != cluster::BackendState::kRemoved && other.spec.address == spec.address;
-  });
+std::string label_of(const cluster::BackendSpec& spec,
+                     const std::multiset<std::string_view>& addresses) {
+  const auto first = addresses.lower_bound(spec.address);
+  const bool twice = std::next(first) != addresses.end() && *std::next(first) == spec.address;
   return twice && spec.name != spec.address ? spec.address + " (" + spec.name + ")" : spec.address;
 }
 
@@ -90,20 +89,48 @@ void add_shard(relay::PoolPlan& pool, const cluster::ClusterMap& map, const clus
 
 }  // namespace
 
-cluster::BackendId PlanBuilder::backend_id(const relay::BackendPlan& backend,
-                                           const std::string& name) {
+const PlanBuilder::KnownBackend& PlanBuilder::backend_id(const relay::BackendPlan& backend,
+                                                         const std::string& name) {
   // A changed address, database, login or name of a TLS profile needs new connections, and so a new
   // id.
   std::string identity = backend.label + '\n' + name + '\n' + std::to_string(backend.database) +
                          (backend.says_readonly ? "r\n" : "\n") + backend.tls.name + '\n' +
                          backend.user + '\n' + backend.password;
-  const auto [known, is_new] = backend_ids_[backend.pool].try_emplace(std::move(identity));
+  PoolIds& ids = backend_ids_[backend.pool];
+  const auto [place, is_new] = ids.known.try_emplace(std::move(identity));
+  KnownBackend& known = place->second;
   if (is_new) {
     const std::string& pool = registry_.entries().at(backend.pool).settings.name;
-    const auto kept = kept_backend_ids_.extract(pool + '\n' + backend.label);
-    known->second = kept ? kept.mapped() : free_backend_ids_.take();
+    if (const auto kept = kept_backend_ids_.extract(pool + '\n' + backend.label)) {
+      known.id = kept.mapped();
+    } else if (ids.spare.empty()) {
+      known.id = free_backend_ids_.take();
+    } else {
+      known = ids.spare.back();
+      ids.spare.pop_back();
+      ++known.reuses;
+    }
   }
-  return known->second;
+  known.last_plan = version_;
+  return known;
+}
+
+void PlanBuilder::free_old_ids(cluster::PoolId pool) {
+  // A worker ends the requests that still run on a reused id. So the ids of the last changes stay
+  // unused, also if these have replaced all backends.
+  constexpr size_t kUnusedIds = 64;
+  PoolIds& ids = backend_ids_[pool];
+  std::vector<decltype(ids.known)::iterator> left;
+  for (auto one = ids.known.begin(); one != ids.known.end(); ++one) {
+    if (one->second.last_plan != version_) left.push_back(one);
+  }
+  const size_t kept = kUnusedIds + ids.known.size() - left.size();
+  std::ranges::sort(left, std::greater(), [](auto one) { return one->second.last_plan; });
+  for (size_t i = kept; i < left.size(); ++i) {
+    if (left[i]->second.last_plan + 1 == version_) continue;  // it has left with this plan
+    ids.spare.push_back(left[i]->second);
+    ids.known.erase(left[i]);
+  }
 }
 
 void PlanBuilder::keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
@@ -122,8 +149,9 @@ std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPla
 
 cluster::BackendId PlanBuilder::add(relay::ServingPlan& plan, relay::BackendPlan backend,
                                     const std::string& name) {
-  const cluster::BackendId id = backend_id(backend, name);
-  backend.id = id;
+  const KnownBackend& known = backend_id(backend, name);
+  const cluster::BackendId id = backend.id = known.id;
+  backend.reuses = known.reuses;
   if (plan.backends.size() <= id) plan.backends.resize(id + 1);
   plan.backends[id] = std::make_shared<const relay::BackendPlan>(std::move(backend));
   return id;
@@ -145,14 +173,17 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
-  for (const auto& [serial, backend] : map.backends) {
-    if (backend.pool != agreed.serial || backend.state == cluster::BackendState::kRemoved) continue;
+  const std::vector<const cluster::Backend*>& backends = backends_by_pool_[agreed.serial];
+  std::multiset<std::string_view> addresses;
+  for (const cluster::Backend* backend : backends) addresses.insert(backend->spec.address);
+  for (const cluster::Backend* listed : backends) {
+    const cluster::Backend& backend = *listed;
     relay::BackendPlan one = backend_of(from, pool.id, backend);
-    one.label = label_of(map, backend);
+    one.label = label_of(backend.spec, addresses);
     one.run_id = run_id_of(map, backend);
     if (agreed.spec.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
-    ids[serial] = add(plan, std::move(one), backend.spec.name);
+    ids[backend.serial] = add(plan, std::move(one), backend.spec.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
   for (const cluster::BackendView& one : view.nodes) {
@@ -215,7 +246,7 @@ cluster::BackendId PlanBuilder::add_found(relay::ServingPlan& plan, const relay:
   backend.database = static_cast<uint16_t>(own.db);
   backend.says_readonly = pool.by_slot && pool.reads_from_replicas;
   backend.serial =
-      static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, backend.name));
+      static_cast<cluster::BackendSerial>(kNotOfTheGroup | backend_id(backend, backend.name).id);
   const std::string name = backend.name;
   return add(plan, std::move(backend), name);
 }
@@ -309,6 +340,10 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
   plan->session = session;
   plan->cluster_version = map.cluster_version;
   plan->epoch = ++version_;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.state != cluster::BackendState::kRemoved)
+      backends_by_pool_[backend.pool].push_back(&backend);
+  }
   std::vector<relay::PoolPlan*> routing;
   const std::vector<cluster::PoolId> ids = registry_.update(settings, map);
   for (size_t i = 0; i < ids.size(); ++i) {
@@ -317,9 +352,7 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     pool->id = ids[i];
     const cluster::Pool* agreed = map.find_pool(from.name);
     const auto servers = found.find(from.name);
-    const bool has_copies =
-        agreed != nullptr && (agreed->spec.is_quorum() || !agreed->shards.empty());
-    if (pool->follows_servers && !has_copies) {
+    if (pool->follows_servers && (agreed == nullptr || !has_copies(*agreed))) {
       // The map does not have this pool, so the prefix rules of the file apply.
       for (const cluster::PrefixRule& rule : from.prefix_rules()) pool->add_prefix(rule);
       if (servers != found.end()) {
@@ -340,8 +373,13 @@ std::shared_ptr<const relay::ServingPlan> PlanBuilder::build(
     plan->pools[pool->id] = std::move(pool);
   }
   for (relay::PoolPlan* pool : routing) find_holders(*plan, *pool);
+  for (const cluster::PoolId id : ids) {
+    const relay::PoolPlan& pool = *plan->pools[id];
+    if (!pool.is_quorum() && pool.shards.empty()) free_old_ids(id);
+  }
   auto whole = std::make_shared<relay::ServingPlan>(*plan);
   add_others(*whole, settings, map);
+  backends_by_pool_.clear();
   remember(*whole);
   for_workers_ = std::move(whole);
   for (const cluster::PoolId gone : registry_.free_ids()) forget(gone);
@@ -393,7 +431,9 @@ void PlanBuilder::remember(const relay::ServingPlan& plan) {
 }
 
 void PlanBuilder::forget(cluster::PoolId pool) {
-  for (const auto& [identity, id] : backend_ids_[pool]) free_backend_ids_.give_back(id);
+  const PoolIds& ids = backend_ids_[pool];
+  for (const auto& [identity, known] : ids.known) free_backend_ids_.give_back(known.id);
+  for (const KnownBackend& spare : ids.spare) free_backend_ids_.give_back(spare.id);
   backend_ids_.erase(pool);
   placed_found_.erase(pool);
   placed_.erase(pool);

@@ -3,13 +3,16 @@
 //
 // The builder gives pools and backends dense ids. A backend keeps its id, and so its connections,
 // from plan to plan. The ids of a pool and its backends are used again after the pool has left
-// (pool_registry.h). The builder does no I/O.
+// (pool_registry.h). In a pool without copies, whose addresses may change all the time, a new
+// backend may also get the id of one that left long ago (BackendPlan::reuses). The builder does no
+// I/O.
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/config/settings.h"
@@ -22,6 +25,11 @@ namespace quorate::control {
 
 /// Returns the ids of the plan's backends, under names that are the same in every process.
 std::map<std::string, cluster::BackendId> backend_ids_of(const relay::ServingPlan& plan);
+
+/// Returns true for a quorum pool, and for a pool with shards.
+inline bool has_copies(const cluster::Pool& pool) {
+  return pool.spec.is_quorum() || !pool.shards.empty();
+}
 
 class PlanBuilder {
  public:
@@ -40,6 +48,16 @@ class PlanBuilder {
   PoolRegistry& registry() { return registry_; }
 
  private:
+  struct KnownBackend {
+    cluster::BackendId id{};
+    uint32_t reuses = 0;
+    uint64_t last_plan = 0;
+  };
+  struct PoolIds {
+    std::map<std::string, KnownBackend> known;  ///< by address, name and login
+    std::vector<KnownBackend> spare;
+  };
+
   /// Adds the pools that the file does not have.
   void add_others(relay::ServingPlan& plan, const config::Settings& settings,
                   const cluster::ClusterMap& map);
@@ -49,7 +67,9 @@ class PlanBuilder {
   /// Gives each entry of the registry its part of the plan.
   void remember(const relay::ServingPlan& plan);
   void forget(cluster::PoolId pool);
-  cluster::BackendId backend_id(const relay::BackendPlan& backend, const std::string& name);
+  /// Makes the ids of the backends that left the pool first available to its new backends.
+  void free_old_ids(cluster::PoolId pool);
+  const KnownBackend& backend_id(const relay::BackendPlan& backend, const std::string& name);
   cluster::BackendId add(relay::ServingPlan& plan, relay::BackendPlan backend,
                          const std::string& name);
   void place(relay::ServingPlan& plan, relay::PoolPlan& pool, const config::PoolSettings& from,
@@ -89,7 +109,9 @@ class PlanBuilder {
   /// The last table of each pool that keeps replicas.
   std::map<cluster::PoolId, std::shared_ptr<const cluster::ReplicaTable>> replicas_;
   PoolRegistry registry_;
-  std::map<cluster::PoolId, std::map<std::string, cluster::BackendId>> backend_ids_;
+  std::map<cluster::PoolId, PoolIds> backend_ids_;
+  /// During build(): the backends of the map, without the removed ones.
+  std::map<cluster::PoolSerial, std::vector<const cluster::Backend*>> backends_by_pool_;
   IdAllocator free_backend_ids_;
   std::map<std::string, cluster::BackendId> kept_backend_ids_;  ///< until their backends appear
   std::shared_ptr<const relay::ServingPlan> for_workers_;

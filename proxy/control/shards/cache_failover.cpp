@@ -62,13 +62,18 @@ CacheFailover::Output CacheFailover::step(const cluster::ClusterMap& map, base::
     return pool == map.pools.end() || pool->second.find_shard(entry.first.second) == nullptr;
   });
   for (const auto& [serial, pool] : map.pools) {
-    if (pool.spec.protocol != cluster::Protocol::kMemcached) continue;
+    if (pool.spec.protocol != cluster::Protocol::kMemcached || pool.shards.empty()) continue;
+    std::map<std::string_view, std::vector<const Backend*>> servers;  // by shard
+    for (const auto& [number, backend] : map.backends) {
+      if (backend.pool == serial && backend.state != cluster::BackendState::kRemoved)
+        servers[cluster::shard_name_of(backend.spec)].push_back(&backend);
+    }
     for (const Shard& shard : pool.shards) {
       Watch& watch = watches_[{serial, shard.name}];
       if (watch.proposed_index == shard.index && now < watch.proposed_at + kTimeToCommit) continue;
       std::optional<Shard> next;
       if (cluster::has_shard_replicas(pool.spec.consistency)) {
-        Context context{map, shard, cluster::servers_of(map, pool, shard), watch, now};
+        Context context{map, shard, std::move(servers[shard.name]), watch, now};
         observe(context);
         next = decide(context);
         for (const Backend* backend : context.servers) {

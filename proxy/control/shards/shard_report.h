@@ -51,6 +51,6 @@ relay::ShardFacts shard_facts(const cluster::ClusterMap& map, const Failing& fai
 
 /// Returns the metrics of all shards, or "" if no pool has shards.
 std::string render_shard_metrics(const cluster::ClusterMap& map, const Failing& failing,
-                                 const ProgressTable& progress);
+                                 const ProgressTable& progress, bool is_compact);
 
 }  // namespace quorate::control

@@ -127,37 +127,39 @@ std::string AdminPages::incident_metrics() {
   return control::render_incident_metrics(from_.incident_tracker.fresh_incidents(), pools);
 }
 
-void AdminPages::metrics(std::function<void(std::string)> answer) {
-  queries_.gather_reports([this, answer = std::move(answer)](
-                              const std::vector<relay::WorkerReport>& reports) {
-    control::ProcessUsage usage = control::read_process_usage();
-    usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
-    usage.reserved_bytes = from_.facts.memory.reserved;
-    usage.max_memory = from_.facts.memory.limit;
-    if (from_.clock_sync) usage.clock_skew_seconds = from_.clock_sync->skew_seconds();
-    const member::MemberStatus now = member_status();
-    const control::GroupReport group{.role = now.role,
-                                     .leads = now.leads,
-                                     .has_leader = now.has_leader,
-                                     .stopped = !now.stopped.empty(),
-                                     .term = now.term,
-                                     .applied = now.applied,
-                                     .behind = now.behind.value_or(0),
-                                     .epoch = from_.topology.map().epoch,
-                                     .cluster_version = from_.topology.map().cluster_version,
-                                     .known_cluster_version = now.known_cluster_version,
-                                     .version_held = !now.version_waits_for.empty(),
-                                     .outdated = !now.outdated.empty()};
-    const std::string page =
-        control::render_metrics(from_.topology.plan(), reports, group, motions(), usage, kVersion);
-    answer(page + admin::deprecated_metrics(page) + from_.drills.metrics() +
-           control::render_shard_metrics(
-               from_.topology.map(), from_.incident_tracker.backends().failing(), from_.progress) +
-           incident_metrics() +
-           control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
-                                       common::calendar_now()) +
-           control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));
-  });
+void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) {
+  queries_.gather_reports(
+      [this, is_full, answer = std::move(answer)](const std::vector<relay::WorkerReport>& reports) {
+        control::ProcessUsage usage = control::read_process_usage();
+        usage.start_time_seconds = static_cast<double>(from_.facts.started.count()) / 1e6;
+        usage.reserved_bytes = from_.facts.memory.reserved;
+        usage.max_memory = from_.facts.memory.limit;
+        if (from_.clock_sync) usage.clock_skew_seconds = from_.clock_sync->skew_seconds();
+        const member::MemberStatus now = member_status();
+        const control::GroupReport group{.role = now.role,
+                                         .leads = now.leads,
+                                         .has_leader = now.has_leader,
+                                         .stopped = !now.stopped.empty(),
+                                         .term = now.term,
+                                         .applied = now.applied,
+                                         .behind = now.behind.value_or(0),
+                                         .epoch = from_.topology.map().epoch,
+                                         .cluster_version = from_.topology.map().cluster_version,
+                                         .known_cluster_version = now.known_cluster_version,
+                                         .version_held = !now.version_waits_for.empty(),
+                                         .outdated = !now.outdated.empty()};
+        const bool is_compact = !is_full && control::needs_compact_metrics(from_.topology.plan());
+        const std::string page = control::render_metrics(from_.topology.plan(), reports, group,
+                                                         motions(), usage, kVersion, is_compact);
+        answer(page + admin::deprecated_metrics(page) + from_.drills.metrics() +
+               control::render_shard_metrics(from_.topology.map(),
+                                             from_.incident_tracker.backends().failing(),
+                                             from_.progress, is_compact) +
+               incident_metrics() +
+               control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
+                                           common::calendar_now()) +
+               control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));
+      });
 }
 
 void AdminPages::status(bool names_clients, std::function<void(std::string)> answer) {

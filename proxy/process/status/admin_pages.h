@@ -65,7 +65,7 @@ class AdminPages final : public admin::Pages, public control::Component {
   /// An upgrade passes this on, because the new process is no starting proxy.
   bool has_been_ready() const { return has_been_ready_; }
   void set_has_been_ready() { has_been_ready_ = true; }
-  void metrics(std::function<void(std::string)> answer) override;
+  void metrics(bool is_full, std::function<void(std::string)> answer) override;
   void status(bool names_clients, std::function<void(std::string)> answer) override;
   void members(std::function<void(std::string)> answer) override;
   std::string ring() override;

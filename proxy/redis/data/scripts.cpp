@@ -14,7 +14,9 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr size_t kMaxNotes = 16384;
+constexpr size_t kMaxNotedScripts = 16384;
+/// A script has a note for each backend.
+constexpr size_t kMaxNotes = 1 << 19;
 constexpr std::string_view kNoScriptReply = "-NOSCRIPT No matching script. Please use EVAL.\r\n";
 /// The Pending::opcode of the question SCRIPT EXISTS.
 constexpr uint16_t kAsksExistence = 1;
@@ -23,7 +25,8 @@ constexpr uint16_t kAsksExistence = 1;
 // the backend may have restarted. An odd note means "not in the script cache", and expires when the
 // cache gets another script.
 uint64_t loaded_note(const link::Backend& backend) {
-  return 2 + 2 * (backend.counters.connections_lost + backend.counters.connect_failures);
+  const uint64_t losses = backend.counters.connections_lost + backend.counters.connect_failures;
+  return 2 + 2 * ((uint64_t{backend.reuses()} << 40) + losses);
 }
 
 uint64_t unknown_note(const relay::ScriptCache& scripts) { return 1 + 2 * scripts.puts(); }
@@ -194,8 +197,9 @@ bool Scripts::is_valid_flush(std::span<const std::string_view> arguments) {
 
 void Scripts::drop_stale_notes() {
   const uint64_t flushes = relay_.facts.scripts.flushes();
-  if (flushes == script_flushes_ && seen_scripts_.size() < kMaxNotes &&
-      loaded_scripts_.size() < kMaxNotes) [[likely]]
+  if (flushes == script_flushes_ && seen_scripts_.size() < kMaxNotedScripts &&
+      loaded_scripts_.size() < kMaxNotedScripts &&
+      loaded_scripts_.size() * relay_.backends.size() < kMaxNotes) [[likely]]
     return;
   script_flushes_ = flushes;
   seen_scripts_.clear();

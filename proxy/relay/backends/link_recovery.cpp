@@ -57,6 +57,14 @@ void LinkRecovery::on_removed(Backend& backend) {
   }
 }
 
+void LinkRecovery::on_reused(Backend& backend, const BackendPlan& plan) {
+  losses_.refuse_waiters(backend);
+  std::vector<Link*> links;
+  backend.for_each_link([&links](Link& link) { links.push_back(&link); });
+  for (Link* link : links) losses_.drop(*link, LinkLoss::kUnwanted);
+  backend.reuse(plan.label, plan.reuses, turn_.now());
+}
+
 void LinkRecovery::on_primaries_changed(const Primaries::Changes& changes) {
   for (const cluster::BackendId id : changes.dropped) {
     losses_.refuse_waiters(backends_[id]);

@@ -36,6 +36,8 @@ class LinkRecovery {
   void on_news(cluster::BackendId id, BackendNews news);
   /// Closes the links of a backend that the plan no longer has, after their last replies.
   void on_removed(link::Backend& backend);
+  /// Ends all that a removed backend still does, because `plan` gives its id to another server.
+  void on_reused(link::Backend& backend, const BackendPlan& plan);
   /// Closes the links to former primaries, and asks the primaries for the reads of replicas that
   /// were dropped.
   void on_primaries_changed(const Primaries::Changes& changes);

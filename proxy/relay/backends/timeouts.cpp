@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "consensus/base/pacing.h"
+
 namespace quorate::relay {
 
 using link::Backend;
@@ -26,7 +28,11 @@ void Timeouts::check(Backend& backend) {
   if (backend.removed()) return;
   receivers_.notify(&Receiver::check_timeouts, backend);
   if (!backend.down()) return;
-  if (backend.retry_at() > turn_.now()) return turn_.wake_at(backend.retry_at());
+  if (backend.retry_at() > turn_.now()) {
+    // Each call of Relay::on_time() visits all backends.
+    return turn_.wake_at(
+        std::max(backend.retry_at(), turn_.now() + base::pause_after_pass(backends_.size())));
+  }
   backends_.reconnect(backend);
 }
 

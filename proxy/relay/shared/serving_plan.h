@@ -32,6 +32,7 @@ namespace quorate::relay {
 
 struct BackendPlan {
   cluster::BackendId id{};
+  uint32_t reuses = 0;  ///< how often the pool has given this id to another backend
   cluster::PoolId pool{};
   cluster::BackendSerial serial{};  ///< the group's number for the backend; 0 for a placeholder
   std::string name;                 ///< the name on the ring

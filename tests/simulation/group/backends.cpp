@@ -48,7 +48,6 @@ void Backends::probe(MemberId voter, Process& voter_process, const std::string& 
   }
   group::ProbeResult result{.probe = order.probe,
                             .answered = !it.killed,
-                            .latency = latency,
                             .run_id = it.killed ? "" : address + "#" + std::to_string(it.life),
                             .failure = it.killed ? "connection refused" : ""};
   const auto arrive = [this, voter, backend = order.backend, result, answer] {

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "backends/io/fault_injector.h"
+#include "consensus/group/detector.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
 #include "proxy/control/incidents/io/incident_tracker.h"
@@ -67,27 +68,34 @@ void HealthChecker::set_membership(member::Membership& membership) {
 void HealthChecker::on_plan() {
   const bool ordered = membership_ != nullptr && membership_->orders_probes();
   std::vector<ProbeTarget> targets;
+  const relay::ServingPlan& plan = topology_.plan();
+  std::vector<std::vector<cluster::BackendId>> by_pool(plan.pools.size());
+  for (const auto& backend : plan.backends) {
+    if (backend != nullptr && !backend->is_placeholder())
+      by_pool[backend->pool].push_back(backend->id);
+  }
   for (const config::PoolSettings& pool : settings_.pools) {
-    for (const auto& plan : topology_.plan().pools) {
-      if (plan == nullptr || plan->name != pool.name) continue;
-      std::vector<cluster::BackendId> backends;
-      for (const auto& backend : topology_.plan().backends) {
-        if (backend == nullptr || backend->pool != plan->id || backend->is_placeholder()) continue;
-        backends.push_back(backend->id);
-        targets.push_back({.backend = backend,
-                           .protocol = pool.protocol,
-                           .interval = ordered && pool.discovery == config::Discovery::kNone
-                                           ? base::Duration::zero()
-                                           : pool.probe_interval,
-                           .timeout = pool.probe_timeout,
-                           .busy_timeout = pool.limits.busy_timeout,
-                           .is_large = plan->is_quorum() || plan->has_shard_replicas()});
-      }
-      health_.set_pool(plan->id, health_options(pool, is_alone_), backends);
+    const relay::PoolPlan* served = plan.pool_named(pool.name);
+    if (served == nullptr) continue;
+    for (const cluster::BackendId id : by_pool[served->id]) {
+      targets.push_back({.backend = plan.backends[id],
+                         .protocol = pool.protocol,
+                         .interval = ordered && pool.discovery == config::Discovery::kNone
+                                         ? base::Duration::zero()
+                                         : pool.probe_interval,
+                         .timeout = pool.probe_timeout,
+                         .busy_timeout = pool.limits.busy_timeout,
+                         .is_large = served->is_quorum() || served->has_shard_replicas()});
     }
+    health_.set_pool(served->id, health_options(pool, is_alone_), by_pool[served->id]);
   }
   if (ordered) add_foreign_targets(targets);
   prober_.set_targets(targets);
+  std::erase_if(silent_probes_, [this](const auto& one) { return !prober_.has_target(one.first); });
+}
+
+void HealthChecker::on_tick(const Tick& tick) {
+  if (!first_identities_.empty()) tick.membership.request_all(std::exchange(first_identities_, {}));
 }
 
 /// A voter also checks the backends of pools that it does not serve, if they need no TLS. The voter
@@ -139,6 +147,10 @@ void HealthChecker::note_identity(const ProbeResult& result) {
   if (result.run_id.empty() || agreed == topology_.map().backends.end()) return;
   if (agreed->second.run_id == result.run_id) return;
   const cluster::NoteIdentity change{agreed->first, agreed->second.run_id, result.run_id};
+  if (agreed->second.run_id.empty() && !has_copies(topology_.map().pools.at(agreed->second.pool))) {
+    first_identities_.emplace_back(change);
+    return;
+  }
   membership_->request(cluster::Change(change), [](const group::Outcome&) {});
 }
 
@@ -163,8 +175,8 @@ bool HealthChecker::is_silent_only_here(const ProbeResult& result) {
   }
   const cluster::DetectionSpec& spec = map.pools.at(backend->second.pool).spec.detection;
   const base::Duration flood = settings_.cluster.election_timeout / 2;
-  const base::Duration check =
-      std::chrono::milliseconds(uint64_t{spec.interval_ms} + spec.deadline_ms);
+  const base::Duration check = group::Detector::steady_interval(spec, map.backends.size()) +
+                               std::chrono::milliseconds(spec.deadline_ms);
   // An observer gets the link states one flood later.
   const base::Duration news =
       std::max(check + flood, 6 * flood) + (result.order == 0 ? flood : base::Duration{});
@@ -182,7 +194,6 @@ void HealthChecker::on_probe(const ProbeResult& result) {
     membership_->on_probe({.probe = result.order,
                            .answered = result.answered || refused_only,
                            .undecided = result.undecided && !refused_only,
-                           .latency = result.latency,
                            .run_id = run_id_for_map(result),
                            .failure = result.failure});
   }
@@ -196,6 +207,7 @@ void HealthChecker::on_probe(const ProbeResult& result) {
   health_.set_multiplier(incident_tracker_.local_health().multiplier(common::monotonic_now()));
   health_.on_probe(result.backend, result.answered);
   apply_health();
+  readmit_if_steady(result.backend);
   if (health_.in_doubt(result.backend)) probe_soon(result.backend);
 }
 
@@ -282,16 +294,17 @@ void HealthChecker::apply_health() {
   for (const HealthChange& change : changes) {
     change.ejected ? eject(change.backend) : readmit(change.backend);
   }
-  std::vector<cluster::BackendId> joined;
-  for (const auto& backend : topology_.plan().backends) {
-    if (backend == nullptr || backend->is_placeholder()) continue;
-    // A backend with a new login has a new id, under which Health has never ejected it.
-    const bool waits = backend->state == cluster::BackendState::kJoining ||
-                       (backend->state == cluster::BackendState::kEjected &&
-                        !topology_.map().backends.at(backend->serial).by_operator);
-    if (waits && health_.steady(backend->id)) joined.push_back(backend->id);
-  }
-  for (const cluster::BackendId id : joined) readmit(id);
+}
+
+void HealthChecker::readmit_if_steady(cluster::BackendId id) {
+  const relay::BackendPlan* backend = topology_.find_backend(id);
+  if (!is_alone_ || phase_ == Phase::kStopping || backend == nullptr || backend->is_placeholder())
+    return;
+  // A backend with a new login has a new id, under which Health has never ejected it.
+  const bool waits = backend->state == cluster::BackendState::kJoining ||
+                     (backend->state == cluster::BackendState::kEjected &&
+                      !topology_.map().backends.at(backend->serial).by_operator);
+  if (waits && health_.steady(id)) readmit(id);
 }
 
 void HealthChecker::eject(cluster::BackendId id) {

@@ -37,6 +37,7 @@ class HealthChecker final : public Component {
   void set_membership(member::Membership& membership) override;
   /// Probes the backends of the current plan from now on.
   void on_plan() override;
+  void on_tick(const Tick& tick) override;
   /// Makes the map agree with Health again, after a reload has redefined pools.
   void on_reload();
   void forget(cluster::PoolId pool) { health_.remove_pool(pool); }
@@ -59,6 +60,7 @@ class HealthChecker final : public Component {
   void probe_soon(cluster::BackendId id);
   void notify_workers(cluster::BackendId id, relay::BackendNews news);
   void apply_health();
+  void readmit_if_steady(cluster::BackendId id);
   void eject(cluster::BackendId id);
   void readmit(cluster::BackendId id);
 
@@ -74,6 +76,7 @@ class HealthChecker final : public Component {
   Health health_;
   Prober prober_;
   std::map<cluster::BackendId, uint32_t> silent_probes_;  ///< for is_silent_only_here()
+  std::vector<cluster::Change> first_identities_;         ///< for the next tick
 };
 
 }  // namespace quorate::control

@@ -477,7 +477,6 @@ void Prober::end_round(Probe& probe, std::string failure) {
               .failure = std::move(failure),
               .server_version = probe.server_version,
               .run_id = answered ? probe.run_id : std::string(),
-              .latency = now - probe.began,
               .outage = probe.outage.length(now)});
 }
 

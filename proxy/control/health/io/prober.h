@@ -35,7 +35,6 @@ struct ProbeResult {
   std::string failure;         ///< why the probe got no valid reply
   std::string server_version;  ///< empty if unknown
   std::string run_id;          ///< empty if unknown, and for memcached
-  base::Duration latency{};    ///< duration of the whole round
   base::Duration outage{};     ///< time since probes began to go unanswered
 };
 

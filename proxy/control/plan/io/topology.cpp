@@ -7,10 +7,20 @@ namespace quorate::control {
 
 bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
+  const auto is_the_same = [this](const auto& old_entry, const auto& new_entry) {
+    const cluster::Backend& backend = new_entry.second;
+    if (old_entry.second == backend) return true;
+    cluster::Backend without_id = backend;
+    without_id.run_id.clear();
+    if (old_entry.second != without_id || has_copies(map_->pools.at(backend.pool))) return false;
+    is_plan_behind_ = true;
+    return true;
+  };
   // Members matter only for their advertised addresses, and sessions only as owners of slots.
   const bool shows_owners = std::ranges::any_of(
       map_->pools, [](const auto& entry) { return entry.second.spec.has_redis_cluster_slots(); });
-  return before->pools != map_->pools || before->backends != map_->backends ||
+  return before->pools != map_->pools ||
+         !std::ranges::equal(before->backends, map_->backends, is_the_same) ||
          before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
          (before->sessions != map_->sessions && has_replicas()) ||
          (shows_owners && before->members != map_->members);
@@ -24,6 +34,11 @@ void Topology::build_plan(const config::Settings& settings,
                           const std::map<std::string, FoundServers>& found,
                           cluster::SessionId session) {
   plan_ = builder_.build(settings, *map_, found, session, canary_pass_.plan());
+  is_plan_behind_ = false;
+  ids_.clear();
+  for (const auto& backend : plan_->backends) {
+    if (backend != nullptr) ids_.try_emplace(backend->serial, backend->id);
+  }
 }
 
 bool Topology::has_replicas() const {
@@ -36,10 +51,8 @@ const relay::BackendPlan* Topology::find_backend(cluster::BackendId id) const {
 }
 
 std::optional<cluster::BackendId> Topology::backend_of(cluster::BackendSerial serial) const {
-  for (const auto& backend : plan_->backends) {
-    if (backend != nullptr && backend->serial == serial) return backend->id;
-  }
-  return std::nullopt;
+  const auto found = ids_.find(serial);
+  return found != ids_.end() ? std::optional(found->second) : std::nullopt;
 }
 
 std::string Topology::label_of(cluster::BackendId id) const {

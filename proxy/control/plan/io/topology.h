@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <utility>
 
 #include "proxy/control/faults/canary_access.h"
@@ -18,8 +19,11 @@ namespace quorate::control {
 
 class Topology {
  public:
-  /// Returns true if the plan must be rebuilt.
+  /// Returns true if the plan must be rebuilt at once.
   bool set_map(std::shared_ptr<const cluster::ClusterMap> next);
+  /// Returns true if the plan lacks first run_ids of pools without copies. A start brings one for
+  /// each backend, and no command depends on them, so they wait for the next tick.
+  bool is_plan_behind() const { return is_plan_behind_; }
   /// Returns true if the plan must be rebuilt, because a drill has begun or is over.
   bool renew_canary_pass(base::WallTime now);
   /// Builds the next plan from the current map; see PlanBuilder::build().
@@ -60,6 +64,8 @@ class Topology {
   CanaryAccess canary_pass_;
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
+  std::unordered_map<cluster::BackendSerial, cluster::BackendId> ids_;  ///< of `plan_`
+  bool is_plan_behind_ = false;
 };
 
 }  // namespace quorate::control

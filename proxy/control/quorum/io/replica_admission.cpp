@@ -5,6 +5,7 @@
 
 #include "backends/redis/identity.h"
 #include "backends/redis/quorum/acceptor.h"
+#include "consensus/base/pacing.h"
 #include "consensus/base/text.h"
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/ring/hash.h"
@@ -24,6 +25,8 @@ constexpr base::Duration kPollTimeout = 1s;
 /// Time between two checks of a backend. The leader uses kSoon until the backend is admitted.
 constexpr base::Duration kPoll = 1s;
 constexpr base::Duration kSoon = 100ms;
+/// Keeps the leader at 333 checks a second.
+constexpr base::Duration kTimePerCheck = 3ms;
 
 /// Returns true if the backend must keep its data when it is admitted. Slots rely on a backend that
 /// is not admitted after ThawSlots, and in a new pool (where the backend is empty).
@@ -76,7 +79,7 @@ void ReplicaAdmission::check(const cluster::ClusterMap& map, const cluster::Back
   const bool is_urgent =
       !backend.incarnation && membership_->member_status().leads && seen.refused.empty();
   const base::Instant now = common::monotonic_now();
-  seen.next_check = now + (is_urgent ? kSoon : kPoll);
+  seen.next_check = now + (is_urgent ? kSoon : check_interval());
   if (client_.is_asking(backend.serial)) return;
   const bool keeps = must_keep_data(map, backend);
   seen.asked = {
@@ -91,8 +94,21 @@ void ReplicaAdmission::check(const cluster::ClusterMap& map, const cluster::Back
                .origin = seen.origin,
                .next = seen.asked.next,
                .keeps = keeps,
-               .mark = action >= Action::kMark ? quorum_mark(map, backend) : cluster::DataMark(),
+               .mark = action >= Action::kMark ? mark_of(map, backend) : cluster::DataMark(),
                .timeout = kPollTimeout});
+}
+
+base::Duration ReplicaAdmission::check_interval() const {
+  return base::paced(kPoll, seen_.size(), kTimePerCheck);
+}
+
+cluster::DataMark ReplicaAdmission::mark_of(const cluster::ClusterMap& map,
+                                            const cluster::Backend& backend) {
+  if (std::exchange(marks_index_, map.index) != map.index) marks_.clear();
+  const auto [known, is_new] = marks_.try_emplace(backend.pool);
+  if (is_new) known->second = quorum_mark(map, backend);
+  known->second.origin = origin_of(map, backend);
+  return known->second;
 }
 
 void ReplicaAdmission::on_result(const AdmitResult& result) {
@@ -142,7 +158,7 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
                      !may_empty(*map, backend, seen.returned_at);
   // The warning waits until all other backends have been checked again.
   if (waits && refusal.empty() &&
-      common::monotonic_now() > seen.returned_at + kPoll + kPollTimeout) {
+      common::monotonic_now() > seen.returned_at + check_interval() + kPollTimeout) {
     refusal =
         "restarted with stored data and may have the only copy: the resync starts when a majority "
         "of the other replicas answers; see `quorate pool recover`";
@@ -187,7 +203,7 @@ void ReplicaAdmission::go_on(const cluster::ClusterMap& map, const cluster::Back
   } else if (result.admitted || seen.asked.action >= Action::kMark) {
     return;  // the next check shows the result
   } else if (holds) {
-    if (map.cluster_version >= 3 && result.mark != quorum_mark(map, backend))
+    if (map.cluster_version >= 3 && result.mark != mark_of(map, backend))
       check(map, backend, Action::kMark);
   } else if (seen.tried_as != result.who.process) {
     check(map, backend, Action::kTry);

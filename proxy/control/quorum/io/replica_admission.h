@@ -87,10 +87,16 @@ class ReplicaAdmission {
   /// after `since`. An older check does not count, because servers can lose power together.
   bool may_empty(const cluster::ClusterMap& map, const cluster::Backend& backend,
                  base::Instant since) const;
+  /// Returns cluster::quorum_mark(), which reads all slots and so is computed once for each map.
+  cluster::DataMark mark_of(const cluster::ClusterMap& map, const cluster::Backend& backend);
+  /// Returns the time between two checks of a backend that is not urgent.
+  base::Duration check_interval() const;
   void propose(const cluster::Change& change, cluster::BackendSerial backend);
   void log_refusal(const cluster::Backend& backend, Seen& seen, const std::string& refusal);
 
   AdmissionClient client_;
+  std::map<cluster::PoolSerial, cluster::DataMark> marks_;
+  cluster::Index marks_index_ = 0;
   member::Membership* membership_ = nullptr;
   std::shared_ptr<const relay::ServingPlan> plan_;
   std::map<cluster::BackendSerial, Seen> seen_;

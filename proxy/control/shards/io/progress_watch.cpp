@@ -1,9 +1,9 @@
 #include "proxy/control/shards/io/progress_watch.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
+#include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 
 namespace quorate::control {
@@ -20,8 +20,7 @@ constexpr base::Duration kTimeForOnePoll = std::chrono::milliseconds(2);
 }  // namespace
 
 void ProgressWatch::on_tick(const Topology& topology, base::Duration interval, base::Instant now) {
-  const base::Duration needed = kTimeForOnePoll * static_cast<int64_t>(watched_.size());
-  if (now - last_round_ < std::max(interval, needed)) return;
+  if (now - last_round_ < base::paced(interval, watched_.size(), kTimeForOnePoll)) return;
   last_round_ = now;
   std::map<cluster::BackendSerial, Watched> left = std::exchange(watched_, {});
   for (const auto& server : topology.plan().backends) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "consensus/base/format.h"
+#include "consensus/base/pacing.h"
 #include "proxy/common/clock.h"
 #include "proxy/control/shards/shard_report.h"
 
@@ -20,6 +21,7 @@ constexpr base::Duration kMemberPollInterval = std::chrono::seconds(1);
 constexpr base::Duration kObserverPollInterval = std::chrono::seconds(5);
 /// A reason that keeps changing adds one entry to the log in this time.
 constexpr base::Duration kJoinRefusalPause = std::chrono::seconds(1);
+constexpr base::Duration kTimePerRefusal = std::chrono::milliseconds(1);
 constexpr size_t kJoinRefusalBytes = 1024;
 
 }  // namespace
@@ -62,6 +64,8 @@ void ShardWatch::publish_facts(const BackendTracker& backends, base::Instant now
 
 void ShardWatch::note_join_refusals(member::Membership& membership, base::Instant now,
                                     uint64_t unix_seconds) {
+  if (now < next_refusals_) return;
+  next_refusals_ = now + base::paced({}, topology_.map().backends.size(), kTimePerRefusal);
   std::erase_if(next_notes_, [&](const auto& entry) { return entry.second <= now; });
   std::vector<cluster::NoteJoinRefusal> notes;
   for (const auto& [serial, backend] : topology_.map().backends) {

@@ -55,6 +55,7 @@ class ShardWatch {
   cluster::Index facts_index_ = 0;
   base::Instant next_facts_{};
   base::Instant not_leading_at_{};
+  base::Instant next_refusals_{};
   /// The earliest time of a server's next NoteJoinRefusal. Times in the past are dropped.
   std::map<cluster::BackendSerial, base::Instant> next_notes_;
 };

@@ -13,12 +13,14 @@ struct Watcher {
   cluster::ClusterMap map = cluster::map_with_pool(cluster::OnEject::kKeep, "-");
   Detector detector{1};
   Instant now{1s};
+  size_t news = 0;
 
   Watcher() { detector.follow(map, now); }
   /// Waits for the next order.
   ProbeOrder next() {
     while (true) {
       detector.on_time(now);
+      news += detector.take_news(now).size();
       const auto orders = detector.take_orders();
       if (!orders.empty()) return orders.front();
       REQUIRE(detector.next_deadline() != base::kNever);
@@ -45,7 +47,7 @@ TEST_CASE("probes are an interval apart, and each failure and each answer begins
   watcher.answer(order, true);
   CHECK(watcher.summary().failures == 0);
   CHECK(watcher.summary().answers == 1);
-  CHECK(watcher.detector.take_news().size() == 1);
+  CHECK(watcher.news == 1);
 }
 
 TEST_CASE("a voter whose timers are often late needs more failures to accuse a backend") {
@@ -101,6 +103,45 @@ TEST_CASE("traffic that fails brings the next probe forward, but not again and a
   watcher.answer(watcher.next(), true);
   CHECK(watcher.now == before + 50ms);
   CHECK(watcher.summary().failures == 0);
+}
+
+TEST_CASE("of 1,000 backends only those that wait for a decision are probed at the full rate") {
+  Watcher watcher;
+  for (uint32_t number = 2; number <= 1000; ++number) {
+    watcher.map.backends[BackendSerial{number}] = watcher.map.backends.begin()->second;
+  }
+  const BackendSerial failing{7};
+  const BackendSerial returning{8};
+  const BackendSerial dead{9};
+  watcher.map.backends.at(returning).state = cluster::BackendState::kEjected;
+  watcher.map.backends.at(dead).state = cluster::BackendState::kEjected;
+  watcher.detector.follow(watcher.map, watcher.now);
+  std::map<BackendSerial, uint32_t> probes;
+  const auto run_for_ten_seconds = [&](auto answers) {
+    probes.clear();
+    uint32_t all = 0;
+    for (const Instant end = watcher.now + 10s; watcher.now < end;) {
+      watcher.detector.on_time(watcher.now);
+      for (const ProbeOrder& order : watcher.detector.take_orders()) {
+        ++all;
+        ++probes[order.backend];
+        watcher.answer(order, answers(order.backend));
+      }
+      watcher.detector.take_news(watcher.now);
+      watcher.now = std::max(watcher.now, watcher.detector.next_deadline());
+    }
+    return all;
+  };
+  CHECK(run_for_ten_seconds([&](BackendSerial one) { return one != failing && one != dead; }) <
+        10'200);
+  CHECK(probes.size() == 1000);
+  CHECK(probes.at(BackendSerial{1000}) >= 9);
+  CHECK(probes.at(dead) <= 10);
+  CHECK(probes.at(failing) >= 40);
+  CHECK(probes.at(returning) >= 40);
+
+  CHECK(run_for_ten_seconds([](BackendSerial) { return false; }) <= 25'100);
+  CHECK(probes.at(BackendSerial{1000}) >= 20);
 }
 
 TEST_CASE("a backend that is removed or moved is not probed as the one it was") {

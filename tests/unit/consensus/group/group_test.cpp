@@ -86,7 +86,7 @@ class Alone {
       pass(10ms);
       for (const ProbeOrder& order : std::exchange(probes, {})) {
         const bool answers = order.backend == BackendSerial{1} ? a_answers : b_answers;
-        group.on_probe({.probe = order.probe, .answered = answers, .latency = 1ms}, now);
+        group.on_probe({.probe = order.probe, .answered = answers}, now);
       }
       settle();
     }

@@ -65,7 +65,7 @@ class Three {
     bool more = output.more || output.persist.has_value();
     if (output.persist) group.on_persisted(output.persist->sequence, now_);
     for (const ProbeOrder& order : output.probes) {
-      group.on_probe({.probe = order.probe, .answered = answers, .latency = 1ms}, now_);
+      group.on_probe({.probe = order.probe, .answered = answers}, now_);
       more = true;
     }
     for (const MemberEnvelope& envelope : output.to_members) {

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include <set>
+
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/plan/seed.h"
 #include "tests/unit/proxy/config/world.h"
@@ -67,6 +69,26 @@ bool has(const std::vector<std::string>& names, const std::string& name) {
 }
 
 }  // namespace
+
+TEST_CASE("addresses that come and go do not use up ids, and a reused id is marked") {
+  const auto settings = file("rehash");
+  auto map = map_of(settings);
+  PlanBuilder builder;
+  std::set<std::pair<cluster::BackendId, uint32_t>> given;
+  for (int round = 0; round < 300; ++round) {
+    const std::string name = "127.0.0.2:" + std::to_string(1000 + round);
+    change(map, cluster::AddBackend{map.find_pool("p")->serial, {.name = name, .address = name}});
+    const auto plan = builder.build(settings, map);
+    REQUIRE(plan->backends.size() < 80);
+    CHECK(plan->backends[0]->name == "a");
+    for (const auto& backend : plan->backends) {
+      if (backend == nullptr || backend->name != name) continue;
+      CHECK(given.emplace(backend->id, backend->reuses).second);
+    }
+    change(map, cluster::RemoveBackend{serial_of(map, name)});
+  }
+  CHECK(given.size() == 300);
+}
 
 TEST_CASE("a plan has the map's backends with the file's passwords, and the map's epoch") {
   const auto settings = file("spare");
