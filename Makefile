@@ -27,7 +27,7 @@ make record-release keep the files and frames of this version in tests/releases/
 make bench          compare with nutcracker and haproxy (15 min; BENCH=quick: 2 min;
                     BENCH=check: only check that the instructions per request did not grow)
 make bench-cluster  measure a cluster: changes per second, failover times (20 min)
-make bench-quorum   measure a quorum pool: cost, failover times, lost writes (40 min)
+make bench-quorum   measure a quorum pool: cost, failover times, lost writes, steady states (150 min)
 make bench-shards   measure pools with replicas: lost writes, cost, failover times (15 min)
 make bench-drills   run the same drills against Sentinel, Redis Cluster and quorate (6 min)
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)

@@ -1,7 +1,7 @@
 """`make bench-quorum`: measures the cost and the failover times of a pool with consistency =
 "quorum".
 
-    quorum --build build                 everything; writes bench/results/ (40 minutes)
+    quorum --build build                 everything; writes bench/results/ (150 minutes; "garbage" takes 100)
     quorum --build build --mode quick    a short round into BUILD/bench-results
     quorum --build build cost memory     repeats these parts and keeps the other results
 

@@ -22,7 +22,7 @@ Coordinator::Coordinator(const Options& options)
       sweep_state_(context_, servers_, slots_, schedule_),
       copy_errors_(context_, counters_, operations_, servers_, sweep_state_),
       validator_(context_, output_, slots_, sweep_state_, suspects_),
-      writes_(context_, slots_, sweep_state_),
+      writes_(slots_, sweep_state_),
       tombstones_(context_, counters_, operations_, requests_, servers_, slots_, schedule_,
                   sweep_state_, writes_),
       expirer_(context_, operations_, timers_, slots_, schedule_, transactions_.lock_waits()),

@@ -164,7 +164,7 @@ inline constexpr std::chrono::milliseconds kExpiryHorizon = std::chrono::minutes
 inline constexpr size_t kExpiryIndexBytes = size_t{256} << 20;
 /// The keys that are checked for expiry at a time: normally, and while keys are overdue.
 inline constexpr uint32_t kExpiryChecks = 128;
-inline constexpr uint32_t kMostExpiryChecks = 8192;
+inline constexpr uint32_t kMaxExpiryChecks = 8192;
 /// A slot drops its tombstones so often during Options::sweep_pause.
 inline constexpr int kCollectionsPerSweepPause = 4;
 /// The most lists of tombstones in flight, and about their most bytes.

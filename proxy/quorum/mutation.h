@@ -60,7 +60,6 @@ enum class Mutation : uint8_t {
   // Garbage collection.
   kWatermarkThoughMissed,
   kWatermarkOverOpenWrite,  // M12
-  kCompleteWithUnchosenWrite,
   kDropBeforeQuorum,
   kExpireUnread,
   kExpireAtFixedPace,

@@ -548,11 +548,11 @@ class Comparison {
       const std::string key = "k" + std::to_string(number);
       const auto its_slot = static_cast<uint16_t>(key[1] % kSlotsUsed);
       const std::string slot_text = std::to_string(its_slot);
-      const std::string term = to_string(likely_term(its_slot));
+      const Term term = likely_term(its_slot);
       if (kind < 6) {
         draw_copied_key(asked, its_slot, term, key);
       } else if (kind == 6) {
-        add(asked, {slot_text, term, key});
+        add(asked, {slot_text, to_string(term), key});
       } else {
         add(asked, {kind == 7 ? slot_text : key});
       }
@@ -574,12 +574,13 @@ class Comparison {
         what = RaiseWatermark{likely_term(slot), random_.below(counter_ + 3), {}, kind == 13};
     }
   }
-  void draw_copied_key(Asked& asked, uint16_t slot, std::string_view term, std::string_view key) {
+  void draw_copied_key(Asked& asked, uint16_t slot, Term term, std::string_view key) {
     Meta meta{
         .version = random_.chance_ppm(200'000) ? likely_base(std::string(key)) : next_version(slot),
         .type = random_.chance_ppm(300'000) ? Type::kNone : Type::kString,
         .reply = random_.chance_ppm(500'000) ? kUnlock : ""};
-    meta.version = std::min(meta.version, {model_.fence_term_of(slot), base::kMaxCounter});
+    meta.version.term = std::min(meta.version.term, term);
+    highest_ = std::max(highest_, meta.version.counter);
     std::string real = meta.present() ? std::to_string(random_.below(1000)) : "";
     std::string modelled = real;
     if (!dumps_.empty() && random_.chance_ppm(300'000)) {
@@ -589,7 +590,7 @@ class Comparison {
     std::string stored;
     append_meta(meta, stored);
     const size_t begin = asked.arguments.size();
-    add(asked, {std::to_string(slot), term, key, stored});
+    add(asked, {std::to_string(slot), to_string(term), key, stored});
     asked.other_payload += asked.arguments.substr(begin);
     add(asked, {real});
     wire::append_bulk(asked.other_payload, modelled);

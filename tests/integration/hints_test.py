@@ -390,7 +390,7 @@ class Copies(HintsTest):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3, sweep_rate=1)
         self.answers(member.proxy, [("SET", f"gone{i}", 1) for i in range(3000)])
-        member.proxy.kill()
+        member.kill()
         member.start()  # its sweep would now take several minutes
         wait_until(lambda: self.answers(member.proxy, [("SET", "gone", 1)]) == [b"OK"], "writes", 30)
         self.answers(member.proxy, [("DEL", f"gone{i}") for i in range(3000)] + [("DEL", "gone")])

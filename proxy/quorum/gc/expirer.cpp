@@ -30,7 +30,7 @@ void Expirer::note_state(const Key& key, bool is_present, int64_t expires_at_ms,
   } else if (is_present && expires_at_ms != 0) {
     const bool is_new = add(key.name, key.hash, expires_at_ms);
     if (is_new && lag() > limits::kExpiryTick && !mutated(Mutation::kExpireAtFixedPace)) {
-      credits_ = std::min(credits_ + 2, limits::kMostExpiryChecks);
+      credits_ = std::min(credits_ + 2, limits::kMaxExpiryChecks);
     }
   } else {
     index_.erase(key.hash);
@@ -42,7 +42,7 @@ void Expirer::note_expiry(std::string_view key, int64_t expires_at_ms) {
 }
 
 void Expirer::on_time() {
-  for (uint32_t i = 0; i < limits::kMostExpiryChecks && has_room(limits::kExpiryChecks); ++i) {
+  for (uint32_t i = 0; i < limits::kMaxExpiryChecks && has_room(limits::kExpiryChecks); ++i) {
     if (!index_.take_due(context_.wall_ms(), name_)) break;
     if (operations_.count(Origin::kExpiry) >= limits::kExpiryChecks) --credits_;
     check(name_);
@@ -93,7 +93,7 @@ base::Duration Expirer::time_left() const {
 bool Expirer::has_room(uint32_t checks) const {
   const uint32_t running = operations_.count(Origin::kExpiry);
   return !context_.is_leaving() &&
-         (running < checks || (credits_ > 0 && running < limits::kMostExpiryChecks));
+         (running < checks || (credits_ > 0 && running < limits::kMaxExpiryChecks));
 }
 
 int64_t Expirer::after_pause_ms() const {

@@ -10,13 +10,8 @@
 
 namespace quorate::quorum {
 
-WriteTracker::WriteTracker(const Context& context, const SlotOwnership& slots,
-                           SweepState& sweep_state)
-    : context_(context),
-      slots_(slots),
-      sweep_state_(sweep_state),
-      writes_(1),
-      open_(cluster::kSlots) {}
+WriteTracker::WriteTracker(const SlotOwnership& slots, SweepState& sweep_state)
+    : slots_(slots), sweep_state_(sweep_state), writes_(1), open_(cluster::kSlots) {}
 
 void WriteTracker::on_proposal(Operation& operation) {
   const base::Version& version = operation.proposal.version;
@@ -68,13 +63,8 @@ void WriteTracker::release(WriteId id) {
   (write.older != 0 ? writes_[write.older].newer : open.oldest) = write.newer;
   (write.newer != 0 ? writes_[write.newer].older : open.newest) = write.older;
   free_.push_back(id);
-  if (write.newest == 0 || write.accepted == write.all) [[likely]]
-    return;
-  if (slots_[write.slot].term != write.first.term) return;
-  const bool is_chosen = ReplicaSet(context_.table(), write.slot).is_write_quorum(write.accepted) ||
-                         mutated(Mutation::kCompleteWithUnchosenWrite);
-  sweep_state_.note_missed(
-      write.slot, static_cast<ReplicaMask>(is_chosen ? write.all & ~write.accepted : write.all));
+  if (write.newest == 0 || slots_[write.slot].term != write.first.term) return;
+  sweep_state_.note_missed(write.slot, static_cast<ReplicaMask>(write.all & ~write.accepted));
 }
 
 }  // namespace quorate::quorum

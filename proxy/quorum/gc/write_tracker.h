@@ -3,15 +3,14 @@
 //
 // A write is everything that one operation proposes under one term. It is open until the operation
 // has finished and no request for it is in flight. Then each replica has either acknowledged the
-// newest version that any replica may have, or has missed the write (SweepState::note_missed). If
-// no quorum has that version, all replicas count as having missed it.
+// newest version that any replica may have, or has missed the write (SweepState::note_missed). So
+// if a quorum has missed nothing, every write is chosen.
 #pragma once
 
 #include <cstdint>
 #include <vector>
 
 #include "consensus/base/version.h"
-#include "proxy/quorum/context.h"
 #include "proxy/quorum/operation.h"
 #include "proxy/quorum/replica_set.h"
 
@@ -23,7 +22,7 @@ class SweepState;
 
 class WriteTracker {
  public:
-  WriteTracker(const Context& context, const SlotOwnership& slots, SweepState& sweep_state);
+  WriteTracker(const SlotOwnership& slots, SweepState& sweep_state);
 
   /// Opens the operation's write, unless it is open. REQUIRES: a proposal has just begun.
   void on_proposal(Operation& operation);
@@ -55,7 +54,6 @@ class WriteTracker {
 
   void release(WriteId id);
 
-  const Context& context_;
   const SlotOwnership& slots_;
   SweepState& sweep_state_;
 
