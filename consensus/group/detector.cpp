@@ -29,6 +29,7 @@ void Detector::follow(const cluster::ClusterMap& map, Instant now) {
       return false;
     }
     under_way_.erase(watch.probe);
+    expired_.erase(watch.expired);
     waiting_.erase({watch.next, serial});
     deadlines_.erase({watch.deadline, serial});
     return true;
@@ -58,6 +59,7 @@ void Detector::follow(const cluster::ClusterMap& map, Instant now) {
 void Detector::rest() {
   watches_.clear();
   under_way_.clear();
+  expired_.clear();
   waiting_.clear();
   deadlines_.clear();
 }
@@ -77,9 +79,8 @@ void Detector::on_result(const ProbeResult& result, Instant now) {
   const auto found = under_way_.find(result.probe);
   if (found == under_way_.end()) {  // the probe has timed out, or is obsolete
     // An undecided result is late only if this process was stalled: the backend has not failed.
-    for (auto& [serial, late] : watches_) {
-      if (result.undecided && late.expired == result.probe) late.failures = 0;
-    }
+    const auto late = expired_.find(result.probe);
+    if (result.undecided && late != expired_.end()) watches_.at(late->second).failures = 0;
     return;
   }
   finish(found->second, watches_.at(found->second), result, now);
@@ -87,6 +88,7 @@ void Detector::on_result(const ProbeResult& result, Instant now) {
 
 void Detector::finish(BackendSerial serial, Watch& watch, const ProbeResult& result, Instant now) {
   under_way_.erase(watch.probe);
+  expired_.erase(watch.expired);
   deadlines_.erase({watch.deadline, serial});
   watch.probe = watch.expired = 0;
   count(watch, result, now);
@@ -151,6 +153,7 @@ void Detector::on_time(Instant now) {
     const uint64_t expired = watch.probe;
     finish(serial, watch, {.answered = false, .failure = "no answer in time"}, now);
     watch.expired = expired;
+    expired_[expired] = serial;
   }
   if (now >= batch_end_) {
     batch_end_ = base::end_of_batch(now);

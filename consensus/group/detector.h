@@ -82,7 +82,8 @@ class Detector {
 
   base::Random random_;
   std::map<BackendSerial, Watch> watches_;
-  std::map<uint64_t, BackendSerial> under_way_;
+  std::map<uint64_t, BackendSerial> under_way_;  ///< by Watch::probe
+  std::map<uint64_t, BackendSerial> expired_;    ///< by Watch::expired
   uint64_t last_probe_ = 0;
   uint32_t multiplier_ = 1;
   Queue waiting_;    ///< the backends without a running probe, by Watch::next

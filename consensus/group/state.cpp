@@ -204,6 +204,8 @@ void Group::State::on_traffic(BackendSerial backend, uint32_t failures_in_a_row,
 void Group::State::on_time(Instant now) {
   advance(now);
   if (now >= raft_.next_deadline()) raft_.on_time(now);
+  // No other event orders probes. An order may end the previous probe at once, and a slow process
+  // would then order for ever, without reading a reply.
   detector_.on_time(now);
   expire_requests();
   finish_event();
@@ -231,7 +233,6 @@ void Group::State::finish_event() {
     report_wanted_ = decision_wanted_ = true;
     next_flood_ = now_;
   }
-  detector_.on_time(now_);
   if (feed_.take_news()) report_wanted_ = true;
   if (leads_ && now_ >= next_report_request_) request_reports();
   if (std::exchange(report_wanted_, false)) report();

@@ -273,11 +273,14 @@ void Voter::pump() {
   // flush() may have closed a connection, which can produce more output.
   if (again_) return pump();
   // A timer of 0 ms that is started from a timer would keep libuv from reading its sockets.
-  const base::Instant soonest = common::monotonic_now() + std::chrono::milliseconds(1);
-  timer_.start_at(std::max(group_->next_deadline(), soonest), [this] {
-    group_->on_time(common::monotonic_now());
-    pump();
-  });
+  constexpr base::Duration kShortestWait = std::chrono::milliseconds(1);
+  // A timer that is about to fire stays, or a stream of events would postpone it for ever.
+  if (timer_.is_active() && timer_.due_in() <= kShortestWait) return;
+  timer_.start_at(std::max(group_->next_deadline(), common::monotonic_now() + kShortestWait),
+                  [this] {
+                    group_->on_time(common::monotonic_now());
+                    pump();
+                  });
 }
 
 bool Voter::carry_out(group::Output& output) {

@@ -16,8 +16,9 @@ constexpr base::Duration kFirstAnswerWait = std::chrono::seconds(1);
 void Health::set_pool(cluster::PoolId pool_id, const HealthOptions& options,
                       const std::vector<cluster::BackendId>& backends) {
   Pool& pool = pools_[pool_id];
+  const std::set<cluster::BackendId> kept(backends.begin(), backends.end());
   for (const cluster::BackendId id : pool.backends) {
-    if (std::ranges::find(backends, id) != backends.end()) continue;
+    if (kept.contains(id)) continue;
     backends_.erase(id);
     ejected_.erase(id);
   }

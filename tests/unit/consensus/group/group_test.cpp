@@ -116,6 +116,21 @@ TEST_CASE("a group of one leads, has an id, a name and a session without time pa
   CHECK(*alone.group.published() == alone.group.map());
 }
 
+TEST_CASE("the result of a probe orders no probe, however late it is") {
+  Alone alone;
+  alone.define_pool();
+  alone.pass(200ms);
+  REQUIRE(!alone.probes.empty());
+  for (const ProbeOrder& order : alone.probes) {
+    alone.now += 1s;
+    alone.group.on_probe({.probe = order.probe, .undecided = true}, alone.now);
+    alone.group.on_traffic(order.backend, 1, alone.now);
+    CHECK(alone.group.take_output().probes.empty());
+  }
+  alone.group.on_time(alone.now);
+  CHECK(alone.group.take_output().probes.size() == 2);
+}
+
 TEST_CASE("a request that the map does not allow is refused with the reason") {
   Alone alone;
   const Outcome outcome = alone.ask(cluster::RemovePool{cluster::PoolSerial{3}});
