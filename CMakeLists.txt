@@ -173,6 +173,10 @@ if(QUORATE_LTO)
     SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS "-O2;-flto")
   target_link_options(quorate_base INTERFACE -flto=auto LINKER:--gc-sections)
   target_link_options(quorate PRIVATE LINKER:-z,pack-relative-relocs)
+  # The linker keeps the first copy of an inline function, such as std::string::append. That must be
+  # the data path's: a copy that was built for size is several times slower.
+  list(TRANSFORM DATA_PATH REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE archives)
+  target_link_options(quorate PRIVATE LINKER:--whole-archive ${archives} LINKER:--no-whole-archive)
 endif()
 foreach(part quorate_base quorate_consensus quorate_storage)
   quorate_optimize_under_asan(${part})
@@ -186,7 +190,8 @@ add_dependencies(quorate commit)
 install(CODE "execute_process(COMMAND_ERROR_IS_FATAL ANY COMMAND ${CMAKE_COMMAND} -E env
   PREFIX=\${CMAKE_INSTALL_PREFIX} ${CMAKE_SOURCE_DIR}/conf/packaging/install $<TARGET_FILE:quorate>)")
 
-# An optimized program is hardened. The standard library checks its indexes outside the data path.
+# An optimized program is hardened. The standard library checks its indexes outside the data path,
+# except in the few functions that are not inlined and that the data path shares.
 if(CMAKE_BUILD_TYPE MATCHES Rel AND NOT QUORATE_SANITIZE)
   foreach(part ${DATA_PATH} ${DATA_PATH_IO} ${OTHER_PARTS})
     target_compile_options(${part} PRIVATE -fPIE -fstack-protector-strong -fstack-clash-protection
