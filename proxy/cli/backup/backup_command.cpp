@@ -6,6 +6,7 @@
 #include <functional>
 #include <map>
 #include <new>
+#include <optional>
 #include <ostream>
 #include <string>
 #include <utility>
@@ -79,15 +80,16 @@ class Backup {
       : options_(options),
         progress_(progress),
         retry_policy_(retry_policy),
-        pool_(open_pool(options, retry_policy)),
-        archive_(options.file, {pool_.protocol, pool_.name, began_ms_}) {}
+        pool_(open_pool(options, retry_policy)) {
+    begin_archive();
+  }
 
   /// Returns the report.
   std::string run() {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
-    const uint64_t bytes = archive_.finish();
+    const uint64_t bytes = archive_->finish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
         "{}\n",
@@ -100,6 +102,13 @@ class Backup {
   }
 
  private:
+  /// Discards all that was saved.
+  void begin_archive() {
+    archive_.emplace(options_.file, Label{pool_.protocol, pool_.name, began_ms_});
+    saved_ = 0;
+    left_out_.clear();
+  }
+
   bool leaves_out(const std::string& key) {
     if (is_reserved(key)) return true;
     if (const std::string& holder = pool_.holder_of(key); holder != pool_.name) {
@@ -119,48 +128,54 @@ class Backup {
     uint64_t expected = 0;
     for (const auto& size : keyspace.sizes()) expected += size.second;
     progress_.begin("saving", expected);
-    const uint32_t databases = keyspace.count_databases();
-    for (uint32_t database = 0; database < databases; ++database) {
-      const auto save_keys = [&](const Words& keys, const Words& types) {
-        const auto sink = [&](const std::vector<Record>& records) {
-          for (const Record& record : records) save(database, record);
-          progress_.advance(records.size());
-        };
-        reader.read(database, keys, sink, types);
-      };
-      if (pool_.endpoint.is_quorum) {
-        list_then_visit(keyspace, database, save_keys);
-        continue;
+    uint32_t database = 0;
+    const auto save_page = [&](const Words& listed, const Words& listed_types) {
+      Words keys;
+      Words types;
+      for (size_t i = 0; i < listed.size(); ++i) {
+        if (leaves_out(listed[i])) continue;
+        keys.push_back(listed[i]);
+        if (!listed_types.empty()) types.push_back(listed_types[i]);
       }
-      keyspace.scan(database, [&](Words& keys) {
-        std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
-        save_keys(keys, {});
+      const auto sink = [&](const std::vector<Record>& records) {
+        for (const Record& record : records) save(database, record);
+        progress_.advance(records.size());
+      };
+      reader.read(database, keys, sink, types);
+    };
+    if (pool_.endpoint.is_quorum) return save_quorum_pool(keyspace, expected, save_page);
+    for (const uint32_t count = keyspace.count_databases(); database < count; ++database) {
+      keyspace.scan(database, [&](const Words& keys) {
+        save_page(keys, {});
         return true;
       });
     }
   }
 
-  /// Lists all keys first, so that a scan that begins again saves and counts no key twice.
-  void list_then_visit(Keyspace& keyspace, uint32_t database,
-                       const std::function<void(const Words& keys, const Words& types)>& visit) {
-    constexpr size_t kKeysAtOnce = 500;
-    KeyList listing(options_.file);  // each key is followed by its type
-    const auto add = [&](const Words& keys, const Words& types) {
+  /// Saves each page as it is listed. If the scan begins again, so does the file. All keys are then
+  /// listed first, so that a further restart repeats only the listing.
+  void save_quorum_pool(
+      Keyspace& keyspace, uint64_t expected,
+      const std::function<void(const Words& keys, const Words& types)>& save_page) {
+    std::optional<KeyList> listing;  // each key is followed by its type
+    const auto on_page = [&](const Words& keys, const Words& types) {
+      if (!listing) return save_page(keys, types);
       for (size_t i = 0; i < keys.size(); ++i) {
-        listing.add(keys[i]);
-        listing.add(types[i]);
+        listing->add(keys[i]);
+        listing->add(types[i]);
       }
     };
-    keyspace.scan_with_types(database, add, [&] { listing.clear(); });
-    listing.visit_pages(2 * kKeysAtOnce, [&](Words& page) {
+    keyspace.scan_with_types(0, on_page, [&] { listing.emplace(options_.file); });
+    if (!listing) return;
+    begin_archive();
+    progress_.begin("saving", expected);
+    constexpr size_t kKeysAtOnce = 500;
+    listing->visit_pages(2 * kKeysAtOnce, [&](Words& page) {
       Words keys;
       Words types;
-      for (size_t i = 0; i + 1 < page.size(); i += 2) {
-        if (leaves_out(page[i])) continue;
-        keys.push_back(std::move(page[i]));
-        types.push_back(std::move(page[i + 1]));
-      }
-      visit(keys, types);
+      for (size_t i = 0; i < page.size(); ++i)
+        (i % 2 == 0 ? keys : types).push_back(std::move(page[i]));
+      save_page(keys, types);
     });
   }
 
@@ -174,7 +189,7 @@ class Backup {
   void save(const Words& words) {
     std::string bytes;
     append_words(bytes, words);
-    archive_.append(bytes);
+    archive_->append(bytes);
   }
 
   void save_items() {
@@ -191,7 +206,7 @@ class Backup {
       store.read(keys, [this](const Item& item) {
         std::string bytes;
         append_item(bytes, item, false);
-        archive_.append(bytes);
+        archive_->append(bytes);
         ++saved_;
       });
       progress_.advance(keys.size());
@@ -203,7 +218,7 @@ class Backup {
   RetryPolicy& retry_policy_;
   int64_t began_ms_ = unix_ms();
   PoolAccess pool_;
-  ArchiveWriter archive_;
+  std::optional<ArchiveWriter> archive_;
   uint32_t database_ = 0;  // of the last record in the file
   uint64_t saved_ = 0;
   std::map<std::string, uint64_t> left_out_;  // by reason

@@ -74,19 +74,27 @@ void Keyspace::scan(uint32_t database, const std::function<bool(Words&)>& visit,
   constexpr int kMaxRestarts = 300;
   int restarts = 0;
   std::string cursor = "0";
+  bool is_asked = false;
   do {
     Words keys;
     retry_policy_.run([&] {
+      const bool was_asked = std::exchange(is_asked, false);
       server_.use(database);
       try {
-        auto page = scan_page(server_.connection(), cursor, types);
+        client::BlockingClient& connection = server_.connection();
+        if (!was_asked) ask_for_page(connection, cursor, types != nullptr);
+        auto page = receive_page(connection, cursor, types);
         // Release 0.2.0 tells no types, and neither does a pool with prefix rules.
         if (!page && types != nullptr && page.error() == "-ERR syntax error") {
           types = nullptr;
-          page = scan_page(server_.connection(), cursor);
+          ask_for_page(connection, cursor);
+          page = receive_page(connection, cursor);
         }
         if (!page) server_.refuse_listing(page.error(), "SCAN");
         keys = std::move(page).value();
+        // The pool lists the next page while the caller reads the keys of this one.
+        is_asked = types != nullptr && cursor != "0";
+        if (is_asked) ask_for_page(connection, cursor, true);
       } catch (const TransientError& error) {
         const bool have_moved =
             std::string_view(error.what()).find("keys have moved") != std::string_view::npos;

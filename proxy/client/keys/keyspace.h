@@ -35,7 +35,7 @@ class Keyspace {
   /// `visit` returns false.
   void scan(uint32_t database, const std::function<bool(Words&)>& visit);
   /// Works like scan(), for a quorum pool. `types` has the type of each small key, and "" for the
-  /// others. Calls `on_restart` before the scan begins again.
+  /// others. Calls `on_restart` before the scan begins again. `visit` must not use this object.
   void scan_with_types(uint32_t database,
                        const std::function<void(const Words& keys, const Words& types)>& visit,
                        const std::function<void()>& on_restart);

@@ -35,14 +35,17 @@ std::string key_in_dump(std::string_view line) {
 
 }  // namespace
 
-base::Result<std::vector<std::string>, std::string> scan_page(client::BlockingClient& server,
-                                                              std::string& cursor,
-                                                              std::vector<std::string>* types) {
+void ask_for_page(client::BlockingClient& server, const std::string& cursor, bool with_types) {
   // A server of a quorum pool counts each key and its meta.
-  const std::string count = std::to_string(kKeysPerScanPage * (types == nullptr ? 1 : 2));
-  const std::string reply = types == nullptr
-                                ? server.ask({"SCAN", cursor, "COUNT", count})
-                                : server.ask({"SCAN", cursor, "COUNT", count, "WITHTYPES"});
+  const std::string count = std::to_string(kKeysPerScanPage * (with_types ? 2 : 1));
+  server.send(with_types ? client::redis_command({"SCAN", cursor, "COUNT", count, "WITHTYPES"})
+                         : client::redis_command({"SCAN", cursor, "COUNT", count}));
+}
+
+base::Result<std::vector<std::string>, std::string> receive_page(client::BlockingClient& server,
+                                                                 std::string& cursor,
+                                                                 std::vector<std::string>* types) {
+  const std::string reply = server.receive();
   const auto tree = wire::parse_resp_tree(reply);
   if (!tree || tree.value().elements.size() != (types == nullptr ? 2 : 3)) {
     return base::Failure{refusal_in(reply)};

@@ -19,10 +19,13 @@ namespace quorate::keys {
 /// A page has about this many keys, and may have none.
 inline constexpr size_t kKeysPerScanPage = 500;
 
-/// Returns the keys of one page and advances `cursor`, or returns a refusal. The cursor is "0"
-/// before the first page and after the last one. Only a quorum pool accepts `types`, and sets it to
-/// the type of each key, or "" unless the value is small (SCAN … WITHTYPES).
-base::Result<std::vector<std::string>, std::string> scan_page(
+/// Sends SCAN. The cursor is "0" before the first page and after the last one. Only a quorum pool
+/// accepts `with_types` (SCAN … WITHTYPES).
+void ask_for_page(client::BlockingClient& server, const std::string& cursor,
+                  bool with_types = false);
+/// Returns the keys of that page and advances `cursor`, or returns a refusal. `types` is given if
+/// they were asked for. It gets the type of each key, or "" unless the value is small.
+base::Result<std::vector<std::string>, std::string> receive_page(
     client::BlockingClient& server, std::string& cursor, std::vector<std::string>* types = nullptr);
 
 /// Returns a refusal, or nullopt after it has passed every key to `visit`. If `visit` returns

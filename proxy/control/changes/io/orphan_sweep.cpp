@@ -150,7 +150,8 @@ class ServerSweep {
   void scan(BlockingClient& server) {
     std::string cursor = "0";
     do {
-      const auto page = keys::scan_page(server, cursor);
+      keys::ask_for_page(server, cursor);
+      const auto page = keys::receive_page(server, cursor);
       if (!page) return fail(server, "SCAN", page.error());
       // An empty page counts, too: a bad server's cursor may never end.
       listed_ += keys::kKeysPerScanPage;
