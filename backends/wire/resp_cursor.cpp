@@ -5,7 +5,26 @@
 
 namespace quorate::wire {
 
+bool RespCursor::read_short_bulk(RespElement& element) {
+  constexpr size_t kLongestHead = 6;  // "$999" CR LF
+  if (rest_.size() < kLongestHead || rest_[0] != '$') return false;
+  size_t size = 0;
+  size_t at = 1;
+  for (; at < kLongestHead - 2 && rest_[at] >= '0' && rest_[at] <= '9'; ++at) {
+    size = size * 10 + static_cast<size_t>(rest_[at] - '0');
+  }
+  const size_t end = at + 2 + size;
+  if (at == 1 || end + 2 > rest_.size() || rest_[at] != '\r' || rest_[at + 1] != '\n' ||
+      rest_[end] != '\r' || rest_[end + 1] != '\n') {
+    return false;
+  }
+  element = {'$', 0, rest_.substr(at + 2, size)};
+  rest_.remove_prefix(end + 2);
+  return true;
+}
+
 bool RespCursor::read(RespElement& element) {
+  if (read_short_bulk(element)) return true;
   const size_t line_end = rest_.find('\r');
   if (line_end == std::string_view::npos || line_end == 0 || line_end + 1 >= rest_.size() ||
       rest_[line_end + 1] != '\n') {

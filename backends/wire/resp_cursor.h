@@ -32,6 +32,9 @@ class RespCursor {
   std::string_view skip();
 
  private:
+  /// Reads the most common element without a search. Returns false for any other.
+  bool read_short_bulk(RespElement& element);
+
   std::string_view rest_;
 };
 

@@ -166,7 +166,7 @@ inline constexpr size_t kExpiryIndexBytes = size_t{256} << 20;
 inline constexpr uint32_t kExpiryChecks = 128;
 inline constexpr uint32_t kMaxExpiryChecks = 8192;
 /// A slot drops its tombstones so often during Options::sweep_pause.
-inline constexpr int kCollectionsPerSweepPause = 4;
+inline constexpr int kCollectionsPerSweepPause = 2;
 /// The most lists of tombstones in flight, and about their most bytes.
 inline constexpr size_t kDropsAtOnce = 64;
 inline constexpr size_t kDropBytes = size_t{256} * 1024;

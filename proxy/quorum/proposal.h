@@ -43,6 +43,7 @@ struct Proposal {
   uint64_t pieces = 0;            ///< the pieces of a dump that this copy has staged, or 0
   base::Version version;
   base::Version base;
+  acceptor::Type base_type = acceptor::Type::kNone;  ///< see acceptor::Delta
 };
 
 /// What the runner of a command wrote, on its way to the other replicas.

@@ -44,7 +44,7 @@ void ProposalSender::send(Operation& operation, uint8_t replica) {
   acceptor::Delta delta;
   delta.version = proposal.version;
   delta.base = proposal.base;
-  delta.base_type = operation.result.type;  // only a lock uses it, and a lock keeps the type
+  delta.base_type = proposal.base_type;
   if (proposal.kind == Proposal::Kind::kRenewal) {
     delta.expires_at_ms = operation.state.expires_at_ms;
     delta.body = acceptor::Body::kNothing;

@@ -125,6 +125,7 @@ void Proposer::propose_renewal(Operation& operation, const base::Version& base, 
   proposal.kind = Proposal::Kind::kRenewal;
   proposal.is_state_known = false;
   proposal.base = base;
+  proposal.base_type = operation.state.type;
   begin_proposal(operation, purpose);
   expect_state(operation);
   for (uint8_t i = 0; i < operation.set.count; ++i) {
@@ -144,9 +145,12 @@ void Proposer::propose_delta(Operation& operation) {
   proposal.base = operation.key->base.version;
   if (!operation.key->is_known) proposal.base = {};
   begin_proposal(operation, Purpose::kClient);
-  if (const redis::Plan& plan = operation.plan; !plan.mark.empty()) {
-    expect(operation, operation.key->base.type, plan.expires_at_ms, plan.mark);
-  }
+  const redis::Plan& plan = operation.plan;
+  const redis::BaseState& base = operation.key->base;
+  const bool is_typed =
+      !plan.mark.empty() || (!proposal.base.is_zero() && base.holder() == nullptr);
+  proposal.base_type = is_typed ? base.type : acceptor::Type::kNone;
+  if (is_typed) expect(operation, base.type, plan.expires_at_ms, plan.mark);
   if (sender_.may_run_on_all(operation)) {
     for (uint8_t i = 0; i < operation.set.count; ++i) sender_.send(operation, i);
   } else {
@@ -341,7 +345,7 @@ void Proposer::on_accepted(Operation& operation, uint8_t replica, const acceptor
     if (!effects.messages.empty()) operation.plan.messages = effects.messages;
     operation.plan.may_make_key |= effects.made_key;
   }
-  // The answer to a whole state or to a lock contains no meta.
+  // The answer to a whole state, a lock or an update may lack the version.
   if (proposal.kind != Proposal::Kind::kState && answer.meta.version == proposal.version) {
     operation.result = {proposal.version, answer.meta.type, answer.meta.expires_at_ms};
     operation.result.mark = redis::mark_of(answer.meta.reply);

@@ -664,6 +664,11 @@ class Comparison {
     } else {
       draw_write(asked);
       delta.reply = reply_from_;
+      const auto found = model_.metas().find(asked.key);
+      if (found != model_.metas().end() && !found->second.recorded.starts_with('L') &&
+          random_.chance_ppm(800'000)) {
+        delta.base_type = likely_type(asked.key);
+      }
       if (reply_from_ == ReplyFrom::kCommand) delta.largest_whole = some_largest_whole();
     }
     asked.request.what = delta;

@@ -165,7 +165,8 @@ struct Delta {
   int64_t now_us = 0;
   /// kNothing: the mark to record (lock_mark.h), or empty. Only a new lock needs memory.
   std::string_view mark;
-  /// A lock: the type of `base`, which it keeps. Its kOk has no meta: the proposer knows it.
+  /// The type of `base`. A lock keeps it, and so its kOk has no meta. For a command it is kNone
+  /// unless the key exists and has no lock; the meta of its kOk then has only an integer reply.
   Type base_type = Type::kNone;
 
   bool operator==(const Delta&) const = default;

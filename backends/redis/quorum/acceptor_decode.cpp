@@ -336,8 +336,12 @@ Answer WriteAnswers::next() {
   if (rest_.rest().starts_with('*')) return ScriptReply(rest_.skip()).read(Question::kWrite);
   Answer answer;
   RespElement element;
+  const char* begin = rest_.rest().data();
   if (!rest_.read(element)) return answer;
-  if (element.type == ':' && element.text == "1") {
+  if (element.type == ':' && base::parse_integer<int64_t>(element.text)) {
+    answer.kind = AnswerKind::kOk;
+    answer.meta.reply = {begin, 1 + element.text.size()};
+  } else if (element.is_bulk() && element.text == "OK") {
     answer.kind = AnswerKind::kOk;
   } else if (const auto meta = element.is_bulk() ? parse_meta(element.text) : std::nullopt) {
     answer.kind = AnswerKind::kOk;

@@ -5,6 +5,7 @@
 // term of each slot. proxy/quorum/fence_cache.h decides when that is safe.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <span>
@@ -35,10 +36,10 @@ struct BatchedWrite {
     kConfirm = 'C',  ///< a string that ends a lock
     kDelete = 'D',
     kLock = 'L',
-    kNothing = 'E',     ///< any other Body::kNothing
-    kAdd = 'N',         ///< a command that needs memory, and never removes its key
-    kAddToField = 'F',  ///< the same, with ReplyFrom::kField
-    kRemove = 'R',      ///< a command that needs no memory
+    kNothing = 'E',  ///< any other Body::kNothing
+    kAdd = 'N',      ///< a command that needs memory, and never removes its key
+    kUpdate = 'U',   ///< the same, on a key that exists and has no lock (Delta::base_type)
+    kRemove = 'R',   ///< a command that needs no memory
   };
   uint64_t id = 0;  ///< the caller's
   Version version;
@@ -84,16 +85,16 @@ class Writes {
   WriteList close(std::string& out, std::vector<BatchedWrite> spare = {});
 
  private:
-  std::string& bytes_for(Kind kind) { return kind == Kind::kString ? string_bytes_ : other_bytes_; }
-  void insert(const Target& target, const BatchedWrite& write);
+  void insert(const Target& target, const BatchedWrite& write, size_t size);
 
   cluster::PoolSerial pool_{};
   WriteList list_;
   BatchedWrite last_;
   std::string_view last_bytes_;
   size_t strings_ = 0;
-  std::string string_bytes_;
-  std::string other_bytes_;
+  size_t updates_ = 0;
+  std::array<std::string, 3> bytes_;  ///< of the strings, of the updates, and of the others
+  size_t size_ = 0;                   ///< of all bytes
 };
 
 /// Iterates over the answers to `size` writes. Every answer is kBroken if the reply does not fit.
@@ -162,6 +163,8 @@ class Reads {
 
   /// Returns the number of replies, and appends the commands. REQUIRES: the batch is not empty.
   uint8_t encode(std::string& out) const;
+  /// Returns that number for a batch with so many commands, of which some read their slot.
+  static uint8_t replies(size_t commands, size_t commands_with_slot);
 
  private:
   cluster::PoolSerial pool_{};

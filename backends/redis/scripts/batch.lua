@@ -1,14 +1,14 @@
--- Writes a batch of different keys, each as if it had come alone. The strings come first.
+-- Writes a batch of different keys, each as if it had come alone. Strings come first, then updates.
 --
 -- A write is: the meta's key, the new meta, the key, an operand, and further words. Its shape is two
 -- bytes: its kind (Writes::Kind), and the number of its further words. The operand is a string's
--- value, or the base as "aT:S:C|". The further words are a command without its key. The new meta of
--- a delta is a format, with "%s" for the type. That of a command ends with ":%d".
+-- value, or the beginning of the base's meta. The further words are a command without its key. In
+-- the new meta, a type that the proxy cannot know is "?". That of a command lacks the reply.
 --
--- Returns per write 1, its new meta, or its refusal. If it has checked each write, the generation
--- comes first.
+-- Returns per write "OK", its new meta, or its refusal; for an update its integer reply instead.
+-- If it has checked each write, the generation comes first.
 local try, format, match, type, unpack = redis.pcall, string.format, string.match, type, unpack
-local STRING, CONFIRM, DELETE, LOCK, NOTHING, FIELD, REMOVE = string.byte('SCDLEFR', 1, 7)
+local STRING, CONFIRM, DELETE, LOCK, NOTHING, UPDATE, REMOVE = string.byte('SCDLEUR', 1, 7)
 local shape, count, first = {string.byte(shapes, 1, -1)}, #shapes / 2, 1
 -- Filling a table of the right size costs a third of growing one.
 local function table_of(size) return {unpack(ARGV, 1, size)} end
@@ -17,27 +17,85 @@ local function read_slots()
   slots = {}
   for slot in string.gmatch(ARGV[5], '%d+') do slots[#slots + 1] = slot end
 end
+local function is_exact(reply) return type(reply) == 'number' and reply < 2 ^ 53 and reply > -2 ^ 53 end
+-- Returns the new meta of a delta. `letter` is the type of the base, if it is needed.
+local function meta_after(kind, at, letter, reply)
+  local text, key = ARGV[at + 1], ARGV[at + 2]
+  if letter == '-' or kind == REMOVE then letter = letters[call('TYPE', key).ok] or '-' end
+  if letter then text = string.gsub(text, '%?|(%d+)', letter == '-' and '-|0' or letter .. '|%1', 1) end
+  if kind == NOTHING then return text end
+  if type(reply) ~= 'number' or is_exact(reply) then return text .. recorded(reply) end
+  return text .. ':' .. (find(text, '|h|', 1, true) and call('HGET', key, ARGV[at + 5]) or call('GET', key))
+end
+-- Runs the updates, unless one of them does not find its base. These loops are the cost of INCR.
+local function update()
+  local size, at, ARGV, answers, skipped = 0, from, ARGV, answers, first - 1
+  local names, keys = table_of(2 * count), table_of(count)
+  for i = first, count do
+    if shape[2 * i - 1] ~= UPDATE then break end
+    size = size + 1
+    names[size], keys[size], at = ARGV[at], ARGV[at + 2], at + 4 + shape[2 * i]
+  end
+  local metas, find, try, unpack = call('MGET', unpack(names, 1, size)), find, try, unpack
+  at = from
+  for i = 1, size do
+    if find(metas[i] or '', ARGV[at + 3], 1, true) ~= 1 then return end
+    at = at + 4 + shape[2 * (skipped + i)]
+  end
+  if call('EXISTS', unpack(keys, 1, size)) ~= size then return end
+  local stored, texts = 0, {[0] = ':0', ':1'}  -- of the replies so far
+  redis.setresp(3)
+  at = from
+  for i = first, skipped + size do
+    local after = at + 4 + shape[2 * i]
+    local reply, text = try(ARGV[at + 4], ARGV[at + 2], unpack(ARGV, at + 5, after - 1)), nil
+    local known = texts[reply]
+    if not known and is_exact(reply) then
+      known = format(':%d', reply)
+      texts[reply] = known
+    end
+    if known then
+      text, answers[i] = ARGV[at + 1] .. known, reply
+    elseif type(reply) == 'table' and reply.err then
+      answers[i] = {'ERR', reply.err}
+    else
+      text = meta_after(UPDATE, at, nil, reply)
+      answers[i] = text
+    end
+    if text then names[stored + 1], names[stored + 2], stored = ARGV[at], text, stored + 2 end
+    at = after
+  end
+  if stored > 0 then call('MSET', unpack(names, 1, stored)) end
+  redis.setresp(2)
+  first, from = first + size, at
+end
+
 if not is_current then
   read_slots()
   fence = call('HMGET', KEYS[1], 'i', 'n', unpack(slots))
   if fence[1] ~= ARGV[1] then return {'NOFENCE'} end
 elseif strings > 0 and not try('MSET', unpack(ARGV, from, from + 4 * strings - 1)).err then
   first, from = strings + 1, from + 4 * strings
-  for i = 1, strings do answers[i] = 1 end
+  for i = 1, strings do answers[i] = 'OK' end
+end
+if is_current and shape[2 * first - 1] == UPDATE then
+  update()
+  if first > count then return answers end
 end
 
--- All checks come before the first write.
-local starts, types, keys = table_of(count), table_of(count), table_of(2 * count)
+-- The other writes. All their checks come before the first of them.
+local starts, keys = table_of(count), table_of(2 * count)
 for i = first, count do
   starts[i], keys[i] = from, ARGV[from]
   from = from + 4 + shape[2 * i]
 end
-local metas, skipped = call('MGET', unpack(keys, first, count)), first - 1
+local metas, skipped, BLANK = call('MGET', unpack(keys, first, count)), first - 1, 'a0:0:0|-|0|'
 local function version_of(meta) return meta and match(meta, '^a([%d:]+)|') or '0:0:0' end
 -- `keys` collects the keys that must exist from its beginning, and the others from its end.
 local present, absent = 0, 2 * count + 1
--- The writes that need no memory, those that change the slot's locked names, and the high waters.
-local free, names, highs = {}, {}, {}
+-- The types of the bases, the writes that need no memory, those that change the slot's locked names,
+-- and the high waters.
+local types, free, names, highs = {}, {}, {}, {}
 for i = first, count do
   local at, kind, meta, refused = starts[i], shape[2 * i - 1], metas[i - skipped], nil
   if fence then
@@ -46,12 +104,12 @@ for i = first, count do
     refused = fence_term ~= term and {'STALE', fence_term} or refusal(term, counter, meta, high)
     if not refused and counter + 0 > high + 0 then highs[i] = {counter + 0, term .. '|' .. counter} end
   end
-  types[i] = false
-  if not refused and kind ~= STRING then
-    local base, letter, lock = match(meta or 'a0:0:0|-|0|', '^([^|]*|)(.)|%d+|(L?)')
+  if refused or kind == STRING then
+  elseif kind ~= CONFIRM and kind ~= DELETE and find(meta or BLANK, ARGV[at + 3], 1, true) ~= 1 then
+    refused = {'NEED', version_of(meta)}
+  else
+    local letter, lock = match(meta or BLANK, '|(.)|%d+|(L?)')
     if kind == CONFIRM or kind == DELETE then  -- they have no base
-    elseif base ~= ARGV[at + 3] or kind == LOCK and match(ARGV[at + 1], '|(.)') ~= letter then
-      refused = {'NEED', version_of(meta)}
     elseif letter == '-' then
       types[i], absent, keys[absent - 1] = letter, absent - 1, ARGV[at + 2]
     else
@@ -60,7 +118,7 @@ for i = first, count do
     if lock == 'L' or kind == DELETE or kind == NOTHING or kind == REMOVE then free[i] = true end
     if lock == 'L' or kind == LOCK or kind == CONFIRM then names[i] = kind == LOCK and 'SADD' or 'SREM' end
   end
-  answers[i] = refused or 1
+  answers[i] = refused or 'OK'
 end
 if present > 0 and call('EXISTS', unpack(keys, 1, present)) ~= present or
     absent <= 2 * count and call('EXISTS', unpack(keys, absent, 2 * count)) ~= 0 then
@@ -71,37 +129,22 @@ if present > 0 and call('EXISTS', unpack(keys, 1, present)) ~= present or
   end
 end
 
--- Returns the new meta of a delta that may have made or removed its key, or has another reply.
-local function meta_after(kind, at, letter, reply)
-  local text, key = ARGV[at + 1], ARGV[at + 2]
-  if letter == '-' or kind == REMOVE then letter = letters[call('TYPE', key).ok] or '-' end
-  if letter == '-' then text = string.gsub(text, '|%d+|', '|0|', 1) end
-  if kind == NOTHING then return format(text, letter) end
-  if type(reply) == 'number' and math.abs(reply) < 2 ^ 53 then return format(text, letter, reply) end
-  text = format(string.sub(text, 1, -4), letter)
-  if type(reply) ~= 'number' then return text .. recorded(reply) end
-  return text .. ':' .. (kind == FIELD and call('HGET', key, ARGV[at + 5]) or call('GET', key))
-end
 -- Runs the writes whose entry in `free` is `is_free`.
 local function write(is_free)
   local size, store = 0, try
   for i = first, count do
-    if answers[i] == 1 and free[i] == is_free then
-      local at, kind = starts[i], shape[2 * i - 1]
+    if answers[i] == 'OK' and free[i] == is_free then
+      local at, kind, words = starts[i], shape[2 * i - 1], shape[2 * i]
       local text = ARGV[at + 1]
-      if shape[2 * i] > 0 then
-        local letter = types[i]
-        local reply = try(ARGV[at + 4], ARGV[at + 2], unpack(ARGV, at + 5, at + 3 + shape[2 * i]))
-        local is = type(reply)
-        if is == 'number' and letter ~= '-' and kind ~= REMOVE and reply < 1e15 and reply > -1e15 then
-          text = format(text, letter, reply)
-        elseif is == 'table' and reply.err then
-          text = nil
+      if words > 0 then
+        local reply = try(ARGV[at + 4], ARGV[at + 2], unpack(ARGV, at + 5, at + 3 + words))
+        if type(reply) == 'table' and reply.err then
+          text, answers[i] = nil, {'ERR', reply.err}
         else
-          text = meta_after(kind, at, letter, reply)
+          text = meta_after(kind, at, types[i], reply)
+          -- After a command has run, an error must not pass for "nothing changed".
+          answers[i], store = kind == UPDATE and is_exact(reply) and reply or text, call
         end
-        -- After a command has run, an error must not pass for "nothing changed".
-        answers[i], store = text or {'ERR', reply.err}, text and call or store
       elseif kind == NOTHING then
         text = meta_after(kind, at, types[i])
         answers[i] = text
@@ -123,7 +166,7 @@ write(nil)
 if next(free) then
   local deleted, size = {}, 0
   for i in pairs(free) do
-    if answers[i] == 1 and shape[2 * i - 1] == DELETE then
+    if answers[i] == 'OK' and shape[2 * i - 1] == DELETE then
       deleted[#deleted + 1], keys[size + 1], size = i, ARGV[starts[i] + 2], size + 1
     end
   end

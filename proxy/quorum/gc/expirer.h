@@ -1,6 +1,6 @@
 // Expirer: deletes the keys of this worker's slots when they expire, without a scan. It learns of
-// expiries from the owner's writes and from sweeps. When a key is due, an operation reads it as a
-// client would, and so writes a tombstone only if the key has really expired. The index is
+// expiries from the owner's writes and from sweeps. When a key is due, an operation reads it or
+// uses its cached state, and so writes a tombstone only if the key has really expired. The index is
 // therefore only a hint.
 //
 // A locked key and the record of a transaction are due after a pause, too. Their coordinator may

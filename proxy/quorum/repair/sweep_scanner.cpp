@@ -182,7 +182,11 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
     }
   }
   scan.cursor.assign(answer.cursor);
-  if (scan.cursor == "0") scan.stage = Stage::kListed;
+  if (scan.cursor == "0") {
+    scan.stage = Stage::kListed;
+  } else if (sweep_state_.abandon_pass()) {
+    scan.stage = Stage::kDone;
+  }
   if (scan.purging == 0) return;
   schedule_.charge(limits::kCompareCost * scan.purging);
   requests_.send({.about = About::kPurge, .backend = scan.backend}, scan.backend,

@@ -73,6 +73,19 @@ bool SweepState::in_pass(uint16_t slot) const {
          records_[slot].is_in_pass && records_[slot].term == state.term;
 }
 
+bool SweepState::abandon_pass() {
+  int inside = 0;
+  int waiting = 0;
+  for (uint16_t slot = 0; slot < cluster::kSlots; ++slot) {
+    if (!slots_.is_owned(slot)) continue;
+    if (in_pass(slot) && records_[slot].was_swept) return false;  // the next pass may leave it out
+    if (!records_[slot].was_swept) ++(in_pass(slot) ? inside : waiting);
+  }
+  if (inside > 0 && inside >= waiting) return false;
+  for (const uint16_t slot : pass_slots_) records_[slot].is_in_pass = false;
+  return true;
+}
+
 void SweepState::note_lacking(uint16_t slot, ReplicaMask replicas) {
   SlotSweep& record = records_[slot];
   record.lacking |= replicas;

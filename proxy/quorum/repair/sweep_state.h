@@ -55,6 +55,9 @@ class SweepState {
   /// Returns the slots that the pass began with. Some may have left it: see in_pass().
   const std::vector<uint16_t>& pass_slots() const { return pass_slots_; }
   bool in_pass(uint16_t slot) const;
+  /// Returns true, and takes all slots out of the pass, if a new pass is better than its rest: it
+  /// has lost its slots, or more new slots wait than it has. Each pass lists all keys of the pool.
+  bool abandon_pass();
   /// Records that the pass has skipped some work, so that another pass is needed.
   void note_partial() { is_partial_ = true; }
   void note_lacking(uint16_t slot, ReplicaMask replicas);

@@ -247,7 +247,9 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   const bool takes_any_base =
       mutated(quorum::Mutation::kNoBaseCheck) ||
       (it.body == Body::kEffects && mutated(quorum::Mutation::kEffectsOnAnyBase));
-  const bool has_base = before.version == it.base && (!is_lock || before.type == it.base_type);
+  const bool is_update = batched == Writes::Kind::kUpdate;
+  const bool has_base =
+      before.version == it.base && (!(is_lock || is_update) || before.type == it.base_type);
   if (!has_base && !takes_any_base) {
     Answer answer = of(AnswerKind::kNeedState);
     answer.version = before.version;
@@ -337,6 +339,11 @@ Answer AcceptorModel::on(const Target& target, const Delta& it) {
   Answer answer = of(AnswerKind::kOk);
   if (is_lock) return answer;
   answer.meta = meta_of(target.key);
+  if (is_update && recorded.starts_with(':')) {
+    constexpr int64_t kExactInLua = int64_t{1} << 53;
+    const int64_t number = base::parse_integer<int64_t>(recorded.substr(1)).value();
+    if (number < kExactInLua && number > -kExactInLua) answer.meta = {.reply = answer.meta.reply};
+  }
   answer.reply = text_;
   if (it.largest_whole != 0) bring_result(target, it, measured_before, effects, answer);
   return answer;

@@ -53,11 +53,25 @@ TEST_CASE("quorum: a full replica drops its tombstones, but only behind a quorum
   REQUIRE(scene.call(0, {"set", "{k}j", "v", "px", "10"}) == "ok +OK");
   scene.pass(100ms);
   scene.hold(0, 1);
-  scene.pass(300ms);
+  scene.pass(550ms);
   CHECK(scene.backend(2).metas().contains("{k}j"));
   scene.flow(0, 1);
   CHECK(scene.backend(2).metas().empty());
   CHECK(scene.backend(2).gc_watermark_of(scene.slot()).is_zero());
+}
+
+TEST_CASE("quorum: a watermark waits for a write that a replica has not answered") {
+  Scene scene(1);
+  scene.pass(100ms);
+  scene.hold(0, 2);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"set", "{k}j", "x"}) == "ok +OK");
+  REQUIRE(scene.call(0, {"del", "{k}j"}) == "ok :1");
+  scene.pass(600ms);
+  CHECK(scene.backend(0).gc_watermark_of(scene.slot()).is_zero());
+  scene.flow(0, 2);
+  scene.pass(600ms);
+  CHECK(!scene.backend(0).metas().contains("{k}j"));
 }
 
 TEST_CASE("quorum: the tombstones of one slot do not flood a connection") {
@@ -69,7 +83,7 @@ TEST_CASE("quorum: the tombstones of one slot do not flood a connection") {
     REQUIRE(scene.call(0, {"del", prefix + std::to_string(i)}) == "ok :1");
   }
   scene.hold_answers(0, 0);
-  scene.pass(300ms);
+  scene.pass(550ms);
   CHECK(scene.backend(0).metas().size() >= 20);
   scene.flow(0, 0);
   scene.pass(1ms);

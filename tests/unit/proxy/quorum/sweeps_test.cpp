@@ -67,6 +67,24 @@ TEST_CASE("quorum: a delete that a pass has brought to a replica is forgotten by
   for (uint32_t i = 0; i < 3; ++i) CHECK(scene.backend(i).metas().empty());
 }
 
+TEST_CASE("quorum: a pass that has lost its slots lists no further keys") {
+  Scene scene(2);
+  for (int i = 0; i < 3000; ++i) scene.call(0, {"set", "{k}" + std::to_string(i), "v"});
+  scene.pass(10s);
+  scene.raise_configuration();
+  scene.tell_all();
+  scene.pass_until_sweeping(0);
+  for (uint32_t i = 0; i < 3; ++i) scene.hold(0, i);
+  scene.give_to(1);
+  scene.tell_all();
+  scene.pass(50ms);
+  REQUIRE(scene.is_sweeping(0));
+  for (uint32_t turn = 0; turn < 12; ++turn) {
+    if (scene.has_requests(0, turn % 3)) scene.let_requests(0, turn % 3, 1);
+  }
+  CHECK(!scene.is_sweeping(0));
+}
+
 TEST_CASE("quorum: passes keep their pace while there are more tombstones than one can drop") {
   Scene scene(1, 3, 3, quorum::limits::kPartSize, 100);  // room for about two tombstones
   for (int i = 0; i < 30; ++i) {
