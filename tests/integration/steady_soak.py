@@ -244,7 +244,10 @@ class Steady(ShardsTest, DrillCommandTest):
         for server in self.servers["quorum"]:
             with Resp(server.address) as client:
                 wait_until(lambda: not client.ask("KEYS", "~q:[slt]:*"), "staging keys, locks and commit records to go", 60)
-        self.wait_until_ready_for_drills(self.members)  # also the pool whose backends have changed
+        try:
+            self.wait_until_ready_for_drills(self.members)  # also the pool whose backends have changed
+        except AssertionError:
+            self.fail("".join(one.cli("status").stdout for one in self.members))
         self.assertEqual(rising, [])
 
 

@@ -159,8 +159,10 @@ class Traffic(TlsTest):
 
         def connection():
             """Returns the server's id of the connection that carries the client's commands."""
-            self.assertIsInstance(client.ask("INCR", "k"), int)
-            return max(map(int, re.findall(rb"^id=(\d+) .* cmd=incr ", watcher.ask("CLIENT", "LIST"), re.M)))
+            def last_used():  # the proxy may send a request of its own behind the INCR, or close the connection
+                self.assertIsInstance(client.ask("INCR", "k"), int)
+                return re.findall(rb"^id=(\d+) .* cmd=incr ", watcher.ask("CLIENT", "LIST"), re.M)
+            return max(map(int, wait_until(last_used, "the connection of the INCR")))
         first = connection()
         self.write(proxy.config, pathlib.Path(proxy.config).read_text().replace('backend_tls = "servers"', 'backend_tls = "other"'))
         self.ok(proxy.reload())
