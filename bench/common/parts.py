@@ -3,11 +3,18 @@ so a run of some parts keeps the results of the others."""
 import argparse
 import json
 import os
+import subprocess
 import sys
 import time
 import traceback
 
 BENCH = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+
+
+def reference():
+    """Returns the version of the program that QUORATE_REFERENCE names, or None."""
+    program = os.environ.get("QUORATE_REFERENCE")
+    return program and subprocess.check_output([program, "--version"], text=True).splitlines()[0]
 
 
 class Run:
@@ -49,7 +56,7 @@ class Run:
                 continue
             load = max(before, os.getloadavg()[0])  # includes this benchmark
             with open(os.path.join(self.kept, name + ".json"), "w", encoding="utf-8") as file:
-                json.dump({"load": load, "values": values}, file)
+                json.dump({"load": load, "values": values, "reference": reference()}, file)
             print(f"the part {name} took {time.monotonic() - began:.0f} s", flush=True)
         write(self.results, self.kept)
         if failed:

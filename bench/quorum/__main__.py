@@ -5,6 +5,8 @@
     quorum --build build --mode quick    a short round into BUILD/bench-results
     quorum --build build cost memory     repeats these parts and keeps the other results
 
+QUORATE_REFERENCE may name another build of quorate. The costs are then ratios to that program.
+
 Everything runs on loopback of this machine, with the harness of the integration tests, and ends
 with this program. The results are saved in BUILD/bench-quorum.
 """
@@ -38,12 +40,12 @@ def main():
     full = run.full
     parts = {
         "cost": lambda: cost.measure(*(3, 1.5) if full else (1, 0.3)),
-        "commands": lambda: commands.measure(*(7, 100_000) if full else (3, 40_000)),
+        "commands": lambda: commands.measure(*(7, 50_000) if full else (3, 40_000)),
         "latency": lambda: cost.latencies(3 if full else 1),
-        "owners": lambda: owners.measure(run.build, *(5, 50_000) if full else (3, 15_000)),
+        "owners": lambda: owners.measure(run.build, *(3, 30_000) if full else (3, 15_000)),
         "transactions": lambda: transactions.measure(*(3, 200_000) if full else (1, 10_000)),
-        "msets": lambda: msets.measure(*(5, 6400) if full else (3, 1600)),
-        "transfers": lambda: transfers.measure(*(1_000_000, 3) if full else (100_000, 2)),
+        "msets": lambda: msets.measure(*(5, 3200) if full else (3, 1600)),
+        "transfers": lambda: transfers.measure(*(500_000, 3) if full else (100_000, 2)),
         "counted": lambda: counted.measure(5 if full else 2),
         "memory": lambda: memory.measure(100_000 if full else 10_000),
         "coordinators": lambda: pauses.coordinators(24 if full else 2),

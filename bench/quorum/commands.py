@@ -1,11 +1,11 @@
 """Measures the CPU time of pipelined commands of one key in a quorum pool. If QUORATE_REFERENCE names
-another program, that one is measured in turn, and the ratios are to its SET and its GET."""
+another program, the ratios are to its SET and its GET."""
 import contextlib
-import os
 import statistics
 
 from harness import run
-from setting import KEYS, VALUE, Setting, cpu_ns, fill, setting
+from resp import Resp
+from setting import KEYS, VALUE, Setting, cpu_ns, reference, setting, settle
 
 _VALUE = "x" * VALUE
 COMMANDS = {
@@ -33,22 +33,28 @@ def measure_one(on, command, requests, pipeline=16, connections=20):
     return [(sum(map(cpu_ns, group)) - ns) / requests / 1000 for group, ns in zip(groups, before)]
 
 
+def warm(on, command):
+    """Runs the command once on each key."""
+    settle(on)
+    with Resp(on.members[0].proxy.address("p")) as client:
+        for first in range(0, KEYS, 500):
+            client.ask_all([COMMANDS[command].replace("__rand_int__", f"{n:012}").split() for n in range(first, first + 500)])
+
+
 def measure(rounds, requests):
-    """Returns {program: {command: [proxy µs, servers µs]}}, medians of the rounds."""
-    kinds = {"this": (Setting, list(COMMANDS))}
-    if reference := os.environ.get("QUORATE_REFERENCE"):
-        kinds["reference"] = (type("Reference", (Setting,), {"program": reference}), ["GET", "SET"])
-    samples = {name: {command: [] for command in commands} for name, (_, commands) in kinds.items()}
+    """Returns a row for each command. Each has a pool of its own, and runs in turn with a command of
+    the reference, because the speed of the machine changes. All figures are medians of the rounds."""
+    rows = []
     with contextlib.ExitStack() as stack:
-        settings = {name: stack.enter_context(setting(1, kind)) for name, (kind, _) in kinds.items()}
-        for name, on in settings.items():
-            fill(on.members[0].proxy.address("p"))
-            for command in samples[name]:  # the owner reads each key once
-                measure_one(on, COMMANDS[command], 4 * KEYS)
-        for _ in range(rounds):
-            for command, words in COMMANDS.items():
-                for name, on in settings.items():
-                    if command in samples[name]:
-                        samples[name][command].append(measure_one(on, words, requests))
-    return {name: {command: [statistics.median(part) for part in zip(*figures)]
-                   for command, figures in commands.items()} for name, commands in samples.items()}
+        base = stack.enter_context(setting(1, reference() or Setting))
+        pools = {command: stack.enter_context(setting(1)) for command in COMMANDS}
+        warm(base, "SET")
+        for command, on in pools.items():
+            words, beside = COMMANDS[command], "GET" if command.endswith("GET") else "SET"
+            warm(on, {"GET": "SET", "HGET": "HSET"}.get(command, command))
+            pairs = [(measure_one(on, words, requests), measure_one(base, COMMANDS[beside], requests))
+                     for _ in range(rounds)]
+            figures = [(*own, sum(other), sum(own) / sum(other), own[1] / other[1]) for own, other in pairs]
+            rows.append([command, beside, *map(statistics.median, zip(*figures))])
+            print(rows[-1], flush=True)
+    return rows

@@ -6,11 +6,10 @@ import statistics
 import threading
 import time
 
-from cost import measure_one
 from resp import Resp
-from setting import VALUE, cpu_ns, key_name, setting
+from setting import VALUE, cpu_ns, key_name, reference_set_us, setting
 from transactions import Calm
-from waited import processes
+from closed_loop import processes
 
 TICK = 0.01  # seconds between two pipelines
 KINDS = {"expire": "every key expires", "delete": "every key is deleted by DEL",
@@ -67,8 +66,8 @@ def entries(server):
 
 
 def steady_state(kind, live, rate, seconds):
+    set_us = reference_set_us()
     with setting(3 if kind == "kill" else 1, Calm) as on:
-        one_set = measure_one(on, "p", "SET", 100_000, 16, 20)
         writer = Writer(on, live, rate, kind == "delete")
         while writer.written < live:
             time.sleep(0.1)
@@ -83,6 +82,8 @@ def steady_state(kind, live, rate, seconds):
                     kills[0].start()
                     kills.rotate()
             ratios.append(max(map(entries, on.quorum_servers)) / (2 * live))  # a value and a meta
+            if second % 60 == 0:
+                print(f"{kind}: {ratios[-1]:.3f} after {second} s and {writer.written - written:,} keys, lag {lag:.0f} s", flush=True)
             if second % 5 == 0:
                 lag = max([lag] + [one.proxy.metric("quorate_replication_gc_lag_seconds", pool="p")
                                    for one in on.members if one.runs()])
@@ -95,7 +96,7 @@ def steady_state(kind, live, rate, seconds):
     row = {"what": KINDS[kind], "live": live, "seconds": seconds, "rate": written / seconds,
            "thirds": [statistics.mean(ratios[i * third:(i + 1) * third]) for i in range(3)],
            "highest": max(ratios), "lag": lag, "us": used,
-           "set_us": one_set["proxies_us"] + one_set["servers_us"]}
+           "set_us": set_us}
     print(row, flush=True)
     return row
 

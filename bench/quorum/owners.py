@@ -6,8 +6,8 @@ import statistics
 
 from harness import wait_until
 from resp import Resp
-from setting import KEYS, Setting, cpu_ns, fill, key_name, setting
-from waited import load, processes
+from setting import KEYS, Setting, cpu_ns, fill, key_name, reference, setting, settle
+from closed_loop import load, processes
 
 
 class WithOwners(Setting):
@@ -35,14 +35,16 @@ def measure(build, rounds, requests):
     """Returns [{clients, who, cpu_us, p50_us}], medians of the rounds."""
     program = os.path.join(build, "quorum_load")
     rows = []
-    with setting(1, WithOwners) as one, setting(3, WithOwners) as three:
+    with setting(1, reference() or Setting) as base, setting(1, WithOwners) as one, setting(3, WithOwners) as three:
         owners = wait_until(lambda: ports_of_keys(three), "three owners")
         in_turn = [three.members[number % 3].proxy.host_and_port()[1] for number in range(KEYS)]
-        cases = {"one proxy": (one, ()),
+        cases = {"one proxy of the reference": (base, ()),
+                 "one proxy": (one, ()),
                  "three proxies, cluster clients": (three, routed_by(three, "owners", owners)),
                  "three proxies, ordinary clients at one of them": (three, ()),
                  "three proxies, ordinary clients at all of them": (three, routed_by(three, "any", in_turn))}
-        for on in (one, three):
+        for on in (base, one, three):
+            settle(on)
             fill(on.members[0].proxy.address())
         for clients in (50, 150):
             samples = {who: [] for who in cases}

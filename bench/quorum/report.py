@@ -14,7 +14,7 @@ class Measured:
     """The saved results. A part that never ran in this build folder is None."""
 
     def __init__(self, kept, parts):
-        self.loads = {}
+        self.loads, self.references = {}, {}
         for part in parts:
             path = os.path.join(kept, part + ".json")
             setattr(self, part, None)
@@ -23,10 +23,11 @@ class Measured:
             with open(path, encoding="utf-8") as file:
                 found = json.load(file)
             setattr(self, part, found["values"])
-            self.loads[part] = found["load"]
+            self.loads[part], self.references[part] = found["load"], found.get("reference")
 
     def note(self, part):
-        return f"Load average during the run: {self.loads[part]:.0f}."
+        reference = f" Reference: {self.references[part]}." if self.references[part] else ""
+        return f"Load average during the run: {self.loads[part]:.0f}.{reference}"
 
 
 def middle(values):
@@ -38,7 +39,7 @@ def write(folder, kept):
              f"All processes ran on loopback of a shared machine with {os.cpu_count()} cores. Times "
              "vary between runs, so compare only rows of the same table, which were measured in "
              "turn. The pool has three servers and three replicas, each proxy has one worker, and "
-             "values have 100 bytes.", ""]
+             "values have 100 bytes. The reference is this program, unless a section names another.", ""]
     write_page(os.path.join(folder, "quorum.md"), lines, SECTIONS, kept)
 
 
@@ -68,17 +69,11 @@ def _sections(page):
 
 
 def _commands(_, it):
-    name = "the reference" if "reference" in it.commands else "this program"
-    base = it.commands.get("reference", it.commands["this"])
-    lines = [f"One proxy, pipeline 16. The ratios are to {name}.", "",
-             "| program | command | proxy µs | servers µs | sum, times SET | servers, times GET |",
-             "|---|---|---|---|---|---|"]
-    for program, rows in it.commands.items():
-        for command, (proxy, servers) in rows.items():
-            of_get = f"{servers / base['GET'][1]:.2f}" if command.endswith("GET") else ""
-            lines.append(f"| {program} | {command} | {proxy:.1f} | {servers:.1f} | "
-                         f"{(proxy + servers) / sum(base['SET']):.2f} | {of_get} |")
-    return [*lines, ""]
+    return ["One proxy, pipeline 16, 10,000 keys.", "",
+            "| command | proxy µs | servers µs | beside the reference's | its µs | times, in all | times, on the servers |",
+            "|---|--:|--:|---|--:|--:|--:|",
+            *(f"| {command} | {proxy:.1f} | {servers:.1f} | {beside} | {other:.1f} | {times:.2f} | {of_servers:.2f} |"
+              for command, beside, proxy, servers, other, times, of_servers in it.commands), ""]
 
 
 def _cost(folder, it):
@@ -121,15 +116,12 @@ def _latency(_, it):
 def _owners(_, it):
     lines = ["All rows have the same load generator, and the same number of clients in all. Each client "
              "waits for its reply. A cluster client sends each SET to the owner of its key.", "",
-             "| clients | through | CPU µs of servers and proxies | times one proxy | p50 ms | times one proxy |",
-             "|---|---|---|---|---|---|"]
+             "| clients | through | CPU µs of servers and proxies | times one proxy | times the reference | p50 ms | "
+             "times one proxy | times the reference |", "|--:|---|--:|--:|--:|--:|--:|--:|"]
     for row in it.owners:
-        one = next(other for other in it.owners if other["clients"] == row["clients"])
-        cpu, p50 = (row[name] / one[name] for name in ("cpu_us", "p50_us"))
-        targets = (None, None) if row is one else (1.15, 1.15) if "cluster" in row["who"] else (1.8, None)
-        lines.append(f"| {row['clients']} | {row['who']} | {row['cpu_us']:.1f} | "
-                     f"{cpu:.2f}{_verdict(cpu, targets[0])} | {row['p50_us'] / 1000:.2f} | "
-                     f"{p50:.2f}{_verdict(p50, targets[1])} |")
+        base, one = [other for other in it.owners if other["clients"] == row["clients"]][:2]
+        cpu, p50 = (f"{row[name] / one[name]:.2f} | {row[name] / base[name]:.2f}" for name in ("cpu_us", "p50_us"))
+        lines.append(f"| {row['clients']} | {row['who']} | {row['cpu_us']:.0f} | {cpu} | {row['p50_us'] / 1000:.2f} | {p50} |")
     return [*lines, ""]
 
 
@@ -269,7 +261,7 @@ def _resync(_, it):
     lines = [f"One of three servers restarts empty, and gets {found['keys']:,} keys again from one proxy. "
              f"It is `up` after **{found['seconds']:.0f} s**, at the default `sweep_rate`. A key costs "
              f"{found['us']:.0f} µs of CPU in proxy and servers, including the comparison after the move: "
-             f"**{found['us'] / found['set_us']:.2f} pipelined SETs** of this run.", "",
+             f"**{found['us'] / found['set_us']:.2f} pipelined SETs** of the reference, which ran just before.", "",
              "| `sweep_rate` | a client's p99 before, ms | during the resync | times |", "|---|---|---|---|"]
     lines += [f"| {rate} | {usual:.2f} | {during:.2f} | {during / usual:.1f} |"
               for rate, (usual, during) in found["p99"].items()]
@@ -279,7 +271,7 @@ def _resync(_, it):
 def _garbage(_, it):
     lines = ["A client writes new keys at a fixed rate, and as many keys end. The entries are those of the "
              "fullest server, divided by those of the live keys. The CPU time is that of proxy and servers "
-             "for a key's whole life: its SET, its end, and the removal of its tombstone.", "",
+             "for a key's whole life: its SET, its end, and the removal of its tombstone. The SETs are those of the reference, which ran just before.", "",
              "| | live keys | keys/s | minutes | mean entries in each third of the run | highest | "
              "longest GC lag, s | µs per key | pipelined SETs |", "|---|---|---|---|---|---|---|---|---|"]
     for row in it.garbage:
@@ -295,10 +287,10 @@ def _msets(_, it):
         return row["proxy_us"] + row["servers_us"]
     one_set = total(next(iter(it.msets.values())))
     return ["An MSET of 10 keys is 21 writes: 10 locks, the commit record and 10 confirms.", "",
-            "| | CPU µs of the proxy | of the servers | times SET | scripts on one server | all its commands |",
-            "|---|---|---|---|---|---|",
+            "| | CPU µs of the proxy | of the servers | times SET | scripts on one server | all its commands | µs in those, without Lua |",
+            "|---|---|---|---|---|---|---|",
             *(f"| {name} | {row['proxy_us']:.0f} | {row['servers_us']:.0f} | {total(row) / one_set:.1f} | "
-              f"{row['scripts']:.2f} | {row['commands']:.1f} |" for name, row in it.msets.items()), ""]
+              f"{row['scripts']:.2f} | {row['commands']:.1f} | {row['inner_us']:.1f} |" for name, row in it.msets.items()), ""]
 
 
 def _transfers(_, it):

@@ -3,17 +3,16 @@ notices meanwhile."""
 import random
 import time
 
-from cost import measure_one
 from harness import wait_until
 from repair import are_the_same, fill_all, is_sweeping
 from resp import Resp
-from setting import VALUE, cpu_ns, key_name, percentile, setting
+from setting import VALUE, cpu_ns, key_name, percentile, reference_set_us, setting
 from transactions import Calm
-from waited import processes
+from closed_loop import processes
 
 PAUSE = 0.002  # seconds between two commands of the client
 RATES = (20_000, 2_000)  # the default sweep_rate, and a limited one
-LIMITED_SECONDS = 30  # the client is measured for at most this time; the resync then ends at the default rate
+LIMITED_SECONDS = 15  # the client is measured for at most this time
 
 
 def latencies(on, keys, is_over):
@@ -60,10 +59,10 @@ def wait_for_rest(on):
 
 
 def measure(keys):
+    set_us = reference_set_us()
     with setting(1, Calm) as on:
-        one_set = measure_one(on, "p", "SET", 100_000, 16, 20)
         fill_all(on, keys)
-        found = {"keys": keys, "set_us": one_set["proxies_us"] + one_set["servers_us"], "p99": {}}
+        found = {"keys": keys, "set_us": set_us, "p99": {}}
         began = time.monotonic()
         used = sum(map(cpu_ns, processes(on))) - cpu_ns(on.quorum_servers[0].child)
         restart(on)
@@ -71,16 +70,16 @@ def measure(keys):
         found["seconds"] = time.monotonic() - began
         wait_for_rest(on)  # the slots have a new term, and are compared once more
         found["us"] = (sum(map(cpu_ns, processes(on))) - used) / keys / 1000
+        print(found, flush=True)
         assert are_the_same(on, list(range(keys)))
         seconds = min(LIMITED_SECONDS, keys / RATES[0] / 2)
         for rate in RATES:
+            wait_for_end(on)
+            wait_for_rest(on)
             usual = p99_for(on, keys, seconds)
             set_rate(on, rate)
             restart(on)
             wait_until(lambda: is_sweeping(on), "the resync to begin", 60)
             found["p99"][rate] = usual, p99_for(on, keys, seconds)
-            set_rate(on, RATES[0])
-            wait_for_end(on)
-            wait_for_rest(on)
     print(found, flush=True)
     return found

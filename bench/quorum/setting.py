@@ -2,6 +2,7 @@
 consistency = "quorum" and three replicas; pool "n" has no replicas. The pools are measured in turn,
 so both figures include the proxies' background work."""
 import contextlib
+import os
 import socket
 import subprocess
 import time
@@ -12,6 +13,7 @@ from resp import Resp
 
 KEYS = 10_000
 VALUE = 100
+SETTLED = 42  # seconds until an owner checks its slots only every 30 s (proxy/quorum/ownership/ownership_check.h)
 
 
 class Setting(ClusterTest):
@@ -28,6 +30,7 @@ class Setting(ClusterTest):
 
     def serve(self, proxies, addresses, **settings):
         pool = {"backends": addresses, "consistency": "quorum", **settings}
+        self.began = time.monotonic()
         self.members = self.found("abcde"[:proxies], pool)
         for member in self.members:
             wait_until(lambda one=member: serves(one), "the pool to serve", 30)
@@ -53,6 +56,28 @@ def setting(proxies, kind=Setting, **options):
         yield it.build(proxies, **options)
     finally:
         it.doCleanups()
+
+
+def settle(on):
+    """A new owner checks all its slots every few seconds. That would count as the cost of a load."""
+    time.sleep(max(0, on.began + SETTLED - time.monotonic()))
+
+
+def reference(kind=Setting):
+    """Returns `kind` with the program that QUORATE_REFERENCE names, or None."""
+    program = os.environ.get("QUORATE_REFERENCE")
+    return type("Reference", (kind,), {"program": program}) if program else None
+
+
+def reference_set_us():
+    """Returns the CPU µs of a pipelined SET in the reference, or else in this program."""
+    with setting(1, reference() or Setting) as on:
+        address, children = on.members[0].proxy.address(), [on.members[0].proxy, *(one.child for one in on.quorum_servers)]
+        fill(address)
+        settle(on)
+        before = sum(map(cpu_ns, children))
+        benchmark(address, "SET", 100_000, 20, 16)
+        return (sum(map(cpu_ns, children)) - before) / 100_000 / 1000
 
 
 def cpu_ns(child):

@@ -8,7 +8,7 @@ import time
 
 from harness import QUORATE, run, wait_until
 from resp import Error, Resp
-from setting import VALUE, cpu_ns, key_name, setting
+from setting import VALUE, cpu_ns, key_name, setting, settle
 from transactions import Calm
 
 ELEMENTS = [b"%020d" % number for number in range(5)]
@@ -70,6 +70,7 @@ def measure(keys, rounds):
         with Resp(on.members[0].proxy.address("p")) as quorum, Resp(on.members[0].proxy.address("n")) as none:
             for client in quorum, none:  # the setup's own keys
                 client.ask("DEL", "~", *client.ask("KEYS", "*"))
+        settle(on)
         source = on.redis()
         fill(source.address, keys)
         fill(on.members[0].proxy.address("n"), keys)

@@ -2,7 +2,7 @@
 import os
 import statistics
 
-import waited
+import closed_loop
 from harness import connect, wait_until
 from modes import MEMCACHED, REDIS, Modes, modes_of
 from resp import Resp
@@ -61,7 +61,7 @@ def cost(build, rounds, seconds):
 
 def latency_of_one_client(on, build, mode, operation, requests):
     if mode in REDIS and operation == "SET":  # redis-benchmark rounds to 8 us
-        _, p50, p99 = waited.load(os.path.join(build, "quorum_load"), on.address(mode), requests, 1)
+        _, p50, p99 = closed_loop.load(os.path.join(build, "quorum_load"), on.address(mode), requests, 1)
         return {"p50": p50 / 1000, "p99": p99 / 1000}
     protocol = "redis" if mode in REDIS else "memcached"
     load = on.load(mode, Workload("", protocol, operation, connections=1), requests)
