@@ -142,9 +142,11 @@ class Steady(ShardsTest, DrillCommandTest):
             name = f"pod-{number:07}"
             added, _ = member.change(do="backend add", pool="p", address=address, name=name, skip_check=True)
             self.rounds["changes", added == 200] += 1
-            while member.change(do="backend remove", pool="p", name=name)[0] != 200 and member.state(address):
-                if self.is_over.wait(0.5):
-                    return
+            while (removed := member.change(do="backend remove", pool="p", name=name))[0] != 200:
+                print(f"{name} is not removed: {removed}", flush=True)
+                time.sleep(1)  # the status may not show the last change yet
+                if not member.state(address):
+                    break
             if self.is_over.wait(0.4):
                 return
 
