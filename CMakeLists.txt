@@ -174,7 +174,7 @@ if(QUORATE_LTO)
   target_link_options(quorate_base INTERFACE -flto=auto LINKER:--gc-sections)
   target_link_options(quorate PRIVATE LINKER:-z,pack-relative-relocs)
   # The linker keeps the first copy of an inline function, such as std::string::append. That must be
-  # the data path's: a copy that was built for size is several times slower.
+  # the data path's: a copy that was built for size is slower.
   list(TRANSFORM DATA_PATH REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE archives)
   target_link_options(quorate PRIVATE LINKER:--whole-archive ${archives} LINKER:--no-whole-archive)
 endif()
