@@ -10,16 +10,19 @@ from harness import wait_until
 from quorum_owners_test import FENCE, MARK, OwnersTest, ReplyCutter
 from resp import Error, Resp
 
+NO_GENERATION = b"\r\n$0\r\n\r\n"  # in each batch, until the proxy has read this server's answer to one
+
 
 class RequestHolder(ReplyCutter):
-    """Keeps the first request that contains MARK, and closes only the proxy's connection."""
+    """Keeps the first batch with MARK and a generation, and closes only the proxy's connection."""
 
     held = None  # the connection to the server, and the bytes
 
     def pass_on(self, source, target, are_replies):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
-                if not are_replies and MARK in data and self.cuts.acquire(blocking=False):
+                is_wanted = not are_replies and MARK in data and NO_GENERATION not in data
+                if is_wanted and self.cuts.acquire(blocking=False):
                     self.held = target, data
                     break
                 target.sendall(data)
@@ -70,10 +73,8 @@ class Batches(OwnersTest):
                                    "consistency": "quorum", "replicas": 3})
         self.wait_for_owners(members)
         with Resp(members[0].proxy.address()) as client, Resp(servers[0].address) as direct:
-            wait_until(lambda: client.ask("SET", "k", "old") and direct.ask("GET", "k") == b"old", "the key")
             generation = int(direct.ask("HGET", FENCE, "n"))
-            self.assertEqual(client.ask("SET", "k", MARK), b"OK")
-            connection, late = wait_until(lambda: holder.held, "the batch to be held")
+            connection, late = wait_until(lambda: holder.held or not client.ask("SET", "k", MARK), "a batch to be held")
             self.assertIn(b"\r\n%d\r\n" % generation, late)
             wait_until(lambda: client.ask("SET", "k", "new") and direct.ask("GET", "k") == b"new", "the next write")
             connection.sendall(late + b"SET late done\r\n")
