@@ -21,7 +21,8 @@ bool Group::State::floods() const {
 }
 
 void Group::State::flood() {
-  next_flood_ = now_ + link_states_.interval();
+  const Duration interval = link_states_.interval();
+  next_flood_ = now_ + interval;
   LinkState own{.health = health_, .observers = feed_.health(), .next_backend = map_.next_backend};
   detector_.describe(own);
   Advertisements message = link_states_.advertise(std::move(own), raft_.configuration(), now_);
@@ -38,13 +39,13 @@ void Group::State::flood() {
       to_members_.push_back({id, bytes});
     }
   }
-  auto exclusion = owner_placement_.step(map_, *link_states_.table(), now_);
+  auto exclusion = owner_placement_.step(map_, *link_states_.table(), interval, now_);
   if (!leads_) return;
   if (exclusion && may_start_own() && own_.insert(Own::kOwners).second) {
     start(Own::kOwners, cluster::Change(std::move(*exclusion)));
   }
   const auto transfer =
-      placement_.step(map_, raft_.configuration(), *link_states_.table(), self_, now_);
+      placement_.step(map_, raft_.configuration(), *link_states_.table(), self_, interval, now_);
   if (transfer && raft_.transfer_leadership(transfer->target, now_)) {
     note(EventKind::kLeaderTransfer, "the leadership goes to member " +
                                          name_of(map_, transfer->target) + ": " + transfer->reason);

@@ -10,8 +10,8 @@
 namespace quorate::group {
 namespace {
 
-/// The voters notice a death at different times. Until the last has, it looks like the better
-/// voter.
+/// The voters report a death or a restart at different times. Until the last has, one looks like
+/// the better voter. The delay is also at least one and a half intervals of the link states.
 constexpr std::chrono::milliseconds kMemberDetectionSkew{150};
 constexpr std::chrono::milliseconds kServerDetectionSkew{450};
 
@@ -85,7 +85,7 @@ std::optional<Fitness> fitness_of(const cluster::ClusterMap& map,
 
 std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
     const cluster::ClusterMap& map, const raft::Configuration& configuration,
-    const Connectivity& table, raft::MemberId leader, base::Instant now) {
+    const Connectivity& table, raft::MemberId leader, base::Duration interval, base::Instant now) {
   const bool is_all_reached = std::ranges::all_of(table.members, [](const auto& one) {
     const LinkState& state = one.second;
     return state.unreached_members.empty() && state.unreached_backends.empty() &&
@@ -108,9 +108,8 @@ std::optional<LeaderPlacement::Transfer> LeaderPlacement::step(
   }
   worse_since_ = std::min(worse_since_, now);
   const bool has_more_members = best.members > own->members;
-  if (now - worse_since_ < (has_more_members ? kMemberDetectionSkew : kServerDetectionSkew)) {
-    return std::nullopt;
-  }
+  const base::Duration skew = has_more_members ? kMemberDetectionSkew : kServerDetectionSkew;
+  if (now - worse_since_ < std::max(skew, interval * 3 / 2)) return std::nullopt;
   worse_since_ = base::kNever;
   return Transfer{target, has_more_members ? "it reaches more members" : "it reaches more servers"};
 }

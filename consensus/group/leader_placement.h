@@ -25,10 +25,11 @@ class LeaderPlacement {
     std::string reason;  ///< for the log
   };
 
-  /// Returns the transfer that `leader` should start now. Called periodically while it leads.
+  /// Returns the transfer that `leader` should start now. While it leads, it calls this once per
+  /// `interval` of the link states.
   std::optional<Transfer> step(const cluster::ClusterMap& map,
                                const raft::Configuration& configuration, const Connectivity& table,
-                               raft::MemberId leader, base::Instant now);
+                               raft::MemberId leader, base::Duration interval, base::Instant now);
 
  private:
   base::Instant worse_since_ = base::kNever;  ///< since when a better voter exists

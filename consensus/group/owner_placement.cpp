@@ -10,8 +10,10 @@
 namespace quorate::group {
 namespace {
 
-/// The voters notice a death at different times. Until the last has, it looks like a broken link.
+/// The voters report a death or a restart at different times. Until the last has, it looks like a
+/// broken link. The delay is also at least so many intervals of the link states.
 constexpr std::chrono::milliseconds kExclusionDelay{300};
+constexpr int kExclusionIntervals = 3;
 /// A voter gets its slots back after its links have worked for this long.
 constexpr std::chrono::seconds kSteadyLinkTime{5};
 
@@ -126,7 +128,9 @@ std::optional<Exclusion> exclusion_for(const cluster::ClusterMap& map, const clu
 
 std::optional<cluster::ExcludeOwners> OwnerPlacement::step(const cluster::ClusterMap& map,
                                                            const Connectivity& table,
+                                                           base::Duration interval,
                                                            base::Instant now) {
+  const auto delay = std::max<base::Duration>(kExclusionDelay, kExclusionIntervals * interval);
   const std::map<cluster::PoolSerial, Plan> before = std::exchange(plans_, {});
   std::optional<cluster::ExcludeOwners> change;
   for (const auto& [serial, pool] : map.pools) {
@@ -138,7 +142,7 @@ std::optional<cluster::ExcludeOwners> OwnerPlacement::step(const cluster::Cluste
     const base::Instant since = is_same ? known->second.since : now;
     plans_[serial] = {exclusion->sessions, since};
     const bool is_due =
-        exclusion->is_urgent ? now - since >= kExclusionDelay : now - since >= kSteadyLinkTime;
+        now - since >= delay && (exclusion->is_urgent || now - since >= kSteadyLinkTime);
     if (is_due && !change) change = cluster::ExcludeOwners{serial, exclusion->sessions};
   }
   return change;

@@ -22,10 +22,11 @@ namespace quorate::group {
 
 class OwnerPlacement {
  public:
-  /// Returns a change that the leader should propose now. Every member calls it periodically,
-  /// so that a new leader does not begin its delays again.
+  /// Returns a change that the leader should propose now. Every member calls it once per
+  /// `interval` of the link states, so that a new leader does not begin its delays again.
   std::optional<cluster::ExcludeOwners> step(const cluster::ClusterMap& map,
-                                             const Connectivity& table, base::Instant now);
+                                             const Connectivity& table, base::Duration interval,
+                                             base::Instant now);
 
  private:
   struct Plan {

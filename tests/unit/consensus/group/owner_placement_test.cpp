@@ -19,6 +19,7 @@ struct CutFleet {
   cluster::ClusterMap map;
   raft::Configuration configuration;
   OwnerPlacement placement;
+  base::Duration interval = std::chrono::milliseconds(100);
   base::Instant now{};
   std::set<Link> cuts;
   uint32_t dead = 0;
@@ -79,7 +80,7 @@ struct CutFleet {
     int changes = 0;
     for (int passed = 0; passed < milliseconds; passed += 250) {
       now += std::chrono::milliseconds(250);
-      const auto change = placement.step(map, links, now);
+      const auto change = placement.step(map, links, interval, now);
       if (!change) continue;
       cluster::done(map, *change);
       ++changes;
@@ -177,9 +178,9 @@ TEST_CASE("no slots go to a voter whose own checks of the servers begin to fail"
   Connectivity table = fleet.table();
   table.members.at(raft::MemberId{3}).silent_backends =
       table.members.at(raft::MemberId{1}).unreached_backends;
-  CHECK_FALSE(fleet.placement.step(fleet.map, table, fleet.now));
+  CHECK_FALSE(fleet.placement.step(fleet.map, table, fleet.interval, fleet.now));
   fleet.now += std::chrono::minutes(1);
-  CHECK_FALSE(fleet.placement.step(fleet.map, table, fleet.now));
+  CHECK_FALSE(fleet.placement.step(fleet.map, table, fleet.interval, fleet.now));
   CHECK(fleet.run(750) == 1);
   CHECK(fleet.owners() == std::set<uint32_t>{3});
 }
@@ -195,6 +196,22 @@ TEST_CASE("the excluded voters take the slots at once if the last owner dies") {
   CHECK(fleet.owners() == std::set<uint32_t>{1, 2});
 }
 
+TEST_CASE("no role moves while the reports of a restart arrive, also with slow link states") {
+  CutFleet fleet(3);
+  fleet.interval = std::chrono::seconds(1);
+  fleet.cuts = {{1, 2}};  // voter 3 has reported that voter 2 is back, and voter 1 not yet
+  LeaderPlacement placement;
+  const auto transfers = [&] {
+    return placement.step(fleet.map, fleet.configuration, fleet.table(), raft::MemberId{1},
+                          fleet.interval, fleet.now);
+  };
+  CHECK_FALSE(transfers());
+  CHECK(fleet.run(1250) == 0);
+  CHECK_FALSE(transfers());
+  CHECK(fleet.run(2000) == 1);
+  CHECK(transfers());
+}
+
 TEST_CASE("the leadership does not go to a voter that is only slower to give a server up") {
   CutFleet fleet(3);
   fleet.kill(4);
@@ -204,7 +221,8 @@ TEST_CASE("the leadership does not go to a voter that is only slower to give a s
   LeaderPlacement placement;
   const auto step = [&] {
     fleet.now += std::chrono::minutes(1);
-    return placement.step(fleet.map, fleet.configuration, table, raft::MemberId{1}, fleet.now);
+    return placement.step(fleet.map, fleet.configuration, table, raft::MemberId{1}, fleet.interval,
+                          fleet.now);
   };
   CHECK_FALSE(step());
   CHECK_FALSE(step());
