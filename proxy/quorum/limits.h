@@ -126,6 +126,12 @@ inline constexpr uint32_t kSmallestBatch = 8;
 inline constexpr uint32_t kSweepBatches = 4;
 /// One request lists so many entries of a server for each key of a batch.
 inline constexpr uint32_t kListedPerBatch = 4;
+/// The lists of a server follow each other, so a busy or distant server would stall a sweep. The
+/// next list is therefore n times as long if the last one took n times kListTime. It stays within
+/// kLargestListFactor, and within about kListBytes.
+inline constexpr base::Duration kListTime = std::chrono::milliseconds(10);
+inline constexpr uint32_t kLargestListFactor = 8;
+inline constexpr size_t kListBytes = size_t{512} * 1024;
 /// The most keys that a sweep checks one by one at a time.
 inline constexpr uint32_t kSweepKeys = 64;
 /// The bound of the hashes of the keys that a pass has found, at 16 bytes each. Further keys are

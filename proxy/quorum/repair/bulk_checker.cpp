@@ -51,7 +51,7 @@ BulkChecker::BulkChecker(const Context& context, Counters& counters, AcceptorReq
       copy_errors_(copy_errors) {}
 
 bool BulkChecker::has_room() const {
-  return waiting_.size() + checks_.size() < size_t{2} * schedule_.batch_size();
+  return waiting_.size() + checks_.size() < size_t{limits::kSweepBatches} * schedule_.batch_size();
 }
 
 bool BulkChecker::advance(bool is_last) {

@@ -126,10 +126,11 @@ bool SweepScanner::is_any_before(Stage stage) const {
 
 void SweepScanner::ask(Scan& scan) {
   scan.is_asked = true;
+  scan.asked_at = context_.now();
   const AcceptorRequest request{.about = About::kScan, .backend = scan.backend};
   const acceptor::Target target{context_.options().pool, 0, scan.incarnation, {}};
   if (scan.stage == Stage::kListing) {
-    const uint32_t count = schedule_.batch_size() * limits::kListedPerBatch;
+    const uint32_t count = schedule_.batch_size() * limits::kListedPerBatch * scan.list_factor;
     schedule_.charge(limits::kListCost * count);
     return requests_.send(request, scan.backend, target, acceptor::ListKeys{scan.cursor, count});
   }
@@ -182,6 +183,10 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
     }
   }
   scan.cursor.assign(answer.cursor);
+  const auto by_time = static_cast<size_t>((context_.now() - scan.asked_at) / limits::kListTime);
+  const size_t by_size = limits::kListBytes * scan.list_factor / (answer.reply.size() + 1);
+  scan.list_factor = static_cast<uint32_t>(
+      std::clamp<size_t>(std::min(by_time, by_size), 1, limits::kLargestListFactor));
   if (scan.cursor == "0") {
     scan.stage = Stage::kListed;
   } else if (sweep_state_.abandon_pass()) {

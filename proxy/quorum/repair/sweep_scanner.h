@@ -51,6 +51,8 @@ class SweepScanner {
     cluster::Nonce incarnation;
     Stage stage = Stage::kFencing;
     bool is_asked = false;
+    base::Instant asked_at{};
+    uint32_t list_factor = 1;  ///< see limits::kListTime
     base::Instant not_before{};
     std::vector<uint16_t> slots{};  ///< the slots of the pass that the server is a replica of
     size_t installed = 0;           ///< so many of `slots` have had their install, if needed

@@ -644,6 +644,7 @@ Answer AcceptorModel::on(const Target&, const ReadFences& it) {
 }
 
 Answer AcceptorModel::on(const Target& target, const ListKeys& it) {
+  ++lists_;
   const Answer scanned = on(target, Scan{it.cursor, it.count});
   const std::vector<std::string_view> words = bulks(scanned.reply);
   std::string names;

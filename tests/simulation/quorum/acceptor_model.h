@@ -61,6 +61,8 @@ class AcceptorModel {
     std::string recorded;
   };
   const std::map<std::string, Register>& metas() const { return metas_; }
+  /// Returns the number of ListKeys requests so far.
+  uint64_t lists() const { return lists_; }
   base::Term fence_term_of(uint16_t slot) const;
   base::Version gc_watermark_of(uint16_t slot) const;
   /// Returns the number of the slot's copy and its count of staged elements, or zeros.
@@ -139,6 +141,7 @@ class AcceptorModel {
   Keyspace data_;
   redis::acceptor::Nack nack_ = redis::acceptor::Nack::kNone;
   std::string refused_in_effects_;
+  uint64_t lists_ = 0;
   uint64_t runs_ = 0;  // the number of client scripts run
   std::string text_;   // the storage for the views in answers
   std::string state_;

@@ -85,6 +85,26 @@ TEST_CASE("quorum: a pass that has lost its slots lists no further keys") {
   CHECK(!scene.is_sweeping(0));
 }
 
+TEST_CASE("quorum: a pass asks a slow server for longer lists, unless the names are long") {
+  for (const size_t length : {0, 600}) {
+    Scene scene(1);
+    for (int i = 0; i < 4000; ++i) {
+      scene.call(0, {"set", "{k}" + std::string(length, 'x') + std::to_string(i), "v"});
+    }
+    scene.pass(10s);
+    const uint64_t before = scene.backend(0).lists();
+    scene.raise_configuration();
+    scene.tell_all();
+    scene.pass(1ms);
+    for (int round_trip = 0; round_trip < 20; ++round_trip) {
+      scene.hold(0, 0);
+      scene.pass(90ms);
+      scene.flow(0, 0);
+    }
+    CHECK(scene.backend(0).lists() - before == (length == 0 ? 2 : 4));
+  }
+}
+
 TEST_CASE("quorum: passes keep their pace while there are more tombstones than one can drop") {
   Scene scene(1, 3, 3, quorum::limits::kPartSize, 100);  // room for about two tombstones
   for (int i = 0; i < 30; ++i) {
