@@ -297,8 +297,7 @@ def _transfers(_, it):
     found = it.transfers
     return [f"{found['keys']:,} keys: half of them strings, the others hashes, lists, sets and sorted sets.", "",
             "| backup of | keys a second | CPU µs for a key, with the command's own |", "|---|---|---|",
-            *(f"| {name} | {found['backups'][pool]['rate']:,.0f} | {found['backups'][pool]['cpu_us']:.0f} |"
-              for pool, name in (("n", "a pool without replicas"), ("p", "a quorum pool"))), "",
+            *(f"| {name} | {one['rate']:,.0f} | {one['cpu_us']:.0f} |" for name, one in found["backups"].items()), "",
             f"An import into the quorum pool, under up to {found['writes']:,} writes a second, stopped the writers "
             f"for {found['stop']:.2f} s.", ""]
 

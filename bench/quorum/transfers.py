@@ -1,5 +1,5 @@
-"""Measures a backup of a quorum pool beside one of a pool without replicas, and the time for which
-an import stops the writers. Half of the keys are strings; the others are hashes, lists, sets and
+"""Measures a backup of a quorum pool beside one of a pool without replicas, also in the reference, and
+the time for which an import stops the writers. Half of the keys are strings; the others are hashes, lists, sets and
 sorted sets of five elements. A third of the keys have an expiry."""
 import resource
 import subprocess
@@ -8,7 +8,7 @@ import time
 
 from harness import QUORATE, run, wait_until
 from resp import Error, Resp
-from setting import VALUE, cpu_ns, key_name, setting, settle
+from setting import VALUE, cpu_ns, key_name, reference, setting, settle
 from transactions import Calm
 
 ELEMENTS = [b"%020d" % number for number in range(5)]
@@ -33,7 +33,7 @@ def backup(on, pool, keys):
         return own.ru_utime + own.ru_stime + sum(map(cpu_ns, [proxy, *(one.child for one in on.servers(pool))])) / 1e9
     proxy = on.members[0].proxy
     used, began = cpu(), time.monotonic()
-    done = run(QUORATE, "backup", "-p", pool, on.path("backup.zst"), "--admin", proxy.admin, env=on.env, timeout=600)
+    done = run(on.program, "backup", "-p", pool, on.path("backup.zst"), "--admin", proxy.admin, env=on.env, timeout=600)
     if f"saved {keys:,} keys" not in done.stdout:
         raise SystemExit(f"the backup failed: {done.stdout}{done.stderr}")
     return {"rate": keys / (time.monotonic() - began), "cpu_us": (cpu() - used) / keys * 1e6}
@@ -66,15 +66,18 @@ def import_stop(on, source, keys):
 
 
 def measure(keys, rounds):
-    with setting(1, Calm) as on:
-        with Resp(on.members[0].proxy.address("p")) as quorum, Resp(on.members[0].proxy.address("n")) as none:
-            for client in quorum, none:  # the setup's own keys
-                client.ask("DEL", "~", *client.ask("KEYS", "*"))
+    with setting(1, reference(Calm) or Calm) as base, setting(1, Calm) as on:
+        pools = {"a pool without replicas, in the reference": (base, "n"),
+                 "a pool without replicas": (on, "n"), "a quorum pool": (on, "p")}
+        for where, pool in pools.values():
+            with Resp(where.members[0].proxy.address(pool)) as client:
+                client.ask("DEL", "~", *client.ask("KEYS", "*"))  # the setup's own keys
         settle(on)
         source = on.redis()
         fill(source.address, keys)
-        fill(on.members[0].proxy.address("n"), keys)
+        for where in base, on:
+            fill(where.members[0].proxy.address("n"), keys)
         stop = import_stop(on, source, keys)
-        runs = [{pool: backup(on, pool, keys) for pool in "pn"} for _ in range(rounds)]
-    best = {pool: max((one[pool] for one in runs), key=lambda figures: figures["rate"]) for pool in "pn"}
+        runs = [{name: backup(*pool, keys) for name, pool in pools.items()} for _ in range(rounds)]
+    best = {name: max((one[name] for one in runs), key=lambda figures: figures["rate"]) for name in pools}
     return {"keys": keys, "stop": stop, "writes": WRITES_A_SECOND, "backups": best}

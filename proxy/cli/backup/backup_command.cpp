@@ -124,29 +124,16 @@ class Backup {
 
   void save_records() {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
-    KeyReader reader(pool_.endpoint, retry_policy_);
     uint64_t expected = 0;
     for (const auto& size : keyspace.sizes()) expected += size.second;
     progress_.begin("saving", expected);
-    uint32_t database = 0;
-    const auto save_page = [&](const Words& listed, const Words& listed_types) {
-      Words keys;
-      Words types;
-      for (size_t i = 0; i < listed.size(); ++i) {
-        if (leaves_out(listed[i])) continue;
-        keys.push_back(listed[i]);
-        if (!listed_types.empty()) types.push_back(listed_types[i]);
-      }
-      const auto sink = [&](const std::vector<Record>& records) {
-        for (const Record& record : records) save(database, record);
-        progress_.advance(records.size());
-      };
-      reader.read(database, keys, sink, types);
-    };
-    if (pool_.endpoint.is_quorum) return save_quorum_pool(keyspace, expected, save_page);
-    for (const uint32_t count = keyspace.count_databases(); database < count; ++database) {
-      keyspace.scan(database, [&](const Words& keys) {
-        save_page(keys, {});
+    if (pool_.endpoint.is_quorum) return save_quorum_pool(keyspace, expected);
+    KeyReader reader(pool_.endpoint, retry_policy_);
+    const uint32_t databases = keyspace.count_databases();
+    for (uint32_t database = 0; database < databases; ++database) {
+      keyspace.scan(database, [&](Words& keys) {
+        std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
+        reader.read(database, keys, sink_for(database));
         return true;
       });
     }
@@ -154,9 +141,24 @@ class Backup {
 
   /// Saves each page as it is listed. If the scan begins again, so does the file. All keys are then
   /// listed first, so that a further restart repeats only the listing.
-  void save_quorum_pool(
-      Keyspace& keyspace, uint64_t expected,
-      const std::function<void(const Words& keys, const Words& types)>& save_page) {
+  void save_quorum_pool(Keyspace& keyspace, uint64_t expected) {
+    // The readers take turns, so that the pool reads one page while the other page is saved.
+    KeyReader first(pool_.endpoint, retry_policy_);
+    KeyReader second(pool_.endpoint, retry_policy_);
+    KeyReader* busy = &first;
+    KeyReader* idle = &second;
+    const auto save_page = [&](const Words& listed, const Words& listed_types) {
+      Words keys;
+      Words types;
+      for (size_t i = 0; i < listed.size(); ++i) {
+        if (leaves_out(listed[i])) continue;
+        keys.push_back(listed[i]);
+        types.push_back(listed_types[i]);
+      }
+      idle->begin(0, keys, types);
+      busy->finish(sink_for(0));
+      std::swap(busy, idle);
+    };
     std::optional<KeyList> listing;  // each key is followed by its type
     const auto on_page = [&](const Words& keys, const Words& types) {
       if (!listing) return save_page(keys, types);
@@ -166,6 +168,7 @@ class Backup {
       }
     };
     keyspace.scan_with_types(0, on_page, [&] { listing.emplace(options_.file); });
+    busy->finish(sink_for(0));
     if (!listing) return;
     begin_archive();
     progress_.begin("saving", expected);
@@ -177,6 +180,14 @@ class Backup {
         (i % 2 == 0 ? keys : types).push_back(std::move(page[i]));
       save_page(keys, types);
     });
+    busy->finish(sink_for(0));
+  }
+
+  KeyReader::Sink sink_for(uint32_t database) {
+    return [this, database](const std::vector<Record>& records) {
+      for (const Record& record : records) save(database, record);
+      progress_.advance(records.size());
+    };
   }
 
   void save(uint32_t database, const Record& record) {

@@ -36,39 +36,48 @@ void add_expiries_of_fields(const std::vector<int64_t>& times, Record& hash) {
 
 }  // namespace
 
-void KeyReader::read(uint32_t database, const Words& keys, const Sink& sink, const Words& types) {
+void KeyReader::begin(uint32_t database, const Words& keys, const Words& types) {
   server_.use(database);
   side_.use(database);
   if (!uses_transactions_)
     retry_policy_.run([this] { uses_transactions_ = may_use_transactions(); });
-  std::vector<Wanted> left;
-  left.reserve(keys.size());
-  for (const std::string& key : keys) left.push_back({key});
+  left_.clear();
+  for (const std::string& key : keys) left_.push_back({key});
   for (size_t i = 0; i < types.size(); ++i) {
     if (types[i].empty() || !is_read_in_transaction(types[i])) continue;
-    left[i].type = types[i];
-    left[i].weight = kListedBytes;
-    left[i].is_described = true;
+    left_[i].type = types[i];
+    left_[i].weight = kListedBytes;
+    left_[i].is_described = true;
   }
-  const auto forget_done = [&] {
-    std::erase_if(left, [](const Wanted& one) { return one.is_done; });
+  is_asked_ = !left_.empty() && std::ranges::all_of(left_, &Wanted::is_described);
+  if (is_asked_) retry_policy_.run([this] { ask_values(first_within(left_, kBytesUnderWay)); });
+}
+
+void KeyReader::finish(const Sink& sink) {
+  const auto forget_done = [this] {
+    std::erase_if(left_, [](const Wanted& one) { return one.is_done; });
   };
-  for (; !left.empty(); forget_done()) {
+  for (; !left_.empty(); forget_done()) {
     bool has_failed = false;
     retry_policy_.run([&] {
       // A pool closes a client whose replies are too large together, so a repetition asks singly.
       const uint64_t room = std::exchange(has_failed, true) ? 0 : kBytesUnderWay;
       forget_done();
-      describe(left);
-      for (std::span<Wanted> rest = left; !rest.empty();) {
-        size_t count = 1;
-        uint64_t weight = rest.front().weight;
-        while (count < rest.size() && (weight += rest[count].weight) < room) ++count;
-        fetch(rest.first(count), sink);
-        rest = rest.subspan(count);
+      describe(left_);
+      for (std::span<Wanted> rest = left_; !rest.empty();) {
+        const std::span<Wanted> keys = first_within(rest, room);
+        fetch(keys, sink);
+        rest = rest.subspan(keys.size());
       }
     });
   }
+}
+
+std::span<KeyReader::Wanted> KeyReader::first_within(std::span<Wanted> keys, uint64_t room) {
+  size_t count = 1;
+  uint64_t weight = keys.front().weight;
+  while (count < keys.size() && (weight += keys[count].weight) < room) ++count;
+  return keys.first(count);
 }
 
 bool KeyReader::may_use_transactions() {
@@ -117,8 +126,7 @@ void KeyReader::describe(std::span<Wanted> all) {
   }
 }
 
-void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
-  retry_policy_.check();
+void KeyReader::ask_values(std::span<const Wanted> keys) {
   std::vector<Words> commands;
   for (const Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
@@ -129,6 +137,11 @@ void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
     if (is_transaction) commands.push_back({"EXEC"});
   }
   server_.send(commands);
+}
+
+void KeyReader::fetch(std::span<Wanted> keys, const Sink& sink) {
+  retry_policy_.check();
+  if (!std::exchange(is_asked_, false)) ask_values(keys);
   std::vector<Record> records;
   std::vector<Wanted*> owners;
   size_t bytes = 0;

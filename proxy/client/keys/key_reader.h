@@ -36,9 +36,15 @@ class KeyReader {
     if (!endpoint.is_quorum) uses_transactions_ = false;
   }
 
-  /// Passes one record for each key to `sink`, also for a key that does not exist. `types` is
-  /// empty, or comes from Keyspace::scan_with_types(). A type may be out of date.
-  void read(uint32_t database, const Words& keys, const Sink& sink, const Words& types = {});
+  /// Passes one record for each key to `sink`, also for a key that does not exist.
+  void read(uint32_t database, const Words& keys, const Sink& sink) {
+    begin(database, keys, {});
+    finish(sink);
+  }
+  /// The two halves of read(). `types` is empty, or comes from Keyspace::scan_with_types(). A type
+  /// may be out of date. If all types are known, the pool reads values before finish() is called.
+  void begin(uint32_t database, const Words& keys, const Words& types);
+  void finish(const Sink& sink);
   /// Returns how much two readings of one expiry may differ.
   int64_t slack_ms() const { return has_exact_expiry_ ? 0 : 1000; }
 
@@ -59,6 +65,9 @@ class KeyReader {
     return uses_transactions_.value_or(false) && type != "stream";  // the pool refuses XINFO there
   }
   void describe(std::span<Wanted> all);
+  /// Returns the first keys whose weights fit into `room` together, and at least one.
+  static std::span<Wanted> first_within(std::span<Wanted> keys, uint64_t room);
+  void ask_values(std::span<const Wanted> keys);
   void fetch(std::span<Wanted> keys, const Sink& sink);
   /// Returns nothing if the key must be read again.
   std::optional<Record> receive_record(Wanted& wanted);
@@ -76,6 +85,8 @@ class KeyReader {
   Server server_;
   Server side_;  // asks about fields while replies wait on server_
   RetryPolicy& retry_policy_;
+  std::vector<Wanted> left_;
+  bool is_asked_ = false;  // for the values of the next fetch()
   bool has_mixed_versions_;
   bool has_memory_usage_;
   std::optional<bool> uses_transactions_;  // unknown until the pool was asked
