@@ -5,7 +5,7 @@ import time
 
 import harness
 from cluster import ClusterTest
-from harness import slow, wait_until
+from harness import HOST, free_port, slow, wait_until
 from resp import Resp
 
 
@@ -53,6 +53,14 @@ class Commands(ClusterTest):
             answer = Resp(one.proxy.address()).ask("QUORATE", "STATUS")
             epochs.append(dict(zip(answer[::2], answer[1::2]))[b"epoch"])
         self.assertEqual(set(epochs), {self.voters[0].epoch()})
+
+    @slow
+    def test_a_proxy_knows_each_change_that_it_has_answered(self):
+        for number, member in enumerate(self.members * 10):
+            for body in ({"do": "backend add", "address": f"{HOST}:{free_port()}", "skip_check": True},
+                         {"do": "backend remove"}):
+                status, reply = member.change(pool="p", name=f"pod-{number}", **body)
+                self.assertEqual(status, 200, reply)
 
     def test_ring_diff_says_what_a_file_would_move(self):
         same = self.json_of(self.observer, "ring", "diff", self.observer.config)

@@ -144,7 +144,7 @@ class Steady(ShardsTest, DrillCommandTest):
             self.rounds["changes", added == 200] += 1
             while (removed := member.change(do="backend remove", pool="p", name=name))[0] != 200:
                 print(f"{name} is not removed: {removed}", flush=True)
-                time.sleep(1)  # the status may not show the last change yet
+                time.sleep(1)  # the outcome may be unknown
                 if not member.state(address):
                     break
             if self.is_over.wait(0.4):

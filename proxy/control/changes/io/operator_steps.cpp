@@ -14,6 +14,8 @@ namespace {
 
 constexpr int kStepAttempts = 50;
 constexpr std::chrono::milliseconds kStepPause{100};
+constexpr int kMapPolls = 600;
+constexpr std::chrono::milliseconds kMapPause{5};
 
 }  // namespace
 
@@ -40,6 +42,19 @@ void OperatorSteps::on_outcome(Progress progress, const group::Outcome& outcome)
              ++progress.attempts < kStepAttempts) {
     return common::call_later(loop_, kStepPause,
                               [this, retry = std::move(progress)] { send_step(retry); });
+  }
+  answer_once_applied(std::move(progress), outcome, kMapPolls);
+}
+
+void OperatorSteps::answer_once_applied(Progress progress, const group::Outcome& outcome,
+                                        int polls_left) {
+  const auto* done = std::get_if<group::Done>(&outcome);
+  if (done != nullptr && polls_left > 0 && phase_ != Phase::kStopping &&
+      membership_.map()->index < done->index) {
+    return common::call_later(loop_, kMapPause,
+                              [this, waiting = std::move(progress), outcome, polls_left] {
+                                answer_once_applied(waiting, outcome, polls_left - 1);
+                              });
   }
   common::log_info("operator's change",
                    {{"what", progress.command.text}, {"outcome", member::text_of(outcome)}});

@@ -2,6 +2,8 @@
 //
 // The group may refuse a later step for a moment: for example, a removed member stays in the group
 // until all members know of the removal. So a refused step is retried, except for the first step.
+// The answer waits up to 3 s until this proxy has applied the change, because the operator's
+// next command is planned from this proxy's map.
 //
 // Runs on the control loop. Called by ChangeApi.
 #pragma once
@@ -38,6 +40,7 @@ class OperatorSteps {
 
   void send_step(Progress progress);
   void on_outcome(Progress progress, const group::Outcome& outcome);
+  void answer_once_applied(Progress progress, const group::Outcome& outcome, int polls_left);
 
   uv_loop_t* loop_;
   const Phase& phase_;
