@@ -122,13 +122,13 @@ inline constexpr double kRepairCost = 1 - kCompareCost;
 /// client's command never waits long behind one.
 inline constexpr uint32_t kBatchesPerSecond = 200;
 inline constexpr uint32_t kSmallestBatch = 8;
-/// The most batches that a sweep works on at a time.
+/// The most batches that a sweep works on at a time. It lists no keys while as many batches wait.
 inline constexpr uint32_t kSweepBatches = 4;
 /// One request lists so many entries of a server for each key of a batch.
 inline constexpr uint32_t kListedPerBatch = 4;
-/// The lists of a server follow each other, so a busy or distant server would stall a sweep. The
-/// next list is therefore n times as long if the last one took n times kListTime. It stays within
-/// kLargestListFactor, and within about kListBytes.
+/// Each list needs the cursor of the last one, so a busy or distant server would stall a sweep. The
+/// next list is therefore n times as long if the last one took n times kListTime. It grows neither
+/// beyond kLargestListFactor, nor beyond kListBytes for names like the last ones.
 inline constexpr base::Duration kListTime = std::chrono::milliseconds(10);
 inline constexpr uint32_t kLargestListFactor = 8;
 inline constexpr size_t kListBytes = size_t{512} * 1024;
@@ -151,6 +151,8 @@ inline constexpr base::Duration kSweepSoon = std::chrono::milliseconds(20);
 inline constexpr base::Duration kSweepPause = std::chrono::seconds(10);
 /// A pass waits at most this long for further slots, while slots keep arriving.
 inline constexpr base::Duration kLongestSweepDelay = std::chrono::seconds(2);
+/// For this time, a pass of new slots begins again for each further new slot.
+inline constexpr base::Duration kSweepRestartTime = std::chrono::seconds(15);
 /// The longest pause before a pass that is needed, and the shortest before a routine pass, which
 /// looks for unnoticed differences.
 inline constexpr base::Duration kLongestSweepPause = std::chrono::minutes(5);

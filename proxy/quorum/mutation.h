@@ -57,6 +57,7 @@ enum class Mutation : uint8_t {
   kListBeforeFence,
   kListWithoutConfirmation,
   kCopyUnchosen,
+  kCopyOfLaterTerm,
   // Garbage collection.
   kWatermarkThoughMissed,
   kWatermarkOverOpenWrite,  // M12

@@ -187,6 +187,10 @@ bool BulkChecker::find_chosen(Entry& entry, uint32_t turn) const {
     read |= bit_of(replica);
   }
   const Vote& newest = entry.votes[entry.source];
+  // This owner is outbid. Its copy would put a version above the fence of a server that lags.
+  if (newest.version.term > sweep_state_[entry.slot].term && !mutated(Mutation::kCopyOfLaterTerm)) {
+    return false;
+  }
   ReplicaMask holders = 0;
   for (uint8_t i = 0; i < set.count; ++i) {
     if ((read & bit_of(i)) == 0) continue;

@@ -96,6 +96,7 @@ void SweepScanner::on_scan_answer(const AcceptorRequest& request, const acceptor
   scan.is_asked = false;
   schedule_.wake_now();
   if (!is_applied(answer)) {
+    scan.list_factor = 1;
     const uint8_t failures = sweep_state_.note_failure(scan.backend);
     scan.not_before = context_.now() + limits::kRetryDelay * (1 << failures);
     return;
@@ -193,6 +194,7 @@ void SweepScanner::on_names(Scan& scan, const acceptor::Answer& answer) {
     scan.stage = Stage::kDone;
   }
   if (scan.purging == 0) return;
+  scan.list_factor = 1;  // one script purges the keys of a list
   schedule_.charge(limits::kCompareCost * scan.purging);
   requests_.send({.about = About::kPurge, .backend = scan.backend}, scan.backend,
                  {context_.options().pool, 0, scan.incarnation, {}},

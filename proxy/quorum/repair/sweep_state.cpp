@@ -1,6 +1,7 @@
 #include "proxy/quorum/repair/sweep_state.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "proxy/quorum/gc/write_tracker.h"
 #include "proxy/quorum/limits.h"
@@ -62,6 +63,9 @@ bool SweepState::begin_pass(bool is_full, const WriteTracker& writes) {
   }
   if (pass_slots_.empty()) return false;
   ++pass_;
+  if (!std::exchange(is_restarting_, false)) {
+    young_until_ = context_.now() + limits::kSweepRestartTime;
+  }
   is_partial_ = false;
   failures_.clear();
   return true;
@@ -81,7 +85,8 @@ bool SweepState::abandon_pass() {
     if (in_pass(slot) && records_[slot].was_swept) return false;  // the next pass may leave it out
     if (!records_[slot].was_swept) ++(in_pass(slot) ? inside : waiting);
   }
-  if (inside > 0 && inside >= waiting) return false;
+  if (inside > 0 && waiting <= (context_.now() < young_until_ ? 0 : inside)) return false;
+  is_restarting_ |= inside > 0;
   for (const uint16_t slot : pass_slots_) records_[slot].is_in_pass = false;
   return true;
 }

@@ -56,7 +56,8 @@ class SweepState {
   const std::vector<uint16_t>& pass_slots() const { return pass_slots_; }
   bool in_pass(uint16_t slot) const;
   /// Returns true, and takes all slots out of the pass, if a new pass is better than its rest: it
-  /// has lost its slots, or more new slots wait than it has. Each pass lists all keys of the pool.
+  /// has lost its slots, or more new slots wait than it has, or it is young and any new slot waits.
+  /// Each pass lists all keys of the pool.
   bool abandon_pass();
   /// Records that the pass has skipped some work, so that another pass is needed.
   void note_partial() { is_partial_ = true; }
@@ -88,6 +89,8 @@ class SweepState {
   std::set<cluster::BackendSerial> awaited_;  // silent servers that need a pass
   uint32_t pass_ = 0;
   bool is_partial_ = false;
+  bool is_restarting_ = false;   // the last pass has yielded to further slots
+  base::Instant young_until_{};  // a restart does not move this time
 };
 
 }  // namespace quorate::quorum

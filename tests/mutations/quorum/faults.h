@@ -102,6 +102,8 @@ inline constexpr std::array kQuorumFaults = {
           "trusts the list of a server that a later owner has purged", "moves"),
     Fault(quorum::Mutation::kCopyUnchosen, "copy_unchosen",
           "copies a state that no majority holds, without a new version", "duels"),
+    Fault(quorum::Mutation::kCopyOfLaterTerm, "copy_of_later_term",
+          "an outbid owner copies its successor's state to a server with the old fence", "duels"),
     // Garbage collection.
     Fault(quorum::Mutation::kWatermarkThoughMissed, "watermark_though_missed",
           "raises the watermark of a replica that has missed a write", "forgetting"),

@@ -373,6 +373,17 @@ void Scene::give_to(uint32_t proxy) {
   publish();
 }
 
+void Scene::give_next_slot_to(uint32_t proxy) {
+  auto& runs = map_.pools.at(kPool).slots;
+  cluster::SlotRun next = runs.back();
+  next.count = 1;
+  next.owner = proxies_[proxy].session;
+  ++runs.back().first;
+  --runs.back().count;
+  runs.insert(runs.end() - 1, next);
+  publish();
+}
+
 void Scene::give_to_new_session(uint32_t proxy) {
   const cluster::SessionId id{cluster::number(map_.sessions.rbegin()->first) + 1};
   auto session = map_.sessions.extract(proxies_[proxy].session);

@@ -85,6 +85,24 @@ TEST_CASE("quorum: a pass that has lost its slots lists no further keys") {
   CHECK(!scene.is_sweeping(0));
 }
 
+TEST_CASE("quorum: only a young pass begins again for one further slot") {
+  for (const Duration age : {100ms, 20'000ms}) {
+    Scene scene(1);
+    for (int i = 0; i < 3000; ++i) scene.call(0, {"set", "{k}" + std::to_string(i), "v"});
+    scene.pass(10s);
+    const uint64_t before = scene.backend(1).lists();
+    scene.hold(0, 0);
+    scene.raise_configuration();
+    scene.tell_all();
+    scene.pass(age);
+    scene.give_next_slot_to(0);
+    scene.tell_all();
+    scene.flow(0, 0);
+    scene.pass(2s);
+    CHECK(scene.backend(1).lists() - before == (age < 1s ? 1 + 3 : 3 + 3));
+  }
+}
+
 TEST_CASE("quorum: a pass asks a slow server for longer lists, unless the names are long") {
   for (const size_t length : {0, 600}) {
     Scene scene(1);
@@ -244,6 +262,21 @@ TEST_CASE("quorum: a state that only a minority has gets a new version from a sw
   scene.tell(1);
   scene.pass(100ms);
   CHECK(scene.version_at(1, "{k}") > unchosen);
+}
+
+TEST_CASE("quorum: an outbid owner does not copy the state of its successor") {
+  Scene scene(2);
+  REQUIRE(scene.call(0, {"set", "{k}", "v"}) == "ok +OK");
+  scene.hold(0, 0);
+  scene.pass_until_sweeping(0);
+  scene.let_requests(0, 0, 1);  // backend 0 still has the term
+  scene.cut(1, 2);
+  scene.give_to(1);
+  scene.tell(1);
+  REQUIRE(scene.call(1, {"set", "{k}", "w"}) == "ok +OK");
+  scene.flow(0, 0);
+  scene.pass(10ms);
+  CHECK(scene.version_at(2, "{k}").term <= scene.backend(2).fence_term_of(scene.slot()));
 }
 
 TEST_CASE("quorum: a late copy neither replaces a newer state nor brings a deleted key back") {
