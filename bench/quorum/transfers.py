@@ -1,6 +1,6 @@
-"""Measures a backup of a quorum pool beside one of a pool without replicas, also in the reference, and
-the time for which an import stops the writers. Half of the keys are strings; the others are hashes, lists, sets and
-sorted sets of five elements. A third of the keys have an expiry."""
+"""Measures a backup of a quorum pool beside one of a pool without replicas, also in the reference
+(by default this program), and the time for which an import stops the writers. Half of the keys are
+strings; the others are hashes, lists, sets and sorted sets of five elements. A third of the keys have an expiry."""
 import resource
 import subprocess
 import threading

@@ -168,8 +168,8 @@ class Backup {
       }
     };
     keyspace.scan_with_types(0, on_page, [&] { listing.emplace(options_.file); });
-    busy->finish(sink_for(0));
-    if (!listing) return;
+    if (!listing) return busy->finish(sink_for(0));
+    std::swap(busy, idle);  // the next begin() discards the unfinished page
     begin_archive();
     progress_.begin("saving", expected);
     constexpr size_t kKeysAtOnce = 500;

@@ -43,6 +43,7 @@ class KeyReader {
   }
   /// The two halves of read(). `types` is empty, or comes from Keyspace::scan_with_types(). A type
   /// may be out of date. If all types are known, the pool reads values before finish() is called.
+  /// begin() discards unfinished keys. The sink must not use this reader.
   void begin(uint32_t database, const Words& keys, const Words& types);
   void finish(const Sink& sink);
   /// Returns how much two readings of one expiry may differ.
