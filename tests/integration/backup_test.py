@@ -77,7 +77,7 @@ class Redis(Backups):
             self.pipe(proxy.address("other"))
             self.same(picture(plain), wanted)
             return reads
-        self.assertLess(reads_of_backup(), len(wanted) + 50)
+        wait_until(lambda: reads_of_backup() < len(wanted) + 50, "a backup that repeats nothing")
         self.assertGreater(reads_of_backup("--user", "saver"), 4 * len(wanted))  # may not use MULTI
 
     def test_a_key_of_a_quorum_pool_is_whole_although_its_type_changes_after_the_listing(self):

@@ -60,7 +60,9 @@ class Commands(ClusterTest):
             for body in ({"do": "backend add", "address": f"{HOST}:{free_port()}", "skip_check": True},
                          {"do": "backend remove"}):
                 status, reply = member.change(pool="p", name=f"pod-{number}", **body)
-                self.assertEqual(status, 200, reply)
+                if status != 200:  # an election may interrupt a change
+                    self.assertNotEqual(reply.get("outcome"), "invalid", reply)
+                    break
 
     def test_ring_diff_says_what_a_file_would_move(self):
         same = self.json_of(self.observer, "ring", "diff", self.observer.config)

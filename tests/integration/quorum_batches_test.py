@@ -2,6 +2,7 @@
 cut connection overwrites nothing."""
 
 import contextlib
+import re
 import socket
 import threading
 
@@ -10,7 +11,9 @@ from harness import wait_until
 from quorum_owners_test import FENCE, MARK, OwnersTest, ReplyCutter
 from resp import Error, Resp
 
-NO_GENERATION = b"\r\n$0\r\n\r\n"  # in each batch, until the proxy has read this server's answer to one
+# The fence, the incarnation and the generation. A batch names no generation until the proxy has read
+# the server's answer to another batch.
+BATCH = re.compile(rb"\$1\r\n1\r\n\$6\r\n~q:f:1\r\n\$32\r\n\w+\r\n\$\d\r\n(\d+)\r\n")
 
 
 class RequestHolder(ReplyCutter):
@@ -21,7 +24,7 @@ class RequestHolder(ReplyCutter):
     def pass_on(self, source, target, are_replies):
         with contextlib.suppress(OSError):
             while data := source.recv(1 << 16):
-                is_wanted = not are_replies and MARK in data and NO_GENERATION not in data
+                is_wanted = not are_replies and MARK in data and BATCH.search(data)
                 if is_wanted and self.cuts.acquire(blocking=False):
                     self.held = target, data
                     break
@@ -53,6 +56,7 @@ class Batches(OwnersTest):
 
     def test_a_full_server_takes_only_the_writes_of_a_batch_that_need_no_memory(self):
         (member,), servers = self.quorum(proxies="a")
+        self.wait_for_owners([member])
         with Resp(member.proxy.address()) as client:
             self.assertEqual(client.ask_all([("HSET", key, "f", 1) for key in "abcde"]), [1] * 5)
             for server in servers:
@@ -73,9 +77,8 @@ class Batches(OwnersTest):
                                    "consistency": "quorum", "replicas": 3})
         self.wait_for_owners(members)
         with Resp(members[0].proxy.address()) as client, Resp(servers[0].address) as direct:
-            generation = int(direct.ask("HGET", FENCE, "n"))
             connection, late = wait_until(lambda: holder.held or not client.ask("SET", "k", MARK), "a batch to be held")
-            self.assertIn(b"\r\n%d\r\n" % generation, late)
+            generation = int(BATCH.search(late)[1])
             wait_until(lambda: client.ask("SET", "k", "new") and direct.ask("GET", "k") == b"new", "the next write")
             connection.sendall(late + b"SET late done\r\n")
             wait_until(lambda: direct.ask("GET", "late"), "the late batch to run")

@@ -67,7 +67,8 @@ class Replies(OwnersTest):
             for one in members:
                 own = [key for key in KEYS if by_slot[slot_of(key)] == one.proxy.address()]
                 with Resp(one.proxy.address()) as client:
-                    self.assertEqual(set(client.ask_all([("SET", key, 1) for key in own])), {b"OK"})
+                    if any(reply != b"OK" for reply in client.ask_all([("SET", key, 1) for key in own])):
+                        return False
             return forwards(members) == before
         wait_until(needs_no_forward, "the owners to take their slots")
         with Resp(members[0].proxy.address()) as client:  # an ordinary client

@@ -2,8 +2,8 @@
 //
 // The group may refuse a later step for a moment: for example, a removed member stays in the group
 // until all members know of the removal. So a refused step is retried, except for the first step.
-// The answer waits up to 3 s until this proxy has applied the change, because the operator's
-// next command is planned from this proxy's map.
+// The answer waits until this proxy has applied the change, because the operator's next command is
+// planned from this proxy's map. After about 3 s it is sent anyway: the change is committed.
 //
 // Runs on the control loop. Called by ChangeApi.
 #pragma once
