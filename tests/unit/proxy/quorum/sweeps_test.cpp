@@ -89,17 +89,13 @@ TEST_CASE("quorum: only a young pass begins again for one further slot") {
   for (const Duration age : {100ms, 20'000ms}) {
     Scene scene(1);
     for (int i = 0; i < 3000; ++i) scene.call(0, {"set", "{k}" + std::to_string(i), "v"});
-    scene.pass(10s);
-    const uint64_t before = scene.backend(1).lists();
     scene.hold(0, 0);
-    scene.raise_configuration();
-    scene.tell_all();
     scene.pass(age);
     scene.give_next_slot_to(0);
     scene.tell_all();
     scene.flow(0, 0);
-    scene.pass(2s);
-    CHECK(scene.backend(1).lists() - before == (age < 1s ? 1 + 3 : 3 + 3));
+    while (scene.counters(0).sweeps == 0) scene.pass(1ms);
+    CHECK(scene.backend(1).lists() == (age < 1s ? 1 : 8));  // of 400 keys each
   }
 }
 
@@ -109,17 +105,12 @@ TEST_CASE("quorum: a pass asks a slow server for longer lists, unless the names 
     for (int i = 0; i < 4000; ++i) {
       scene.call(0, {"set", "{k}" + std::string(length, 'x') + std::to_string(i), "v"});
     }
-    scene.pass(10s);
-    const uint64_t before = scene.backend(0).lists();
-    scene.raise_configuration();
-    scene.tell_all();
-    scene.pass(1ms);
-    for (int round_trip = 0; round_trip < 20; ++round_trip) {
+    while (scene.counters(0).sweeps == 0) {
       scene.hold(0, 0);
       scene.pass(90ms);
       scene.flow(0, 0);
     }
-    CHECK(scene.backend(0).lists() - before == (length == 0 ? 2 : 4));
+    CHECK(scene.backend(0).lists() == (length == 0 ? 3 : 6));  // in place of 10
   }
 }
 
