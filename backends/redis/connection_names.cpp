@@ -9,12 +9,26 @@
 namespace quorate::redis {
 namespace {
 
-constexpr std::string_view kNamePrefix = "q:proxy:";
+/// Calls `visit` with the id and the name of each connection in the text of CLIENT LIST.
+void for_each_name(std::string_view clients, auto visit) {
+  while (!clients.empty()) {
+    std::optional<uint64_t> id;
+    // No value has a blank, and a client's own words come behind these two fields.
+    for (std::string_view line = base::cut_at(clients, '\n'); !line.empty();) {
+      std::string_view value = base::cut_at(line, ' ');
+      const std::string_view field = base::cut_at(value, '=');
+      if (field == "id") id = base::parse_integer<uint64_t>(value);
+      if (field != "name") continue;
+      if (id) visit(*id, value);
+      break;
+    }
+  }
+}
 
 }  // namespace
 
 std::string connection_name(uint64_t worker, uint32_t view) {
-  std::string name(kNamePrefix);
+  std::string name(kWorkerName);
   base::append_number(name, worker, 16);
   base::append_number(name.append(":"), view);
   return name;
@@ -23,31 +37,36 @@ std::string connection_name(uint64_t worker, uint32_t view) {
 std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence) {
   std::set<std::string_view> current;
   std::vector<std::pair<std::string_view, uint64_t>> older;
-  while (!clients.empty()) {
-    std::optional<uint64_t> id;
-    std::string_view name;
-    // No value has a blank, and a client's own words come behind these two fields.
-    for (std::string_view line = base::cut_at(clients, '\n'); !line.empty();) {
-      std::string_view value = base::cut_at(line, ' ');
-      const std::string_view field = base::cut_at(value, '=');
-      if (field == "id") id = base::parse_integer<uint64_t>(value);
-      if (field != "name") continue;
-      name = value;
-      break;
-    }
-    if (!id || !name.starts_with(kNamePrefix)) continue;
-    name.remove_prefix(kNamePrefix.size());
+  for_each_name(clients, [&](uint64_t id, std::string_view name) {
+    if (!name.starts_with(kWorkerName)) return;
+    name.remove_prefix(kWorkerName.size());
     const std::string_view worker = base::cut_at(name, ':');
-    if (base::parse_integer<uint32_t>(name).value_or(0) >= fence) {
+    if (base::parse_integer<uint32_t>(base::cut_at(name, '/')).value_or(0) >= fence) {
       current.insert(worker);
     } else {
-      older.emplace_back(worker, *id);
+      older.emplace_back(worker, id);
     }
-  }
+  });
   std::vector<uint64_t> ids;
   for (const auto& [worker, id] : older) {
     if (!current.contains(worker)) ids.push_back(id);
   }
+  return ids;
+}
+
+std::string migration_suffix(std::string_view pool, uint64_t epoch) {
+  std::string suffix = "/";
+  base::append_number(suffix.append(pool).append(":"), epoch);
+  return suffix;
+}
+
+std::vector<uint64_t> connections_before(std::string_view clients, std::string_view kind,
+                                         std::string_view pool, uint64_t epoch) {
+  std::vector<uint64_t> ids;
+  for_each_name(clients, [&](uint64_t id, std::string_view name) {
+    if (!base::cut_at(name, '/').starts_with(kind) || base::cut_at(name, ':') != pool) return;
+    if (base::parse_integer<uint64_t>(name).value_or(0) < epoch) ids.push_back(id);
+  });
   return ids;
 }
 

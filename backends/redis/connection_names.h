@@ -1,5 +1,10 @@
-// The names by which workers tell a server which view they know, and the leader's reading of them.
-// consensus/failover/fencing.h has the protocol. The code does no I/O.
+// The names by which connections tell a server what they know, and the reading of those names. The
+// code does no I/O.
+//
+//   q:proxy:WORKER:VIEW/POOL:EPOCH   a worker. consensus/failover/fencing.h explains the view.
+//   q:copier/POOL:EPOCH              the runner of a migration
+//
+// The part from "/" on fences migrations: see docs/internals/migration.md.
 #pragma once
 
 #include <cstdint>
@@ -9,11 +14,26 @@
 
 namespace quorate::redis {
 
+inline constexpr std::string_view kWorkerName = "q:proxy:";
+inline constexpr std::string_view kCopierName = "q:copier";
+
+/// A sorted set in database 0. A member is a pool (cluster::fence_name_of), and its score is that
+/// pool's Pool::migration_fence.
+inline constexpr std::string_view kMigrationFenceKey = "~q:fence";
+
 /// Returns the name of a worker's connection: "q:proxy:WORKER:VIEW". `worker` must be random.
 std::string connection_name(uint64_t worker, uint32_t view);
 
 /// Returns the ids of the connections of each worker that has no connection with a view from
 /// `fence` on. `clients` is the text of CLIENT LIST, and may be hostile.
 std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence);
+
+/// Returns the last part of a name: "/POOL:EPOCH".
+std::string migration_suffix(std::string_view pool, uint64_t epoch);
+
+/// Returns the ids of the connections whose name begins with `kind`, and ends with this pool and an
+/// epoch below `epoch`. `clients` is the text of CLIENT LIST, and may be hostile.
+std::vector<uint64_t> connections_before(std::string_view clients, std::string_view kind,
+                                         std::string_view pool, uint64_t epoch);
 
 }  // namespace quorate::redis

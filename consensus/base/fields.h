@@ -13,6 +13,7 @@
 //   bool             one byte, 0 or 1
 //   unsigned, id     little-endian; at most kMaxFieldNumber
 //   string, vector   the size (u32), then the elements
+//   optional         a bool, then the value if there is one
 //   variant          the position of the alternative (u8, from 1), then its fields. The order of
 //                    the alternatives is part of the format: add new alternatives at the end.
 //
@@ -152,6 +153,12 @@ class FieldReader {
   void read(std::vector<Value>& values) {
     list(values, 1);
   }
+  template <class Value>
+  void read(std::optional<Value>& value) {
+    bool is_set = false;
+    read(is_set);
+    if (is_set) field(value.emplace());
+  }
   template <class... Alternatives>
   void read(std::variant<Alternatives...>& value) {
     const auto kind = in_.get<uint8_t>();
@@ -207,6 +214,11 @@ class FieldWriter {
   void write(const std::vector<Value>& values) {
     put(out_, static_cast<uint32_t>(values.size()));
     for (const Value& value : values) field(value);
+  }
+  template <class Value>
+  void write(const std::optional<Value>& value) {
+    write(value.has_value());
+    if (value) field(*value);
   }
   template <class... Alternatives>
   void write(const std::variant<Alternatives...>& value) {

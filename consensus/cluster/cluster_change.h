@@ -297,6 +297,51 @@ struct AllowScript {
   std::string name;
 };
 
+// ---- Migrations (migration.h).
+
+/// Adds the new backends off the ring, and begins to copy the keys that `ring` gives to others.
+struct BeginMigration {
+  PoolSerial pool{};
+  MigrationRing from;  ///< refused unless this is the pool's ring
+  MigrationRing ring;
+  std::vector<BackendSpec> added{};
+  uint32_t max_pause_ms = kDefaultMaxPauseMs;
+  OrphanPolicy orphans = OrphanPolicy::kRefuse;
+};
+/// A runner takes a migration over, begins an attempt, pauses, resumes, cuts over, or gives the
+/// migration up for another runner. Applied::epoch is the migration's new epoch.
+struct SetMigrationState {
+  PoolSerial pool{};
+  uint64_t epoch = 0;  ///< refused unless this is Migration::epoch
+  MigrationState state{};
+  SessionId runner{};
+  bool has_copies = false;
+  /// For the cutover: the sources and targets. It is refused if one of their shards has changed.
+  std::vector<MigrationServer> servers{};
+};
+struct UpdateMigration {  ///< sets the limit of the pause, or else the progress
+  PoolSerial pool{};
+  uint64_t id = 0;
+  uint32_t max_pause_ms = 0;
+  MigrationProgress progress{};
+};
+struct CancelMigration {
+  PoolSerial pool{};
+  uint64_t id = 0;
+  bool force = false;  ///< ends the migration in any state, and deletes nothing
+  std::string reason{};
+};
+struct EndMigration {
+  PoolSerial pool{};
+  uint64_t epoch = 0;  ///< refused unless this is Migration::epoch
+  MigrationProgress progress{};
+};
+struct NoteOrphans {  ///< a count of 0 says that no server has orphaned keys
+  PoolSerial pool{};
+  uint64_t since = 0;  ///< refused unless this is Orphans::since
+  uint64_t count = 0;
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
     std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
@@ -305,7 +350,8 @@ using Change =
                  TakeLease, RenewLease, EndLease, Recover, BeginMove, EndMove, DismissBackend,
                  ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
                  NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
-                 NoteBusyScripts, AllowScript, ExcludeOwners>;
+                 NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
+                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -25,6 +25,10 @@ struct Format {
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
   static void fields(auto& io, Is<Cause> auto& m) { io.choice(m, Cause::kOperatorForced); }
+  static void fields(auto& io, Is<MigrationState> auto& m) {
+    io.choice(m, MigrationState::kCancelling);
+  }
+  static void fields(auto& io, Is<OrphanPolicy> auto& m) { io.choice(m, OrphanPolicy::kKeep); }
   static void fields(auto& io, Is<ring::HashKind> auto& m) {
     io.choice(m, ring::HashKind{ring::kHashKinds - 1});
   }
@@ -113,10 +117,24 @@ struct Format {
   static void fields(auto& io, Is<JoinRefusal> auto& m) {
     io(m.text, m.failed_joins, m.next_attempt, m.foreign, m.warning);
   }
+  static void fields(auto& io, Is<MigrationNode> auto& m) { io(m.name, m.weight, m.holder); }
+  static void fields(auto& io, Is<MigrationRing> auto& m) { io(m.placement, m.nodes); }
+  static void fields(auto& io, Is<MigrationServer> auto& m) { io(m.server, m.view); }
+  static void fields(auto& io, Is<MigrationProgress> auto& m) {
+    io(m.keys_to_scan, m.keys_scanned, m.keys_copied, m.keys_deleted, m.round_ms, m.pause_ms,
+       m.attempts, m.pauses, m.problem);
+  }
+  static void fields(auto& io, Is<Migration> auto& m) {
+    io(m.id, m.epoch, m.state, m.runner, m.max_pause_ms, m.orphans, m.has_copies, m.other,
+       m.off_ring, m.servers, m.progress);
+  }
+  static void fields(auto& io, Is<EndedMigration> auto& m) { io(m.id, m.is_done, m.progress); }
+  static void fields(auto& io, Is<Orphans> auto& m) { io(m.since, m.count); }
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.spec, m.epoch, m.slots, m.replica_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
     if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners);
+    if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
     io(m.name, m.address, m.zone, m.weight, m.spare);
@@ -215,6 +233,18 @@ struct Format {
   static void fields(auto& io, Is<NoteBusyScripts> auto& m) { io(m.record); }
   static void fields(auto& io, Is<ExcludeOwners> auto& m) { io(m.pool, m.sessions); }
   static void fields(auto& io, Is<AllowScript> auto& m) { io(m.pool, m.name); }
+  static void fields(auto& io, Is<BeginMigration> auto& m) {
+    io(m.pool, m.from, m.ring, m.added, m.max_pause_ms, m.orphans);
+  }
+  static void fields(auto& io, Is<SetMigrationState> auto& m) {
+    io(m.pool, m.epoch, m.state, m.runner, m.has_copies, m.servers);
+  }
+  static void fields(auto& io, Is<UpdateMigration> auto& m) {
+    io(m.pool, m.id, m.max_pause_ms, m.progress);
+  }
+  static void fields(auto& io, Is<CancelMigration> auto& m) { io(m.pool, m.id, m.force, m.reason); }
+  static void fields(auto& io, Is<EndMigration> auto& m) { io(m.pool, m.epoch, m.progress); }
+  static void fields(auto& io, Is<NoteOrphans> auto& m) { io(m.pool, m.since, m.count); }
 };
 
 /// A map begins with its cluster version plus this number, because release 0.1.0 wrote a 3.

@@ -73,6 +73,7 @@ class Inspection {
       require(!steps::placement_problem(map_, pool), "a pool that could not be placed");
       inspect_slots(pool);
       inspect_shards(pool);
+      if (!problem_) problem_ = steps::migration_problem(map_, pool);
     }
   }
 

@@ -23,6 +23,7 @@
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/loss.h"
+#include "consensus/cluster/migration.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/shard.h"
 #include "consensus/cluster/topology.h"
@@ -203,6 +204,11 @@ struct Pool {
   bool is_plain_text = false;
   /// The sessions that own no slots because of broken links, ascending. Some may have ended.
   std::vector<SessionId> excluded_owners{};
+  std::optional<Migration> migration{};
+  EndedMigration last_migration{};
+  /// The epoch of the last pause of a migration, or 0. The servers refuse proxies that lack it.
+  uint64_t migration_fence = 0;
+  Orphans orphans{};
 
   const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;

@@ -21,6 +21,7 @@
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
 //                     HashKind::kRedisCluster, and its ranges of slots (slot_targets.h)
+//                     migrations (migration.h) and their changes, NoteOrphans, Pool::orphans
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

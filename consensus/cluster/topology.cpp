@@ -1,5 +1,7 @@
 #include "consensus/cluster/topology.h"
 
+#include <algorithm>
+
 #include "consensus/cluster/cluster_map.h"
 
 namespace quorate::cluster {
@@ -46,16 +48,10 @@ BackendView view_of(const ClusterMap& map, const Shard& shard, const PoolSpec& s
   return view;
 }
 
-}  // namespace
-
-PoolView view_of(const ClusterMap& map, const Pool& pool) {
-  PoolView view;
-  view.serial = pool.serial;
-  view.name = pool.spec.name;
-  view.epoch = pool.epoch;
-  view.spec = pool.spec.placement;
-  for (const Shard& shard : pool.shards) view.nodes.push_back(view_of(map, shard, pool.spec));
-  if (!pool.shards.empty()) return view;
+std::vector<BackendView> nodes_of(const ClusterMap& map, const Pool& pool) {
+  std::vector<BackendView> nodes;
+  for (const Shard& shard : pool.shards) nodes.push_back(view_of(map, shard, pool.spec));
+  if (!pool.shards.empty()) return nodes;
   std::map<BackendSerial, const Backend*> stand_ins;
   for (const auto& [serial, backend] : map.backends) {
     if (backend.stands_in_for != BackendSerial{}) stand_ins[backend.stands_in_for] = &backend;
@@ -65,7 +61,19 @@ PoolView view_of(const ClusterMap& map, const Pool& pool) {
     if (backend.state == BackendState::kRemoved) continue;
     const auto stand_in = stand_ins.find(serial);
     const Backend& server = stand_in == stand_ins.end() ? backend : *stand_in->second;
-    view.nodes.push_back(view_of(backend, server, pool.spec));
+    nodes.push_back(view_of(backend, server, pool.spec));
+  }
+  return nodes;
+}
+
+}  // namespace
+
+PoolView view_of(const ClusterMap& map, const Pool& pool) {
+  PoolView view{pool.serial, pool.spec.name, pool.epoch, pool.spec.placement, nodes_of(map, pool)};
+  if (!pool.migration) return view;
+  for (BackendView& one : view.nodes) {
+    if (std::ranges::count(pool.migration->off_ring, one.node.name) != 0)
+      one.node.on_ring = one.refuses = false;
   }
   return view;
 }

@@ -4,7 +4,7 @@
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot replicas.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
-// pool_validation.cpp: the validation of settings.
+// migration_changes.cpp: migrations. pool_validation.cpp: the validation of settings.
 #pragma once
 
 #include <optional>
@@ -60,11 +60,18 @@ Verdict check(const ClusterMap& map, const AllowScript& change);
 Verdict check(const ClusterMap& map, const BeginDrill& change);
 Verdict check(const ClusterMap& map, const BeginFault& change);
 Verdict check(const ClusterMap& map, const EndDrill& change);
+Verdict check(const ClusterMap& map, const BeginMigration& change);
+Verdict check(const ClusterMap& map, const SetMigrationState& change);
+Verdict check(const ClusterMap& map, const UpdateMigration& change);
+Verdict check(const ClusterMap& map, const CancelMigration& change);
+Verdict check(const ClusterMap& map, const EndMigration& change);
+Verdict check(const ClusterMap& map, const NoteOrphans& change);
 
 /// Returns a refusal to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
 Verdict advise(const ClusterMap& map, const AddBackend& change);
 Verdict advise(const ClusterMap& map, const EjectBackend& change);
+Verdict advise(const ClusterMap& map, const BeginMigration& change);
 
 Applied carry_out(ClusterMap& map, const FoundCluster& change);
 Applied carry_out(ClusterMap& map, const AddMember& change);
@@ -105,6 +112,12 @@ Applied carry_out(ClusterMap& map, const AllowScript& change);
 Applied carry_out(ClusterMap& map, const BeginDrill& change);
 Applied carry_out(ClusterMap& map, const BeginFault& change);
 Applied carry_out(ClusterMap& map, const EndDrill& change);
+Applied carry_out(ClusterMap& map, const BeginMigration& change);
+Applied carry_out(ClusterMap& map, const SetMigrationState& change);
+Applied carry_out(ClusterMap& map, const UpdateMigration& change);
+Applied carry_out(ClusterMap& map, const CancelMigration& change);
+Applied carry_out(ClusterMap& map, const EndMigration& change);
+Applied carry_out(ClusterMap& map, const NoteOrphans& change);
 
 // ---- Slots (slot_changes.cpp).
 
@@ -144,6 +157,9 @@ void note_plain_text(const ClusterMap& map, Pool& pool);
 
 // ---- Pools (pool_changes.cpp).
 
+/// Adds a backend under a new serial, and deletes a removed backend of the same name.
+BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& spec,
+                          BackendState state);
 /// Brings a pool's shards and spares in line with its backends, and gives the pool a new epoch if
 /// its view differs from `before`. Returns the pool's epoch.
 uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before);
@@ -185,6 +201,20 @@ void settle_shards(const ClusterMap& map, Pool& pool);
 /// has Redis shards with replicas.
 void raise_fences(Pool& pool);
 void raise_views(Pool& pool, uint32_t by);
+/// Lets other shards release the servers of a shard that goes, as far as their lists have room.
+void pass_on_managed(Pool& pool, const std::string& name);
+
+// ---- Migrations (migration_changes.cpp).
+
+/// Returns an error text if the pool's migration breaks an invariant.
+std::optional<std::string> migration_problem(const ClusterMap& map, const Pool& pool);
+/// Refuses a change of the ring or the consistency of a pool whose keys are migrating.
+Verdict check_no_migration(const ClusterMap& map, const Change& change);
+/// Ends the pauses of a runner that is gone, and frees its migrations for other runners.
+void release_migrations(ClusterMap& map, SessionId runner);
+/// Ends a migration after a forced recovery, and deletes nothing: the lost majority may have cut
+/// over, and then the copies are the only ones.
+void abandon_migration(ClusterMap& map, Pool& pool);
 
 // ---- Losses (loss_changes.cpp).
 

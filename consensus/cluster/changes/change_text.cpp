@@ -155,6 +155,29 @@ class Describer {
                ? "nothing keeps " + name_of(c.backend) + " from being a replica"
                : name_of(c.backend) + " is not a replica: " + c.join_refusal.text;
   }
+  std::string operator()(const BeginMigration& c) const {
+    return "begin to migrate the keys of " + name_of(c.pool);
+  }
+  std::string operator()(const SetMigrationState& c) const {
+    const auto runner = map_.sessions.find(c.runner);
+    return "the migration of " + name_of(c.pool) + " is " + to_string(c.state) +
+           (runner == map_.sessions.end() ? ", without a runner"
+                                          : ", run by " + runner->second.name);
+  }
+  std::string operator()(const UpdateMigration& c) const {
+    return c.max_pause_ms == 0 ? "note the progress of the migration of " + name_of(c.pool)
+                               : "the migration of " + name_of(c.pool) + " may pause for " +
+                                     plain(c.max_pause_ms) + " ms";
+  }
+  std::string operator()(const CancelMigration& c) const {
+    return "cancel the migration of " + name_of(c.pool);
+  }
+  std::string operator()(const EndMigration& c) const {
+    return "end the migration of " + name_of(c.pool);
+  }
+  std::string operator()(const NoteOrphans& c) const {
+    return "the servers of " + name_of(c.pool) + " have " + plain(c.count) + " orphaned keys";
+  }
 
  private:
   std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }

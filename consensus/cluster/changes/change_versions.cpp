@@ -123,6 +123,12 @@ ClusterVersion version_needed(const AllowScript&) { return 3; }
 ClusterVersion version_needed(const BeginDrill&) { return 3; }
 ClusterVersion version_needed(const BeginFault&) { return 3; }
 ClusterVersion version_needed(const EndDrill&) { return 3; }
+ClusterVersion version_needed(const BeginMigration&) { return 3; }
+ClusterVersion version_needed(const SetMigrationState&) { return 3; }
+ClusterVersion version_needed(const UpdateMigration&) { return 3; }
+ClusterVersion version_needed(const CancelMigration&) { return 3; }
+ClusterVersion version_needed(const EndMigration&) { return 3; }
+ClusterVersion version_needed(const NoteOrphans&) { return 3; }
 
 }  // namespace
 

@@ -28,6 +28,7 @@ Verdict too_many(const char* what, size_t max) {
 /// Erases a session and its leases. The caller reassigns its slots with assign_missing_owners().
 void erase_session(ClusterMap& map, SessionId id) {
   map.sessions.erase(id);
+  release_migrations(map, id);
   std::erase_if(map.leases, [id](const auto& lease) { return lease.second.holder == id; });
 }
 
@@ -104,6 +105,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
     raise_views(pool, change.raise_configurations_by);
+    abandon_migration(map, pool);
   }
   return {change.generation, map.epoch};
 }

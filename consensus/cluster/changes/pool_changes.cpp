@@ -194,23 +194,6 @@ bool has_room(const ClusterMap& map, size_t backends) {
   return map.backends.size() + backends <= kMaxBackends && backends < UINT32_MAX - map.next_backend;
 }
 
-/// Adds a backend under a new serial, and deletes a removed backend of the same name.
-BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& spec,
-                          BackendState state) {
-  std::erase_if(map.backends, [&](const auto& entry) {
-    const Backend& backend = entry.second;
-    return backend.pool == pool && backend.state == BackendState::kRemoved &&
-           backend.spec.name == spec.name;
-  });
-  const BackendSerial serial{map.next_backend++};
-  Backend& backend = map.backends[serial];
-  backend.serial = serial;
-  backend.pool = pool;
-  backend.spec = spec;
-  backend.state = state;
-  return serial;
-}
-
 /// Updates a backend's spec. A new address means a new server, so the health history is reset.
 void redefine(Backend& backend, const BackendSpec& spec) {
   if (backend.spec.address != spec.address) {
@@ -285,19 +268,38 @@ Verdict check_redefinition(const ClusterMap& map, const Pool& pool, const Define
   return std::nullopt;
 }
 
-/// Returns true if some key has another owner in `after`.
-bool moves_keys(const PoolView& before, const PoolView& after) {
-  const auto ring_of = [](const PoolView& view) {
+/// Returns true if some key has another owner in `after`. With `for_good`, an ejection is no
+/// change.
+bool moves_keys(const PoolView& before, const PoolView& after, bool for_good = false) {
+  const auto nodes_of = [&](const PoolView& view) {
     std::vector<std::pair<std::string_view, uint32_t>> ring;
     for (const BackendView& one : view.nodes) {
-      if (one.node.on_ring) ring.emplace_back(one.node.name, one.node.weight);
+      if (one.node.on_ring || (for_good && one.state == BackendState::kEjected))
+        ring.emplace_back(one.node.name, one.node.weight);
     }
     return ring;
   };
-  return !before.nodes.empty() && (before.spec != after.spec || ring_of(before) != ring_of(after));
+  return !before.nodes.empty() &&
+         (before.spec != after.spec || nodes_of(before) != nodes_of(after));
 }
 
 }  // namespace
+
+BackendSerial add_backend(ClusterMap& map, PoolSerial pool, const BackendSpec& spec,
+                          BackendState state) {
+  std::erase_if(map.backends, [&](const auto& entry) {
+    const Backend& backend = entry.second;
+    return backend.pool == pool && backend.state == BackendState::kRemoved &&
+           backend.spec.name == spec.name;
+  });
+  const BackendSerial serial{map.next_backend++};
+  Backend& backend = map.backends[serial];
+  backend.serial = serial;
+  backend.pool = pool;
+  backend.spec = spec;
+  backend.state = state;
+  return serial;
+}
 
 uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before) {
   Pool& pool = map.pools.at(serial);
@@ -308,6 +310,8 @@ uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before)
   if (moves_keys(before, after)) raise_fences(pool);
   pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
   map.epoch = std::max(map.epoch, pool.epoch);
+  if (map.cluster_version >= 3 && !pool.spec.is_quorum() && moves_keys(before, after, true))
+    pool.orphans = {.since = pool.epoch};
   return pool.epoch;
 }
 

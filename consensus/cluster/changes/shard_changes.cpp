@@ -29,22 +29,6 @@ bool forget_removed_servers(const ClusterMap& map, const Pool& pool, Shard& shar
   return is_server_of(map, pool, shard, shard.primary.backend);
 }
 
-/// Lets other shards release the servers of a shard that goes, as far as their lists have room.
-void pass_on_managed(Pool& pool, const std::string& name) {
-  const Shard& removed = *pool.find_shard(name);
-  for (ManagedServer one : removed.managed) {
-    const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
-      return shard.name != name && shard.managed.size() < kMaxManaged &&
-             shard.index < kMaxShardNumber;
-    });
-    if (other == pool.shards.end()) return;
-    if (one.removed_shard.empty()) one.removed_shard = name;
-    if (one.server == removed.primary) one.fence = removed.view + 1;
-    other->managed.push_back(std::move(one));
-    ++other->index;
-  }
-}
-
 /// A new primary needs a fence, because proxies with an old map would go on using the former one.
 void fence_former_primary(const Shard& before, Shard& next) {
   if (next.since == before.since) return;
@@ -145,6 +129,21 @@ void raise_fences(Pool& pool) {
     ++shard.index;
     shard.is_fencing = true;
     if (shard.is_open()) shard.fence = ++shard.view;
+  }
+}
+
+void pass_on_managed(Pool& pool, const std::string& name) {
+  const Shard& removed = *pool.find_shard(name);
+  for (ManagedServer one : removed.managed) {
+    const auto other = std::ranges::find_if(pool.shards, [&](const Shard& shard) {
+      return shard.name != name && shard.managed.size() < kMaxManaged &&
+             shard.index < kMaxShardNumber;
+    });
+    if (other == pool.shards.end()) return;
+    if (one.removed_shard.empty()) one.removed_shard = name;
+    if (one.server == removed.primary) one.fence = removed.view + 1;
+    other->managed.push_back(std::move(one));
+    ++other->index;
   }
 }
 

@@ -192,6 +192,11 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
+  if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kRedis &&
+      !agreed.spec.is_quorum()) {
+    pool.migration = {cluster::fence_name_of(map, agreed), agreed.migration_fence, {}};
+    if (agreed.migration) pool.migration.state = agreed.migration->state;
+  }
   pool.placement = placement_of(pool.id, map, view);
   if (pool.placement.empty()) {
     add_placeholder_pool(plan, pool, from);

@@ -21,6 +21,7 @@
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
 #include "consensus/cluster/mark_check.h"
+#include "consensus/cluster/migration.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/replica_table.h"
 #include "consensus/cluster/shard.h"
@@ -91,6 +92,15 @@ struct ClusterNodes {
   bool has_loopback = false;       ///< only clients on this machine can use the addresses
 };
 
+/// What the workers know of a pool's migrations. See docs/internals/migration.md.
+struct MigrationPlan {
+  std::string fence_name;  ///< cluster::fence_name_of(); empty if the pool's keys cannot migrate
+  uint64_t fence = 0;      ///< Pool::migration_fence
+  std::optional<cluster::MigrationState> state;  ///< set while a migration runs
+
+  bool is_paused() const { return state == cluster::MigrationState::kPaused; }
+};
+
 /// What a pool is to this proxy. Only the workers' plan has pools that are not kServed.
 enum class Presence : uint8_t {
   kServed,
@@ -143,6 +153,8 @@ struct PoolPlan {
   bool is_drilled = false;             ///< a drill is running, so the canaries' keys are reserved
   /// With reserves_keys(): a placeholder that refuses the requests for forbidden keys.
   cluster::BackendId key_refuser{};
+
+  MigrationPlan migration;
 
   Presence presence = Presence::kServed;
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`

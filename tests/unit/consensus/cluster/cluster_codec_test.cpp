@@ -105,7 +105,23 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       NotePools{MemberId{1}, {{"p", true}}},
       NoteBusyScripts{{1, "p", "b", 2, {{"n", 3, 4}}}},
       AllowScript{"p", "n"},
-      ExcludeOwners{PoolSerial{1}, {SessionId{2}}}};
+      ExcludeOwners{PoolSerial{1}, {SessionId{2}}},
+      BeginMigration{PoolSerial{1},
+                     {{}, {{"a", 2, "a"}}},
+                     {{}, {{"a", 2, "b"}}},
+                     {{.name = "b"}},
+                     3,
+                     OrphanPolicy::kKeep},
+      SetMigrationState{PoolSerial{1},
+                        2,
+                        MigrationState::kCleaning,
+                        SessionId{3},
+                        true,
+                        {{{BackendSerial{4}, "r"}, 5}}},
+      UpdateMigration{PoolSerial{1}, 2, 3, {4, 5, 6, 7, 8, 9, 10, 11, "p"}},
+      CancelMigration{PoolSerial{1}, 2, true, "r"},
+      EndMigration{PoolSerial{1}, 2, {.keys_deleted = 3}},
+      NoteOrphans{PoolSerial{1}, 2, 3}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
