@@ -126,7 +126,7 @@ struct Format {
   }
   static void fields(auto& io, Is<Migration> auto& m) {
     io(m.id, m.epoch, m.state, m.runner, m.max_pause_ms, m.orphans, m.has_copies, m.other,
-       m.off_ring, m.servers, m.progress);
+       m.off_ring, m.servers, m.cancel_reason, m.progress);
   }
   static void fields(auto& io, Is<EndedMigration> auto& m) { io(m.id, m.is_done, m.progress); }
   static void fields(auto& io, Is<Orphans> auto& m) { io(m.since, m.count); }

@@ -30,8 +30,7 @@ enum class MigrationState : uint8_t {
 /// What to do with keys that a target would receive, but has already.
 enum class OrphanPolicy : uint8_t {
   kRefuse,  ///< the migration is cancelled
-  kDelete,
-  kKeep,  ///< each becomes visible again, unless its owner has a key of that name
+  kKeep,    ///< each becomes visible again, unless its owner has a key of that name
 };
 
 inline constexpr uint32_t kDefaultMaxPauseMs = 500;
@@ -88,7 +87,9 @@ struct Migration {
   MigrationRing other;
   /// The nodes that only `other` has. They leave the pool at EndMigration.
   std::vector<std::string> off_ring;
-  std::vector<MigrationServer> servers{};  ///< from the cutover on
+  /// From the cutover on: the sources and targets, and their awaited replicas.
+  std::vector<MigrationServer> servers{};
+  std::string cancel_reason{};  ///< empty if an operator has cancelled
   MigrationProgress progress{};
 
   bool is_before_cutover() const {
@@ -98,9 +99,9 @@ struct Migration {
 };
 
 struct EndedMigration {
-  uint64_t id = 0;       ///< 0 if the pool has had no migration
-  bool is_done = false;  ///< false if it was cancelled
-  MigrationProgress progress{};
+  uint64_t id = 0;               ///< 0 if the pool has had no migration
+  bool is_done = false;          ///< false if it was cancelled
+  MigrationProgress progress{};  ///< `problem` says why it has ended early, or what it has left
 
   bool operator==(const EndedMigration&) const = default;
 };

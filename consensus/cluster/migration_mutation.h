@@ -20,7 +20,6 @@ enum class MigrationMutation : uint16_t {
   kKeepOldCopies,
   kFeedAfterScan,
   kForgetReplicas,
-  kIgnoreFlush,
   kCleanAfterRestart,
   kEnd,
 };

@@ -84,6 +84,7 @@ void end_migration(ClusterMap& map, Pool& pool, bool leaves_keys) {
   });
   pool.epoch = ++map.epoch;
   pool.last_migration = {ended.id, ended.state == MigrationState::kCleaning, ended.progress};
+  if (!ended.cancel_reason.empty()) pool.last_migration.progress.problem = ended.cancel_reason;
   if (leaves_keys) pool.orphans = {.since = pool.epoch};
 }
 
@@ -116,6 +117,7 @@ Verdict check_none_joins(const ClusterMap& map, const Pool& pool) {
 
 /// Refuses a cutover if a source or a target is no longer the one that the runner has copied.
 Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigrationState& change) {
+  if (change.servers.size() > kMaxBackends) return refuse(RefusalKind::kLimit, "too many servers");
   for (const MigrationServer& seen : change.servers) {
     const auto backend = map.backends.find(seen.server.backend);
     if (backend == map.backends.end() || backend->second.pool != pool.serial ||
@@ -126,7 +128,8 @@ Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigratio
     if (shard == nullptr || mutated(MigrationMutation::kIgnoreView)) continue;
     const ShardServer& primary = shard->primary;
     if (shard->view != seen.view || primary.backend != seen.server.backend ||
-        (has_shard_replicas(pool.spec.consistency) && primary.run_id != seen.server.run_id)) {
+        (has_shard_replicas(pool.spec.consistency) &&
+         !seen.server.run_id.starts_with(primary.run_id))) {
       return refuse(RefusalKind::kConflict, "shard " + shard->name + " has changed its servers");
     }
   }
@@ -238,6 +241,7 @@ std::optional<std::string> migration_problem(const ClusterMap& map, const Pool& 
   }
   if (nodes.empty() || !std::ranges::all_of(migration.off_ring, exists) ||
       !is_valid(migration.progress) || migration.epoch > map.epoch ||
+      migration.cancel_reason.size() > kMaxTextBytes ||
       (migration.runner != SessionId{} && !map.sessions.contains(migration.runner))) {
     return "the migration is not valid";
   }
@@ -266,7 +270,7 @@ void abandon_migration(ClusterMap& map, Pool& pool) {
   // The lost majority may have raised the fence at the servers.
   if (!why_no_migration(map, pool)) pool.migration_fence = pool.epoch;
   if (!pool.migration) return;
-  pool.migration->progress.problem = "the cluster was recovered by force";
+  pool.migration->cancel_reason = "the cluster was recovered by force";
   end_migration(map, pool, true);
 }
 
@@ -289,7 +293,9 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
     carry_out(after, AddBackend{change.pool, spec});
   }
   if (pool.shards.empty() != after.pools.at(change.pool).shards.empty()) {
-    return refuse(RefusalKind::kInvalid, "a migration cannot give a pool its first shards");
+    return refuse(RefusalKind::kInvalid,
+                  "the pool has no replicas yet: first run quorate pool set -p " + pool.spec.name +
+                      " --consistency async");
   }
   const std::optional<std::string> problem = trial_problem(map, change);
   return problem ? refuse(RefusalKind::kInvalid, *problem) : std::nullopt;
@@ -333,6 +339,14 @@ Applied carry_out(ClusterMap& map, const SetMigrationState& change) {
   Migration& migration = *pool.migration;
   if (migration.state == MigrationState::kPaused && change.state == MigrationState::kCleaning) {
     migration.servers = change.servers;
+    for (const MigrationServer& seen : change.servers) {
+      const Shard* shard = shard_of(map, map.backends.at(seen.server.backend));
+      if (shard == nullptr) continue;
+      for (const ShardReplica& replica : shard->replicas) {
+        if (replica.stage != ReplicaStage::kJoining)
+          migration.servers.push_back({replica.server, seen.view});
+      }
+    }
     cut_over(map, pool);
   }
   migration.state = change.state;
@@ -372,7 +386,8 @@ Verdict check(const ClusterMap& map, const CancelMigration& change) {
 Applied carry_out(ClusterMap& map, const CancelMigration& change) {
   Pool& pool = map.pools.at(change.pool);
   Migration& migration = *pool.migration;
-  migration.progress.problem = change.reason;
+  if (migration.cancel_reason.empty()) migration.cancel_reason = change.reason;
+  migration.progress.problem.clear();
   if (change.force || !migration.has_copies) {
     end_migration(map, pool, migration.has_copies);
   } else {

@@ -1,0 +1,64 @@
+// The tasks that a MigrationRunner gives to its copier, and their results. The copier does one task
+// at a time, at the servers of MigrationRoutes::nodes(). In a shard, that is the primary. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "consensus/base/time.h"
+#include "consensus/cluster/topology.h"
+
+namespace quorate::control {
+
+enum class CopierStep : uint8_t {
+  /// Connects under a name with `epoch`. A lost connection is never replaced: the task then fails.
+  kConnect,
+  kFenceRunners,  ///< ends the connections of copiers whose name has an older epoch
+  kCheckTargets,  ///< is impossible if a target has a key that it would receive
+  kKeepOrphans,   ///< copies such keys to their owners, except where the owner has one
+  kDeleteCopies,  ///< deletes the migrating keys at the ends of the routes
+  kStartFeed,     ///< from now on, the names of changed keys are collected
+  kCopyAll,
+  kCopyChanges,    ///< one round: copies or deletes each key that has changed before the task
+  kRaiseFence,     ///< raises the fence of the proxies to `epoch`
+  kAwaitProxies,   ///< until no proxy has a connection with an older epoch
+  kKillProxies,    ///< ends those connections
+  kAwaitReplicas,  ///< until each of `replicas` has all that its primary had before the task
+  kKillAtReplicas,  ///< like kKillProxies, at those replicas
+  kCleanUp,        ///< like kDeleteCopies, but fails as soon as an owner does not answer
+};
+
+struct CopierTask {
+  CopierStep step{};
+  uint64_t epoch = 0;
+  base::Duration timeout{};  ///< of the steps that wait
+  /// kConnect: the nodes that take part, and their servers. Later tasks leave out all other nodes.
+  std::map<size_t, cluster::BackendSerial> servers{};
+  /// kAwaitReplicas, by node. From then on, kAwaitProxies includes these replicas.
+  std::multimap<size_t, cluster::BackendSerial> replicas{};
+};
+
+struct CopierResult {
+  enum class End : uint8_t {
+    kDone,
+    kNotYet,      ///< a step that waits has reached its timeout
+    kFailed,      ///< the attempt cannot go on, but another one may succeed
+    kImpossible,  ///< no attempt will succeed unless an operator changes something
+  };
+  End end = End::kDone;
+  std::string text{};  ///< why the task is not done; after a round, what it has copied
+  std::map<size_t, std::string> run_ids{};  ///< kConnect, by node
+};
+
+/// The keys that a copier has handled so far.
+struct CopierCounts {
+  uint64_t to_scan = 0;
+  uint64_t scanned = 0;
+  uint64_t copied = 0;
+  uint64_t deleted = 0;
+};
+
+}  // namespace quorate::control

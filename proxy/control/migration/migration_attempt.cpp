@@ -1,0 +1,323 @@
+#include "proxy/control/migration/migration_attempt.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "consensus/base/format.h"
+#include "consensus/cluster/migration_mutation.h"
+
+namespace quorate::control {
+
+namespace {
+
+using cluster::MigrationMutation;
+using cluster::MigrationState;
+using cluster::mutated;
+using std::chrono::milliseconds;
+
+/// The time that proxies get to pause by themselves.
+constexpr milliseconds kProxyGrace{100};
+/// A further round would not make the pause noticeably shorter.
+constexpr milliseconds kShortRound{5};
+constexpr milliseconds kBetweenRounds{100};
+constexpr milliseconds kReplicaWait{200};
+constexpr milliseconds kLongestPauseBackoff{60'000};
+constexpr milliseconds kLongestCleanupDelay{10'000};
+constexpr uint32_t kProbesBeforeCleanup = 50;
+/// After so many slow rounds or failed pauses, the operator is told.
+constexpr uint32_t kTriesBeforeProblem = 3;
+
+uint32_t whole_ms(base::Duration length) {
+  return static_cast<uint32_t>(std::chrono::ceil<milliseconds>(length).count());
+}
+
+/// Returns true if the process had the migrated keys at the cutover, and cannot have lost them.
+bool has_migrated_keys(const cluster::Migration& migration, const cluster::Shard* shard,
+                       const cluster::ShardServer& server) {
+  return std::ranges::any_of(migration.servers, [&](const cluster::MigrationServer& then) {
+    const auto is_later = [&](const cluster::Rollback& one) { return one.from_view >= then.view; };
+    return then.server.backend == server.backend && !then.server.run_id.empty() &&
+           server.run_id.starts_with(then.server.run_id) &&
+           (shard == nullptr || std::ranges::none_of(shard->rollbacks, is_later));
+  });
+}
+
+}  // namespace
+
+MigrationAttempt::MigrationAttempt(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                                   cluster::SessionId session, cluster::MigrationProgress& progress)
+    : pool_(pool.serial),
+      session_(session),
+      id_(pool.migration->id),
+      routes_(std::make_shared<const MigrationRoutes>(map, pool)),
+      progress_(progress),
+      state_(pool.migration->state),
+      epoch_(pool.migration->epoch) {
+  for (size_t i = 0; i < routes_->nodes().size(); ++i) {
+    const MigrationRoutes::Node& node = routes_->nodes()[i];
+    const cluster::Backend& server = *cluster::server_of_node(map, pool, node.name);
+    const cluster::Shard* shard = cluster::shard_of(map, server);
+    // A server that is down and leaves the pool anyway keeps its copies.
+    const bool is_given_up = state_ != MigrationState::kCopying && node.is_off_ring &&
+                             !cluster::is_in_service(map, server) &&
+                             (shard == nullptr || !cluster::has_failover_target(map, *shard));
+    if (is_given_up) remark_ = server.spec.address + " was down, and may have kept its copies";
+    if (is_given_up || (state_ == MigrationState::kCancelling && !node.gets_copies)) continue;
+    servers_[i] = {.server = {.backend = server.serial}};
+  }
+  // The claim follows the connections. So each later runner finds these connections, and ends them.
+  steps_ = {CopierStep::kConnect, Proposal::kClaim};
+  if (!mutated(MigrationMutation::kSpareOldRunners)) steps_.emplace_back(CopierStep::kFenceRunners);
+  state_ == MigrationState::kCopying ? plan_copy(*pool.migration) : plan_cleanup(pool);
+}
+
+void MigrationAttempt::plan_copy(const cluster::Migration& migration) {
+  using enum CopierStep;
+  const bool keeps = migration.orphans == cluster::OrphanPolicy::kKeep;
+  if (!migration.has_copies) {
+    steps_.insert(steps_.end(), {keeps ? kKeepOrphans : kCheckTargets, Proposal::kNoteCopies});
+  }
+  if ((migration.has_copies || keeps) && !mutated(MigrationMutation::kKeepOldCopies)) {
+    steps_.emplace_back(kDeleteCopies);
+  }
+  steps_.insert(steps_.end(), {kStartFeed, kCopyAll});
+  if (mutated(MigrationMutation::kFeedAfterScan)) std::swap(steps_.back(), steps_.end()[-2]);
+}
+
+void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
+  if (state_ == MigrationState::kCleaning && progress_.keys_copied != 0) {
+    // Meanwhile the sources still have the keys, in case a target fails under its new load.
+    const milliseconds probes{uint64_t{pool.spec.detection.interval_ms} * kProbesBeforeCleanup};
+    steps_.emplace_back(Wait{std::min(probes, kLongestCleanupDelay)});
+  }
+  steps_.insert(steps_.end(), {CopierStep::kCleanUp, CopierStep::kAwaitReplicas, Proposal::kEnd});
+}
+
+void MigrationAttempt::plan_pause() {
+  using enum CopierStep;
+  // A replica can refuse new connections only when it has the fence. So the last kill follows that.
+  steps_ = {Proposal::kPause, kRaiseFence, kAwaitProxies, kCopyChanges, kAwaitReplicas, kKillAtReplicas, Proposal::kCutOver};
+  if (mutated(MigrationMutation::kKillBeforeFence)) std::swap(steps_[1], steps_[2]);
+  if (mutated(MigrationMutation::kLastRoundBeforeFence)) {
+    std::rotate(steps_.begin() + 1, steps_.begin() + 3, steps_.begin() + 4);
+  }
+  if (mutated(MigrationMutation::kForgetReplicas)) steps_.erase(steps_.begin() + 4);
+}
+
+MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& map,
+                                                   const cluster::Pool& pool, base::Instant now) {
+  if (is_over_ || proposal_) return {};
+  if (pool.migration->epoch > epoch_) {  // cancelled, or another runner has the migration
+    is_over_ = true;
+    return {};
+  }
+  if (std::string change = change_of_servers(map, pool); !change.empty()) {
+    fail(std::move(change));
+    return {};
+  }
+  max_pause_ = milliseconds(pool.migration->max_pause_ms);
+  if (state_ == MigrationState::kPaused && now >= paused_at_ + max_pause_) {
+    resume(task_ == CopierStep::kAwaitReplicas ? "a replica is slow"
+           : task_ == CopierStep::kCopyChanges ? "the last round is slow, or a server hangs"
+                                               : "the cluster or a server is slow");
+  }
+  // Only the end of a pause does not wait for the task.
+  const Proposal* first = steps_.empty() ? nullptr : std::get_if<Proposal>(&steps_.front());
+  if (task_ && (first == nullptr || *first != Proposal::kResume)) return {};
+  if (waits_until_ && now < *waits_until_) return {};
+  waits_until_.reset();
+  if (steps_.empty()) steps_ = {CopierStep::kAwaitReplicas, CopierStep::kCopyChanges};
+  const Step step = steps_.front();
+  steps_.pop_front();
+  if (const auto* task = std::get_if<CopierStep>(&step)) return {.task = task_for(*task, map, now)};
+  if (const auto* proposal = std::get_if<Proposal>(&step)) {
+    return {.proposal = change_for(*proposal, now)};
+  }
+  waits_until_ = now + std::get<Wait>(step).length;
+  return {};
+}
+
+base::Instant MigrationAttempt::deadline() const {
+  if (is_over_ || proposal_) return base::kNever;
+  if (state_ == MigrationState::kPaused) return paused_at_ + max_pause_;
+  return waits_until_.value_or(base::kNever);
+}
+
+std::string MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
+                                                const cluster::Pool& pool) const {
+  for (const auto& [index, used] : servers_) {
+    const MigrationRoutes::Node& node = routes_->nodes()[index];
+    const cluster::Backend& server = *cluster::server_of_node(map, pool, node.name);
+    const cluster::Shard* shard = cluster::shard_of(map, server);
+    const std::string& address = server.spec.address;
+    if (server.serial != used.server.backend) return address + " has become the primary";
+    if (server.state == cluster::BackendState::kEjected) return address + " is down";
+    if (server.state == cluster::BackendState::kJoining)
+      return address + " has not passed its health checks";
+    const bool has_replicas = has_shard_replicas(pool.spec.consistency);
+    if (has_replicas && (!shard->is_open() || shard->primary.run_id.empty())) {
+      return "the cluster has not opened the shard of " + address + " yet";
+    }
+    if (used.server.run_id.empty()) continue;
+    if (has_replicas && !used.server.run_id.starts_with(shard->primary.run_id))
+      return address + " has restarted";
+    if (state_ == MigrationState::kCleaning && node.is_owner &&
+        !has_migrated_keys(*pool.migration, shard, used.server) &&
+        !mutated(MigrationMutation::kCleanAfterRestart)) {
+      return address +
+             " has restarted since the cutover, and may have lost keys. The cleanup has stopped, "
+             "so the sources keep their remaining copies, as of the cutover";
+    }
+  }
+  return {};
+}
+
+CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap& map,
+                                      base::Instant now) {
+  task_ = step;
+  task_began_ = now;
+  CopierTask task{.step = step, .epoch = epoch_};
+  if (step == CopierStep::kAwaitProxies) {
+    task.timeout = std::min<base::Duration>(kProxyGrace, max_pause_ / 2);
+  }
+  for (auto& [node, used] : servers_) {
+    if (step == CopierStep::kConnect) task.servers[node] = used.server.backend;
+    const cluster::Shard* shard = cluster::shard_of(map, map.backends.at(used.server.backend));
+    if (step != CopierStep::kAwaitReplicas || shard == nullptr) continue;
+    used.view = shard->view;
+    for (const cluster::ShardReplica& replica : shard->replicas) {
+      if (replica.stage != cluster::ReplicaStage::kJoining)
+        task.replicas.emplace(node, replica.server.backend);
+    }
+    task.timeout = state_ == MigrationState::kPaused ? paused_at_ + max_pause_ - now : kReplicaWait;
+  }
+  return task;
+}
+
+cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant now) {
+  proposal_ = proposal;
+  cluster::SetMigrationState change{pool_, epoch_, state_, session_};
+  switch (proposal) {
+    case Proposal::kClaim: break;
+    case Proposal::kNoteCopies: change.has_copies = true; break;
+    case Proposal::kPause:
+      paused_at_ = now;
+      change.state = MigrationState::kPaused;
+      break;
+    case Proposal::kResume: change.state = MigrationState::kCopying; break;
+    case Proposal::kCutOver:
+      change.state = MigrationState::kCleaning;
+      for (const auto& [node, used] : servers_) change.servers.push_back(used);
+      break;
+    case Proposal::kCancel: return cluster::CancelMigration{pool_, id_, false, failure_};
+    case Proposal::kEnd:
+      progress_.problem = remark_;
+      return cluster::EndMigration{pool_, epoch_, progress_};
+  }
+  return change;
+}
+
+void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) {
+  using enum CopierResult::End;
+  const CopierStep step = *std::exchange(task_, std::nullopt);
+  if (is_over_) return;
+  if (result.end == kImpossible && has_claimed_ && !proposal_ &&
+      (state_ == MigrationState::kCopying || state_ == MigrationState::kPaused)) {
+    failure_ = result.text.substr(0, cluster::kMaxTextBytes);
+    steps_ = {Proposal::kCancel};
+    return;
+  }
+  if (result.end == kFailed || result.end == kImpossible) return fail(result.text);
+  for (const auto& [node, run_id] : result.run_ids) servers_.at(node).server.run_id = run_id;
+  if (step == CopierStep::kCopyChanges) return on_round(result, now);
+  if (step == CopierStep::kAwaitReplicas) lagging_replica_ = result.end == kDone ? "" : result.text;
+  if (result.end == kDone) return;
+  if (state_ == MigrationState::kCleaning || state_ == MigrationState::kCancelling) {
+    progress_.problem = result.text;
+    steps_.insert(steps_.begin(), {Wait{kBetweenRounds}, step});
+  } else if (state_ != MigrationState::kPaused || proposal_) {
+    return;
+  } else if (step == CopierStep::kAwaitReplicas) {
+    resume(result.text);
+  } else if (!mutated(MigrationMutation::kSpareLateProxies)) {
+    steps_.emplace_front(CopierStep::kKillProxies);
+  }
+}
+
+void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
+  const base::Duration length = now - task_began_;
+  progress_.round_ms = whole_ms(length);
+  if (state_ == MigrationState::kPaused) return;
+  const bool shrinks = length < std::exchange(last_round_, length) / 2;
+  const bool is_slow = length >= max_pause_ / 2;
+  slow_rounds_ = is_slow || !lagging_replica_.empty() ? slow_rounds_ + 1 : 0;
+  if (slow_rounds_ == 0 && failed_pauses_ < kTriesBeforeProblem) progress_.problem.clear();
+  if (slow_rounds_ >= kTriesBeforeProblem && !shrinks) {
+    progress_.problem =
+        is_slow ? fmt::format(
+                      "keys change faster than a pause of {} allows: the last round took "
+                      "{} for {}",
+                      base::format_duration(max_pause_), base::format_duration(length), result.text)
+                : lagging_replica_;
+  }
+  if (now < next_pause_ || !lagging_replica_.empty()) {
+    steps_ = {Wait{kBetweenRounds}};
+    last_round_ = base::Duration::max();
+  } else if (!is_slow && (length < kShortRound || !shrinks)) {
+    plan_pause();
+  }
+}
+
+void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant now) {
+  const Proposal proposal = *std::exchange(proposal_, std::nullopt);
+  const auto* done = std::get_if<group::Done>(&outcome);
+  const auto* refused = std::get_if<group::Refused>(&outcome);
+  if (refused != nullptr && proposal == Proposal::kCutOver) return resume(refused->text);
+  if (done == nullptr) {
+    return fail(refused != nullptr ? "the cluster has refused a step: " + refused->text
+                                   : "the cluster has not answered in time");
+  }
+  epoch_ = done->epoch;
+  switch (proposal) {
+    case Proposal::kClaim:
+      has_claimed_ = true;
+      progress_.problem.clear();
+      if (state_ == MigrationState::kCopying) ++progress_.attempts;
+      break;
+    case Proposal::kNoteCopies: break;
+    case Proposal::kPause:
+      state_ = MigrationState::kPaused;
+      ++progress_.pauses;
+      break;
+    case Proposal::kResume:
+      state_ = MigrationState::kCopying;
+      progress_.pause_ms = whole_ms(now - paused_at_);
+      next_pause_ = now + std::min(milliseconds(1000 << std::min(failed_pauses_++, 6U)),
+                                   kLongestPauseBackoff);
+      break;
+    case Proposal::kCutOver: progress_.pause_ms = whole_ms(now - paused_at_); [[fallthrough]];
+    case Proposal::kCancel:
+    case Proposal::kEnd:
+      progress_.problem.clear();
+      failure_.clear();
+      is_over_ = true;
+  }
+}
+
+void MigrationAttempt::resume(const std::string& why) {
+  const Proposal* first = steps_.empty() ? nullptr : std::get_if<Proposal>(&steps_.front());
+  if (first != nullptr && (*first == Proposal::kResume || *first == Proposal::kCancel)) return;
+  steps_ = {Proposal::kResume};
+  if (failed_pauses_ + 1 < kTriesBeforeProblem) return;
+  progress_.problem = fmt::format("{} pauses have ended without a cutover within {}: {}",
+                                  failed_pauses_ + 1, base::format_duration(max_pause_), why);
+}
+
+void MigrationAttempt::fail(std::string why) {
+  if (!std::exchange(is_over_, true)) failure_ = std::move(why);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,102 @@
+// MigrationAttempt: the order of the steps from the first connection to the cutover, or to the end
+// of a cleanup. docs/internals/migration.md says why this order is safe. Pure; called by
+// MigrationRunner.
+//
+//   copying   connect · claim · fence runners · empty the targets · feed · copy all · rounds …
+//   paused    raise the fence · await or kill proxies · last round · await replicas · cut over
+//   cleaning  connect · claim · fence runners · wait · delete · await replicas · end
+//
+// One task and one proposal may be under way together, because a pause ends at its limit even if a
+// server hangs.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "consensus/group/output.h"
+#include "proxy/control/migration/copier_task.h"
+#include "proxy/control/migration/migration_routes.h"
+
+namespace quorate::control {
+
+class MigrationAttempt {
+ public:
+  struct Output {
+    std::optional<CopierTask> task{};
+    std::optional<cluster::Change> proposal{};
+  };
+
+  /// The attempt keeps `progress` up to date, so that must outlive it.
+  /// REQUIRES: `pool` belongs to `map`, and has a migration that is not paused.
+  MigrationAttempt(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                   cluster::SessionId session, cluster::MigrationProgress& progress);
+
+  /// Returns what to do now. REQUIRES: `pool` has the same migration.
+  Output advance(const cluster::ClusterMap& map, const cluster::Pool& pool, base::Instant now);
+  void on_result(const CopierResult& result, base::Instant now);
+  void on_outcome(const group::Outcome& outcome, base::Instant now);
+  /// Returns when advance() has work without any event.
+  base::Instant deadline() const;
+
+  const std::shared_ptr<const MigrationRoutes>& routes() const { return routes_; }
+  /// Returns true if the attempt has ended, and waits for no outcome.
+  bool is_over() const { return is_over_ && !proposal_; }
+  /// Returns why the attempt has failed, or "".
+  const std::string& failure() const { return failure_; }
+  /// Returns true once the map has made this attempt's session the runner.
+  bool has_claimed() const { return has_claimed_; }
+  /// Returns the newest Migration::epoch that the attempt knows.
+  uint64_t epoch() const { return epoch_; }
+
+ private:
+  enum class Proposal : uint8_t { kClaim, kNoteCopies, kPause, kResume, kCutOver, kCancel, kEnd };
+  struct Wait {
+    base::Duration length;
+  };
+  using Step = std::variant<CopierStep, Proposal, Wait>;
+
+  void plan_copy(const cluster::Migration& migration);
+  void plan_cleanup(const cluster::Pool& pool);
+  void plan_pause();
+  /// Returns why the servers that the attempt uses are not those of the map any more, or "".
+  std::string change_of_servers(const cluster::ClusterMap& map, const cluster::Pool& pool) const;
+  CopierTask task_for(CopierStep step, const cluster::ClusterMap& map, base::Instant now);
+  cluster::Change change_for(Proposal proposal, base::Instant now);
+  void on_round(const CopierResult& result, base::Instant now);
+  void resume(const std::string& why);
+  void fail(std::string why);
+
+  const cluster::PoolSerial pool_;
+  const cluster::SessionId session_;
+  const uint64_t id_;
+  const std::shared_ptr<const MigrationRoutes> routes_;
+  cluster::MigrationProgress& progress_;
+  cluster::MigrationState state_;
+  uint64_t epoch_;
+  base::Duration max_pause_{};
+  std::map<size_t, cluster::MigrationServer> servers_;  // by node
+
+  std::deque<Step> steps_;
+  std::optional<CopierStep> task_;
+  std::optional<Proposal> proposal_;
+  std::optional<base::Instant> waits_until_;
+  bool has_claimed_ = false;
+  bool is_over_ = false;
+  std::string failure_;
+  std::string remark_;  // stays in the map after the end
+
+  base::Instant task_began_{};
+  base::Instant paused_at_{};
+  base::Instant next_pause_{};
+  base::Duration last_round_ = base::Duration::max();
+  uint32_t slow_rounds_ = 0;
+  uint32_t failed_pauses_ = 0;
+  std::string lagging_replica_;  // why the last wait for replicas has failed
+};
+
+}  // namespace quorate::control

@@ -1,0 +1,92 @@
+#include "proxy/control/migration/migration_routes.h"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+
+#include "backends/redis/connection_names.h"
+#include "consensus/base/assert.h"
+#include "consensus/cluster/canary_keys.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// How the two rings differ for one holder.
+struct Weights {
+  uint32_t used = 0;
+  uint32_t other = 0;
+};
+
+bool has_same_places(const cluster::MigrationRing& one, const cluster::MigrationRing& other) {
+  return one.placement == other.placement &&
+         std::ranges::equal(one.nodes, other.nodes, [](const auto& a, const auto& b) {
+           return a.name == b.name && a.weight == b.weight;
+         });
+}
+
+}  // namespace
+
+MigrationRoutes::MigrationRoutes(const cluster::ClusterMap& map, const cluster::Pool& pool)
+    : has_shards_(!pool.shards.empty()) {
+  const cluster::MigrationRing used = cluster::ring_of(map, pool);
+  const cluster::MigrationRing& other = pool.migration->other;
+  std::map<std::string, Weights> holders;
+  for (const cluster::MigrationNode& node : used.nodes) holders[node.holder].used = node.weight;
+  for (const cluster::MigrationNode& node : other.nodes) holders[node.holder].other = node.weight;
+  const auto count = [&](auto compare) {
+    return std::ranges::count_if(
+        holders, [&](const auto& entry) { return compare(entry.second.other, entry.second.used); });
+  };
+  const auto growing = count(std::greater());
+  const auto shrinking = count(std::less());
+  // On a ring of virtual nodes, a key moves only to a node that grows, or from one that shrinks.
+  const bool is_consistent =
+      used.placement == other.placement &&
+      used.placement.distribution == ring::Distribution::kRing &&
+      std::ranges::all_of(other.nodes, [](const auto& one) { return one.name == one.holder; });
+  const bool only_replaces = has_same_places(used, other);
+  for (const auto& [name, weights] : holders) {
+    const bool grows = weights.other > weights.used;
+    const bool shrinks = weights.other < weights.used;
+    const bool may_lose = !only_replaces && (!is_consistent || growing > (grows ? 1 : 0));
+    const bool may_gain = !only_replaces && (!is_consistent || shrinking > (shrinks ? 1 : 0));
+    const Node node{.name = name,
+                    .is_owner = weights.used != 0 && (shrinks || may_lose),
+                    .gets_copies = weights.other != 0 && (grows || may_gain),
+                    .is_off_ring = weights.used == 0};
+    if (node.is_owner || node.gets_copies) nodes_.push_back(node);
+  }
+  used_ = place(used);
+  other_ = place(other);
+}
+
+MigrationRoutes::Ring MigrationRoutes::place(const cluster::MigrationRing& ring) const {
+  Ring placed;
+  std::vector<ring::RingNode> nodes;
+  for (const cluster::MigrationNode& node : ring.nodes) {
+    nodes.push_back({.name = node.name, .weight = node.weight});
+    const auto found = std::ranges::find(nodes_, node.holder, &Node::name);
+    placed.nodes.push_back(found == nodes_.end() ? kNoPart
+                                                 : static_cast<size_t>(found - nodes_.begin()));
+  }
+  placed.placement = ring::Placement::build(ring.placement, nodes);
+  return placed;
+}
+
+std::optional<MigrationRoutes::Route> MigrationRoutes::route_of(std::string_view key) const {
+  // Only in a pool with shards are clients kept from all other keys with the prefix.
+  const bool is_own = has_shards_ ? key.starts_with(cluster::kReservedKeyPrefix) &&
+                                        !key.starts_with(cluster::kCanaryPrefix)
+                                  : key == cluster::kViewKey || key == redis::kMigrationFenceKey;
+  if (is_own) return std::nullopt;
+  const auto owner = used_.placement.explain(key).node;
+  const auto copy = other_.placement.explain(key).node;
+  if (!owner || !copy) return std::nullopt;
+  const Route route{used_.nodes[*owner], other_.nodes[*copy]};
+  if (route.owner == route.copy) return std::nullopt;
+  ASSERT(route.owner != kNoPart && route.copy != kNoPart);
+  return route;
+}
+
+}  // namespace quorate::control

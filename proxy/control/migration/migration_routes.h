@@ -1,0 +1,55 @@
+// MigrationRoutes: which keys of a migration go from which server to which. Pure.
+//
+// A route always leads from the ring that clients use to the migration's other ring. So after the
+// cutover the routes point backwards, and their ends have the old copies.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::control {
+
+class MigrationRoutes {
+ public:
+  /// A node of the pool's ring that takes part.
+  struct Node {
+    std::string name;
+    bool is_owner = false;     ///< routes begin here: clients use its migrating keys
+    bool gets_copies = false;  ///< routes end here: no client uses its migrating keys
+    bool is_off_ring = false;
+  };
+  /// Indexes into nodes().
+  struct Route {
+    size_t owner = 0;
+    size_t copy = 0;
+  };
+
+  /// REQUIRES: `pool` belongs to `map`, and has a migration.
+  MigrationRoutes(const cluster::ClusterMap& map, const cluster::Pool& pool);
+
+  const std::vector<Node>& nodes() const { return nodes_; }
+  /// Returns nullopt if the key stays where it is.
+  std::optional<Route> route_of(std::string_view key) const;
+
+ private:
+  static constexpr size_t kNoPart = SIZE_MAX;
+
+  struct Ring {
+    ring::Placement placement;
+    std::vector<size_t> nodes;  ///< for each node of `placement`: an index into nodes_, or kNoPart
+  };
+
+  Ring place(const cluster::MigrationRing& ring) const;
+
+  std::vector<Node> nodes_;
+  Ring used_;
+  Ring other_;
+  bool has_shards_;
+};
+
+}  // namespace quorate::control

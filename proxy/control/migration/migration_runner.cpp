@@ -1,0 +1,180 @@
+#include "proxy/control/migration/migration_runner.h"
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+namespace quorate::control {
+
+namespace {
+
+constexpr std::chrono::milliseconds kReportInterval{1000};
+/// The leader tries first, so that the voters do not all connect to the servers.
+constexpr std::chrono::milliseconds kFollowerDelay{500};
+/// Longer than kFollowerDelay, so that another voter gets its turn.
+constexpr std::chrono::milliseconds kDelayAfterFailure{1000};
+constexpr std::chrono::milliseconds kDelayOfWait{100};
+/// A new server needs some time for its health checks and its replicas.
+constexpr std::chrono::milliseconds kFailureBeforeProblem{3000};
+constexpr uint32_t kAttemptsWithoutBackoff = 3;
+
+/// Each attempt reads all keys again, so attempts that keep failing get rare: up to 64 s apart.
+base::Duration backoff_of(const cluster::Migration& migration) {
+  const uint32_t attempts = migration.progress.attempts;
+  if (!migration.is_before_cutover() || attempts <= kAttemptsWithoutBackoff) return {};
+  return std::chrono::seconds(1 << std::min(attempts - kAttemptsWithoutBackoff - 1, 6U));
+}
+
+/// Returns which server of a new shard has not joined it yet, or "". A server that is down does not
+/// hold the migration up.
+std::string missing_replica(const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  const cluster::Migration& migration = *pool.migration;
+  if (migration.has_copies || !has_shard_replicas(pool.spec.consistency)) return {};
+  for (const std::string& name : migration.off_ring) {
+    const cluster::Shard& shard = *pool.find_shard(name);
+    for (const cluster::Backend* server : cluster::servers_of(map, pool, shard)) {
+      const cluster::ShardReplica* replica = shard.find_replica(server->serial);
+      const std::string& refusal = server->join_refusal.text;
+      const bool has_joined =
+          server->serial == shard.primary.backend ||
+          (replica != nullptr && replica->stage == cluster::ReplicaStage::kInSync);
+      if (has_joined || server->state == cluster::BackendState::kEjected ||
+          server->state == cluster::BackendState::kDraining) {
+        continue;
+      }
+      return server->spec.address + " is not in sync with its new shard yet" +
+             (refusal.empty() ? "" : ": " + refusal);
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+MigrationRunner::Output MigrationRunner::advance(const Input& input) {
+  const cluster::Migration& migration = *input.pool.migration;
+  Output output;
+  if (has_copier_) count(input.counts);
+  // An attempt may end at any call, and then the next one may begin.
+  for (int tries = 0; tries < 2 && !output.task && !output.proposal; ++tries) {
+    if (!attempt_ && may_begin(input)) begin_attempt(input);
+    if (!attempt_) break;
+    MigrationAttempt::Output next = attempt_->advance(input.map, input.pool, input.now);
+    if (next.task && !std::exchange(has_copier_, true)) output.new_copier = attempt_->routes();
+    output.task = std::move(next.task);
+    output.proposal = std::move(next.proposal);
+    if (attempt_->has_claimed()) failing_since_.reset();
+    if (attempt_->is_over()) end_attempt(input.now, output);
+  }
+  // No attempt goes on with a pause that it has not begun.
+  const bool is_paused = migration.state == cluster::MigrationState::kPaused;
+  const bool gives_up = !attempt_ && !is_giving_up_ && input.now >= gives_up_at_ &&
+                        migration.runner == input.session && migration.epoch >= known_epoch_ &&
+                        (has_failed_ || is_paused);
+  output.report = report(input, gives_up);
+  if (gives_up) {
+    is_giving_up_ = true;
+    output.proposal = cluster::SetMigrationState{
+        .pool = input.pool.serial,
+        .epoch = migration.epoch,
+        .state = is_paused ? cluster::MigrationState::kCopying : migration.state};
+  }
+  return output;
+}
+
+void MigrationRunner::on_result(const CopierResult& result, base::Instant now) {
+  attempt_->on_result(result, now);
+}
+
+void MigrationRunner::on_outcome(const group::Outcome& outcome, base::Instant now) {
+  if (!std::exchange(is_giving_up_, false)) return attempt_->on_outcome(outcome, now);
+  if (const auto* done = std::get_if<group::Done>(&outcome)) {
+    known_epoch_ = done->epoch;
+  } else {
+    gives_up_at_ = now + kDelayOfWait;
+  }
+}
+
+void MigrationRunner::end_attempt(base::Instant now, Output& output) {
+  known_epoch_ = attempt_->epoch();
+  has_failed_ = !attempt_->failure().empty();
+  const bool had_copier = std::exchange(has_copier_, false);
+  output.ends_copier = output.ends_copier || had_copier;
+  if (has_failed_) {
+    if (had_copier && progress_.problem != attempt_->failure())
+      output.failure = attempt_->failure();
+    progress_.problem = attempt_->failure().substr(0, cluster::kMaxTextBytes);
+    failing_since_ = failing_since_.value_or(now);
+    not_before_ = now + (had_copier ? kDelayAfterFailure : kDelayOfWait);
+  }
+  attempt_.reset();
+}
+
+bool MigrationRunner::may_begin(const Input& input) {
+  const cluster::Migration& migration = *input.pool.migration;
+  if (is_giving_up_ || migration.epoch < known_epoch_) return false;
+  if (migration.runner == input.session) {
+    return !has_failed_ && migration.state != cluster::MigrationState::kPaused;
+  }
+  if (migration.runner != cluster::SessionId{}) {
+    failing_since_.reset();
+    return false;
+  }
+  if (std::exchange(free_epoch_, migration.epoch) != migration.epoch) free_since_ = input.now;
+  const base::Duration delay = backoff_of(migration) + kFollowerDelay * (input.leads ? 0 : 1);
+  if (input.now < std::max(not_before_, free_since_ + delay)) return false;
+  std::string missing = missing_replica(input.map, input.pool);
+  if (missing.empty()) return true;
+  progress_.problem = std::move(missing).substr(0, cluster::kMaxTextBytes);
+  failing_since_ = failing_since_.value_or(input.now);
+  return false;
+}
+
+void MigrationRunner::begin_attempt(const Input& input) {
+  const cluster::MigrationProgress& agreed = input.pool.migration->progress;
+  // The map may lack this runner's last report.
+  if (agreed.attempts > progress_.attempts || agreed.pauses > progress_.pauses ||
+      agreed.keys_copied > progress_.keys_copied || agreed.keys_deleted > progress_.keys_deleted) {
+    std::string problem = std::move(progress_.problem);
+    progress_ = agreed;
+    progress_.problem = std::move(problem);
+  }
+  counted_ = {};
+  has_failed_ = false;
+  attempt_.emplace(input.map, input.pool, input.session, progress_);
+}
+
+void MigrationRunner::count(const CopierCounts& counts) {
+  progress_.keys_to_scan = counts.to_scan;
+  progress_.keys_scanned = counts.scanned;
+  progress_.keys_copied += counts.copied - counted_.copied;
+  progress_.keys_deleted += counts.deleted - counted_.deleted;
+  counted_ = counts;
+}
+
+std::optional<cluster::UpdateMigration> MigrationRunner::report(const Input& input, bool is_last) {
+  const cluster::Migration& migration = *input.pool.migration;
+  cluster::UpdateMigration update{.pool = input.pool.serial, .id = migration.id};
+  if (migration.runner == input.session) {
+    update.progress = progress_;
+  } else if (migration.runner == cluster::SessionId{} && failing_since_ &&
+             input.now - *failing_since_ >= kFailureBeforeProblem &&
+             (input.leads || migration.progress.problem.empty())) {
+    update.progress = migration.progress;
+    update.progress.problem = progress_.problem;
+  } else {
+    return std::nullopt;
+  }
+  // A report would delay the cutover. A new state, and the last words of a runner, come at once.
+  const bool is_due =
+      input.now - reported_at_ >= kReportInterval || migration.epoch != reported_epoch_ || is_last;
+  if (!is_due || update.progress == migration.progress ||
+      (attempt_ && migration.state == cluster::MigrationState::kPaused)) {
+    return std::nullopt;
+  }
+  reported_at_ = input.now;
+  reported_epoch_ = migration.epoch;
+  return update;
+}
+
+}  // namespace quorate::control
