@@ -121,6 +121,7 @@ template ReplyJson json_of(RingsReply);
 template ReplyJson json_of(ShardReply);
 template ReplyJson json_of(FailoversReply);
 template ReplyJson json_of(SlotCountsReply);
+template ReplyJson json_of(MigrationReply);
 template ReplyJson json_of(SweepReply);
 template ReplyJson json_of(ReloadReply);
 

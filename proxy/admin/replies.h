@@ -62,6 +62,7 @@ struct BackendReply {
   std::string run_id{};
   std::string version{};
   std::optional<std::string> stands_in_for{};
+  bool off_ring = false;  ///< a migration adds or removes its node, which owns no keys now
 
   void fields(auto& io) {
     io.required("name", name);
@@ -81,6 +82,7 @@ struct BackendReply {
     io.optional("run_id", run_id);
     io.optional("version", version);
     io.optional("stands_in_for", stands_in_for);
+    io.optional("off_ring", off_ring);
   }
 };
 
@@ -254,6 +256,57 @@ struct DiscoveryReply {
   }
 };
 
+struct WeightReply {
+  std::string name{};
+  uint64_t from = 0;
+  uint64_t to = 0;
+
+  void fields(auto& io) {
+    io.required("name", name);
+    io.required("from", from);
+    io.required("to", to);
+  }
+};
+
+/// A migration that has ended has the state "done" or "cancelled", and only its progress.
+struct MigrationReply {
+  uint64_t id = 0;
+  std::string state{};
+  std::string runner{};
+  uint64_t max_pause_ms = 0;
+  std::vector<std::string> added{};    ///< addresses
+  std::vector<std::string> leaving{};  ///< addresses
+  std::vector<WeightReply> weights{};
+  uint64_t keys_to_scan = 0;
+  uint64_t keys_scanned = 0;
+  uint64_t keys_copied = 0;
+  uint64_t keys_deleted = 0;
+  uint64_t round_ms = 0;
+  uint64_t pause_ms = 0;
+  uint64_t attempts = 0;
+  uint64_t pauses = 0;
+  std::string problem{};
+
+  void fields(auto& io) {
+    io.required("id", id);
+    io.required("state", state);
+    io.optional("runner", runner);
+    io.optional("max_pause_ms", max_pause_ms);
+    io.optional("added", added);
+    io.optional("leaving", leaving);
+    io.optional("weights", weights);
+    io.required("keys_to_scan", keys_to_scan);
+    io.required("keys_scanned", keys_scanned);
+    io.required("keys_copied", keys_copied);
+    io.required("keys_deleted", keys_deleted);
+    io.required("round_ms", round_ms);
+    io.required("pause_ms", pause_ms);
+    io.required("attempts", attempts);
+    io.required("pauses", pauses);
+    io.required("problem", problem);
+  }
+};
+
 struct PoolReply {
   std::string name{};
   std::string protocol{};
@@ -271,6 +324,8 @@ struct PoolReply {
   TimeoutsReply timeouts{};
   std::string reads{};
   std::optional<DiscoveryReply> discovery{};
+  std::optional<MigrationReply> migration{};
+  std::optional<MigrationReply> last_migration{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -289,6 +344,8 @@ struct PoolReply {
     io.added("timeouts", timeouts);
     io.optional("reads", reads);
     io.optional("discovery", discovery);
+    io.optional("migration", migration);
+    io.optional("last_migration", last_migration);
   }
 };
 

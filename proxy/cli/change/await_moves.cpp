@@ -76,6 +76,16 @@ void MoveProgress::on_left(uint32_t left, uint32_t held, double seconds) {
   now_ = seconds;
 }
 
+void MoveProgress::on_done(uint64_t done, uint64_t total, double seconds) {
+  if (max_ == 0 || done < max_ - left_) {
+    done_before_ = done;
+    began_ = seconds;
+  }
+  max_ = std::max(done, total);
+  left_ = max_ - done;
+  now_ = seconds;
+}
+
 bool MoveProgress::is_stalled() const {
   return left_ == held_ && now_ - stalled_since_ >= kStallSeconds;
 }
@@ -89,8 +99,11 @@ std::string MoveProgress::text(uint32_t width) const {
   std::string line = "[" + std::string(full, '#') + std::string(width - full, '.') + "]";
   line += fmt::format(" {:3.0f} %  {} of {} {}", share() * 100, max_ - left_, max_, unit_);
   const double passed = now_ - began_;
-  const double rate = passed > 0 ? (max_ - left_) / passed : 0;
-  if (rate > 0) line += fmt::format(", {:.0f}/s, {:.0f} s left", rate, (left_ - held_) / rate);
+  const double rate = passed > 0 ? static_cast<double>(max_ - left_ - done_before_) / passed : 0;
+  if (rate > 0) {
+    line +=
+        fmt::format(", {:.0f}/s, {:.0f} s left", rate, static_cast<double>(left_ - held_) / rate);
+  }
   if (held_ > 0) line += fmt::format(", {} wait for a backend", held_);
   return line;
 }

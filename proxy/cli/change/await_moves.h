@@ -29,6 +29,8 @@ class MoveProgress {
   /// Records a sample: `left` slots have yet to move, and `held` of them wait for a backend.
   /// `seconds` is a monotonic time.
   void on_left(uint32_t left, uint32_t held, double seconds);
+  /// Records a sample of work that may have begun before the first sample.
+  void on_done(uint64_t done, uint64_t total, double seconds);
   bool is_done() const { return left_ == 0; }
   uint32_t held() const { return held_; }
   /// Returns true if no slot has moved for some seconds, and all remaining slots are held.
@@ -39,8 +41,9 @@ class MoveProgress {
 
  private:
   const char* unit_;
-  uint32_t max_ = 0;
-  uint32_t left_ = 0;
+  uint64_t max_ = 0;
+  uint64_t left_ = 0;
+  uint64_t done_before_ = 0;  ///< at the first sample
   uint32_t held_ = 0;
   double began_ = 0;
   double stalled_since_ = 0;

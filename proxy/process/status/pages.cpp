@@ -16,6 +16,7 @@
 #include "proxy/config/expiry.h"
 #include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/metrics/metrics.h"
+#include "proxy/control/migration/migration_report.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/group_log.h"
 
@@ -140,6 +141,7 @@ Json backend_json(const StatusPage& page, const relay::BackendPlan& plan) {
     if (!backend.spec.zone.empty()) json["zone"] = backend.spec.zone;
     if (backend.spec.spare) json["spare"] = true;
     if (control::is_drained(page.map, backend)) json["drained"] = true;
+    if (control::is_off_ring(page.map, backend)) json["off_ring"] = true;
     if (backend.by_operator) json["by_operator"] = true;
     if (const auto motion = page.motions.find(backend.pool); motion != page.motions.end()) {
       json["admitted"] = static_cast<bool>(backend.incarnation);
@@ -293,6 +295,10 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
     // The number of copies is not a rule of a pool with shards.
     if (!agreed->shards.empty()) json["settings"].erase("replicas");
     page.shards.describe(*agreed, json);
+    if (auto running = control::running_migration(page.map, *agreed))
+      json["migration"] = admin::json_of(std::move(*running));
+    if (auto ended = control::last_migration(*agreed))
+      json["last_migration"] = admin::json_of(std::move(*ended));
   }
   std::vector<const relay::BackendPlan*> backends;
   for (const auto& backend : page.plan.backends) {

@@ -1,0 +1,135 @@
+#include "proxy/cli/change/await_migration.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "consensus/base/format.h"
+#include "proxy/config/utf8.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+namespace {
+
+constexpr uint32_t kMigrationBarWidth = 20;
+constexpr std::chrono::minutes kMaxTimeWithProblem{1};
+constexpr std::chrono::seconds kMaxTimeWithoutStatus{20};
+
+bool deletes_keys(const admin::MigrationReply& migration) {
+  return migration.state == "cleaning" || migration.state == "cancelling";
+}
+
+int await_goal(const std::string& admin, MigrationWait wait, bool terminal, std::ostream& err) {
+  const auto poll = [&](base::Duration waited) {
+    const auto page = poll_status(admin);
+    if (!page) return wait.on_status(nullptr, waited);
+    const auto status = admin::read_reply<admin::StatusReply>(*page);
+    return wait.on_status(&status.value(), waited);
+  };
+  return await_job({.poll = poll, .interval = std::chrono::milliseconds(250), .redraws = terminal},
+                   err);
+}
+
+}  // namespace
+
+std::string migration_summary(const admin::MigrationReply& migration) {
+  std::string text = migration.state + ", ";
+  if (deletes_keys(migration))
+    return text + base::counted(migration.keys_deleted, "key") + " deleted";
+  text += base::counted(migration.keys_copied, "key") + " copied";
+  if (migration.round_ms != 0)
+    text += ", last round " + base::format_duration_ms(migration.round_ms);
+  if (migration.attempts > 1) text += fmt::format(", attempt {}", migration.attempts);
+  return text;
+}
+
+JobStatus MigrationWait::on_status(const admin::StatusReply* status, base::Duration waited) {
+  const admin::PoolReply* pool = nullptr;
+  if (status != nullptr && status->cluster.epoch >= id_) {
+    const auto found = std::ranges::find(status->pools, pool_, &admin::PoolReply::name);
+    if (found != status->pools.end()) pool = &*found;
+  }
+  if (pool == nullptr) {
+    if (waited - answered_at_ < kMaxTimeWithoutStatus) return {};
+    return {
+        .exit_code = kExitUnreachable,
+        .message = fmt::format("quorate: no proxy reports the migration of pool {0}. It does not "
+                               "need this command\nnext: quorate pool migration -p {0}, at a "
+                               "proxy that serves the pool\n",
+                               pool_)};
+  }
+  answered_at_ = waited;
+  if (id_ == 0 && !pool->migration) return {.exit_code = kExitOk};
+  if (id_ == 0) id_ = pool->migration->id;
+  if (!pool->migration || pool->migration->id != id_) return on_end(pool->last_migration);
+  const admin::MigrationReply& migration = *pool->migration;
+  // While the copies are deleted, `problem` is the reason for the cancellation.
+  const bool has_problem = !migration.problem.empty() && migration.state != "cancelling";
+  const std::string problem = !status->cluster.has_leader ? "the proxy hears no leader"
+                              : migration.runner.empty()  ? "no proxy runs the migration"
+                              : has_problem               ? config::printable(migration.problem)
+                                                          : "";
+  return unless_stuck(progress_of(migration, waited), problem, waited);
+}
+
+JobStatus MigrationWait::on_end(const std::optional<admin::MigrationReply>& last) const {
+  if (!last || last->id != id_) {
+    return {.exit_code = kExitFailed,
+            .message = "quorate: the migration of pool " + pool_ +
+                       " has ended, but its result is no longer known; quorate backend list shows "
+                       "the ring\n"};
+  }
+  const bool is_done = last->state == "done";
+  const int exit_code = is_done == (goal_ == Goal::kDone) ? kExitOk : kExitFailed;
+  if (is_done) {
+    return {.exit_code = exit_code,
+            .message = fmt::format("pool {} uses the new ring: {} copied, and clients waited {}\n",
+                                   pool_, base::counted(last->keys_copied, "key"),
+                                   base::format_duration_ms(last->pause_ms))};
+  }
+  return {
+      .exit_code = exit_code,
+      .message = fmt::format("{}the migration of pool {} was cancelled{}{}\n",
+                             exit_code == kExitOk ? "" : "quorate: ", pool_,
+                             last->problem.empty() ? "" : ": ", config::printable(last->problem))};
+}
+
+std::string MigrationWait::progress_of(const admin::MigrationReply& migration,
+                                       base::Duration waited) {
+  const bool deletes = deletes_keys(migration);
+  if (std::exchange(bar_deletes_, deletes) != deletes) bar_ = MoveProgress("keys scanned");
+  if (migration.keys_scanned >= migration.keys_to_scan) return migration_summary(migration);
+  bar_.on_done(migration.keys_scanned, migration.keys_to_scan,
+               std::chrono::duration<double>(waited).count());
+  return migration.state + " " + bar_.text(kMigrationBarWidth);
+}
+
+JobStatus MigrationWait::unless_stuck(std::string progress, const std::string& problem,
+                                      base::Duration waited) {
+  if (problem.empty()) {
+    advanced_at_ = waited;
+    return {.progress = std::move(progress)};
+  }
+  if (waited - advanced_at_ < kMaxTimeWithProblem) return {.progress = "waiting: " + problem};
+  return {
+      .exit_code = kExitFailed,
+      .message = fmt::format("quorate: the migration of pool {0} does not advance: {1}\nthe "
+                             "cluster keeps trying. quorate status says what to do, and quorate "
+                             "pool migration -p {0} shows the progress\n",
+                             pool_, problem)};
+}
+
+int await_migration(const std::string& admin, const std::string& pool, uint64_t id, bool terminal,
+                    std::ostream& err) {
+  return await_goal(admin, {pool, id, MigrationWait::Goal::kDone}, terminal, err);
+}
+
+int await_cancellation(const std::string& admin, const std::string& pool, uint64_t id,
+                       bool terminal, std::ostream& err) {
+  return await_goal(admin, {pool, id, MigrationWait::Goal::kCancelled}, terminal, err);
+}
+
+}  // namespace quorate::cli
