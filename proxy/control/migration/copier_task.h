@@ -22,13 +22,13 @@ enum class CopierStep : uint8_t {
   kDeleteCopies,  ///< deletes the migrating keys at the ends of the routes
   kStartFeed,     ///< from now on, the names of changed keys are collected
   kCopyAll,
-  kCopyChanges,    ///< one round: copies or deletes each key that has changed before the task
-  kRaiseFence,     ///< raises the fence of the proxies to `epoch`
-  kAwaitProxies,   ///< until no proxy has a connection with an older epoch
-  kKillProxies,    ///< ends those connections
-  kAwaitReplicas,  ///< until each of `replicas` has all that its primary had before the task
+  kCopyChanges,     ///< one round: copies or deletes each key that has changed before the task
+  kRaiseFence,      ///< raises the fence of the proxies to `epoch`
+  kAwaitProxies,    ///< until no proxy has a connection with an older epoch
+  kKillProxies,     ///< ends those connections
+  kAwaitReplicas,   ///< until each of `replicas` has all that its primary had before the task
   kKillAtReplicas,  ///< like kKillProxies, at those replicas
-  kCleanUp,        ///< like kDeleteCopies, but fails as soon as an owner does not answer
+  kCleanUp,         ///< like kDeleteCopies, but fails as soon as an owner does not answer
 };
 
 struct CopierTask {

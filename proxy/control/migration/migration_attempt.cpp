@@ -99,7 +99,8 @@ void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
 void MigrationAttempt::plan_pause() {
   using enum CopierStep;
   // A replica can refuse new connections only when it has the fence. So the last kill follows that.
-  steps_ = {Proposal::kPause, kRaiseFence, kAwaitProxies, kCopyChanges, kAwaitReplicas, kKillAtReplicas, Proposal::kCutOver};
+  steps_ = {Proposal::kPause, kRaiseFence,     kAwaitProxies,     kCopyChanges,
+            kAwaitReplicas,   kKillAtReplicas, Proposal::kCutOver};
   if (mutated(MigrationMutation::kKillBeforeFence)) std::swap(steps_[1], steps_[2]);
   if (mutated(MigrationMutation::kLastRoundBeforeFence)) {
     std::rotate(steps_.begin() + 1, steps_.begin() + 3, steps_.begin() + 4);
