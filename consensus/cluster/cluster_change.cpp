@@ -29,6 +29,7 @@ std::optional<Refusal> validate(const ClusterMap& map, const Change& change) {
                        ", and the cluster uses version " + std::to_string(map.cluster_version) +
                        ": `quorate member list` shows what must be upgraded"};
   }
+  if (auto refusal = steps::check_not_released(map, change)) return refusal;
   if (auto refusal = steps::check_no_migration(map, change)) return refusal;
   return std::visit([&](const auto& one) { return steps::check(map, one); }, change);
 }

@@ -79,6 +79,14 @@ struct DefinePool {
 struct RemovePool {
   PoolSerial pool{};
 };
+/// Ends the management of a pool's servers. The pool gets Consistency::kNone.
+struct ReleasePool {
+  PoolSerial pool{};
+  ReleaseStage stage = ReleaseStage::kReleasing;
+  /// The first of these changes is refused unless the pool still has this epoch and these shards.
+  uint64_t epoch = 0;
+  std::vector<uint32_t> shard_indexes{};
+};
 struct AddBackend {
   PoolSerial pool{};
   BackendSpec spec;
@@ -351,7 +359,7 @@ using Change =
                  ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
                  NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
                  NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
-                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans>;
+                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

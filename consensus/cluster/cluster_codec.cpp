@@ -22,6 +22,7 @@ struct Format {
   static void fields(auto& io, Is<ReplicaStage> auto& m) { io.choice(m, ReplicaStage::kInSync); }
   static void fields(auto& io, Is<LossCause> auto& m) { io.choice(m, LossCause::kRejoin); }
   static void fields(auto& io, Is<LossStage> auto& m) { io.choice(m, LossStage::kHarmless); }
+  static void fields(auto& io, Is<ReleaseStage> auto& m) { io.choice(m, ReleaseStage::kReleased); }
   static void fields(auto& io, Is<LeaseKind> auto& m) { io.choice(m, LeaseKind::kFault); }
   static void fields(auto& io, Is<SessionEnd> auto& m) { io.choice(m, SessionEnd::kExpired); }
   static void fields(auto& io, Is<Cause> auto& m) { io.choice(m, Cause::kOperatorForced); }
@@ -133,7 +134,7 @@ struct Format {
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.spec, m.epoch, m.slots, m.replica_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
-    if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners);
+    if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release);
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
@@ -179,6 +180,9 @@ struct Format {
   static void fields(auto& io, Is<EndSession> auto& m) { io(m.session, m.cause); }
   static void fields(auto& io, Is<DefinePool> auto& m) { io(m.spec, m.backends, m.only_if_absent); }
   static void fields(auto& io, Is<RemovePool> auto& m) { io(m.pool); }
+  static void fields(auto& io, Is<ReleasePool> auto& m) {
+    io(m.pool, m.stage, m.epoch, m.shard_indexes);
+  }
   static void fields(auto& io, Is<AddBackend> auto& m) { io(m.pool, m.spec); }
   static void fields(auto& io, Is<EjectBackend> auto& m) {
     io(m.backend, m.cause, m.was_steady, m.agreeing_voters);

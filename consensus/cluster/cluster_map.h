@@ -188,6 +188,13 @@ struct SlotRun {
   bool operator==(const SlotRun&) const = default;
 };
 
+/// How far `quorate pool release` has given the servers of a pool back.
+enum class ReleaseStage : uint8_t {
+  kManaged,
+  kReleasing,  ///< the cluster leaves the servers alone; they may still have its settings and keys
+  kReleased,
+};
+
 struct Pool {
   PoolSerial serial{};
   PoolSpec spec;
@@ -209,7 +216,9 @@ struct Pool {
   /// The epoch of the last pause of a migration, or 0. The servers refuse proxies that lack it.
   uint64_t migration_fence = 0;
   Orphans orphans{};
+  ReleaseStage release = ReleaseStage::kManaged;
 
+  bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;
   bool operator==(const Pool&) const = default;
 };

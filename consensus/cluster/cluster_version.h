@@ -20,6 +20,7 @@
 //                     NoteBusyScripts, AllowScript, ClusterMap::busy_scripts
 //                     link states between proxies (group/connectivity.h)
 //                     ExcludeOwners, Pool::excluded_owners (group/owner_placement.h)
+//                     ReleasePool, Pool::release
 //                     HashKind::kRedisCluster, and its ranges of slots (slot_targets.h)
 //                     migrations (migration.h) and their changes, NoteOrphans, Pool::orphans
 //

@@ -25,6 +25,12 @@ constexpr bool tells_of_stop(std::string_view text) {
   return has(kDiskFailed) || has(kSetBack) || has(kStopped);
 }
 
+/// Why a member with an empty data_dir has no id yet. MemberStatus::problem begins with these
+/// words.
+inline constexpr std::string_view kAwaitsFounders = "a new cluster needs all its founders";
+inline constexpr std::string_view kServersAreMarked = "the servers belong to another cluster";
+inline constexpr std::string_view kCannotJoin = "this member has no data, and cannot join yet";
+
 /// A member counts its starts in data_dir. The high half of its nonce is this tag plus the count,
 /// so the log tells of each start that a data_dir has forgotten. Older releases draw all bits.
 inline constexpr uint64_t kStartsTag = uint64_t{0x5354415254} << 24;

@@ -22,13 +22,16 @@ void Failover::match_shards(const cluster::ClusterMap& map, Output& output) {
   std::erase_if(numbers_, [&](const auto& entry) {
     const auto& [serial, name] = entry.first;
     const auto pool = map.pools.find(serial);
-    if (pool != map.pools.end() && pool->second.find_shard(name) != nullptr) return false;
+    if (pool != map.pools.end() && !pool->second.is_released() &&
+        pool->second.find_shard(name) != nullptr) {
+      return false;
+    }
     controllers_.at(entry.second)->wake().finish(output);
     controllers_.erase(entry.second);
     return true;
   });
   for (const auto& [serial, pool] : map.pools) {
-    if (pool.spec.protocol != cluster::Protocol::kRedis) continue;
+    if (pool.spec.protocol != cluster::Protocol::kRedis || pool.is_released()) continue;
     for (const cluster::Shard& shard : pool.shards) {
       servers_ += 1 + shard.replicas.size();
       if (!numbers_.try_emplace({serial, shard.name}, next_number_).second) continue;

@@ -15,9 +15,10 @@ bool is_one_of(const cluster::Change& change) {
 /// Returns true if the change alters what the cluster consists of, or what it guarantees.
 bool is_structural(const cluster::Change& change) {
   return is_one_of<cluster::FoundCluster, cluster::AddMember, cluster::RemoveMember,
-                   cluster::DefinePool, cluster::RemovePool, cluster::AddBackend,
-                   cluster::RemoveShard, cluster::DismissBackend, cluster::ThawSlots,
-                   cluster::Recover, cluster::RaiseVersion, cluster::ExcludeOwners>(change);
+                   cluster::DefinePool, cluster::RemovePool, cluster::ReleasePool,
+                   cluster::AddBackend, cluster::RemoveShard, cluster::DismissBackend,
+                   cluster::ThawSlots, cluster::Recover, cluster::RaiseVersion,
+                   cluster::ExcludeOwners>(change);
 }
 
 }  // namespace

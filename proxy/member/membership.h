@@ -37,6 +37,12 @@ struct NewServer {
   std::string address;
 };
 
+/// What the servers of this proxy's file say about earlier clusters.
+struct MarkSearch {
+  std::string found{};  ///< a server with the mark of a cluster, and whose data it has; or empty
+  bool is_complete = true;  ///< false if a server has not answered
+};
+
 /// Callbacks from the membership to the process.
 struct Upcalls {
   std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
@@ -58,6 +64,8 @@ struct Upcalls {
   std::function<std::string(const NewServer&)> refusal_for_login = [](const NewServer&) {
     return "";
   };
+  /// Asks the servers for their marks, and calls back once.
+  std::function<void(std::function<void(MarkSearch)>)> search_marks{};
   /// Outlives the membership; nullptr for a proxy that is alone.
   ClockSync* clock_sync = nullptr;
   /// Returns max_memory in bytes, which bounds the peers' incomplete messages.
@@ -80,7 +88,8 @@ struct MemberStatus {
   bool has_leader = false;  ///< true if the leader, or the observer's voter, responds
   std::string leader;       ///< the leader's name; empty if unknown
   std::string voter;        ///< address of the voter that an observer subscribes to or dials
-  std::string problem;      ///< "address: reason" of the last failure to subscribe, or empty
+  /// "address: reason" of the last failure to subscribe, or why a member has no id yet; or empty.
+  std::string problem;
   /// By address: why an observer has failed to subscribe to a voter since it last had a leader.
   std::map<std::string, std::string> voter_problems;
   std::string stopped;  ///< why the member has stopped, or empty
@@ -140,6 +149,8 @@ class Membership {
   virtual void request_all(const std::vector<cluster::Change>& changes) {
     for (const cluster::Change& change : changes) request(change, [](const group::Outcome&) {});
   }
+  /// Lets a member that waits with cluster::kServersAreMarked found its cluster.
+  virtual void found_despite_marks() {}
   virtual void on_probe(const group::ProbeResult&) {}
   /// Returns true if the membership schedules the probes. Otherwise the pools' intervals apply.
   virtual bool orders_probes() const { return false; }

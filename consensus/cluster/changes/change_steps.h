@@ -4,7 +4,8 @@
 // member_changes.cpp: members, sessions, leases, recovery. pool_changes.cpp: pools and backends.
 // slot_changes.cpp: slot owners and configurations. slot_moves.cpp: slot replicas.
 // shard_changes.cpp: shards. loss_changes.cpp: what failovers lost. adoption.cpp: foreign servers.
-// migration_changes.cpp: migrations. pool_validation.cpp: the validation of settings.
+// migration_changes.cpp: migrations. release_changes.cpp: the release of a pool.
+// pool_validation.cpp: the validation of settings.
 #pragma once
 
 #include <optional>
@@ -29,6 +30,7 @@ Verdict check(const ClusterMap& map, const OpenSession& change);
 Verdict check(const ClusterMap& map, const EndSession& change);
 Verdict check(const ClusterMap& map, const DefinePool& change);
 Verdict check(const ClusterMap& map, const RemovePool& change);
+Verdict check(const ClusterMap& map, const ReleasePool& change);
 Verdict check(const ClusterMap& map, const AddBackend& change);
 Verdict check(const ClusterMap& map, const EjectBackend& change);
 Verdict check(const ClusterMap& map, const ReadyBackend& change);
@@ -67,6 +69,9 @@ Verdict check(const ClusterMap& map, const CancelMigration& change);
 Verdict check(const ClusterMap& map, const EndMigration& change);
 Verdict check(const ClusterMap& map, const NoteOrphans& change);
 
+/// Refuses a change of the servers or the settings of a pool that was released.
+Verdict check_not_released(const ClusterMap& map, const Change& change);
+
 /// Returns a refusal to an allowed change, or nullopt. Called only before proposing the change.
 Verdict advise(const ClusterMap& map, const DefinePool& change);
 Verdict advise(const ClusterMap& map, const AddBackend& change);
@@ -81,6 +86,7 @@ Applied carry_out(ClusterMap& map, const OpenSession& change);
 Applied carry_out(ClusterMap& map, const EndSession& change);
 Applied carry_out(ClusterMap& map, const DefinePool& change);
 Applied carry_out(ClusterMap& map, const RemovePool& change);
+Applied carry_out(ClusterMap& map, const ReleasePool& change);
 Applied carry_out(ClusterMap& map, const AddBackend& change);
 Applied carry_out(ClusterMap& map, const EjectBackend& change);
 Applied carry_out(ClusterMap& map, const ReadyBackend& change);

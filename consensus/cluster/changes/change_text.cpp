@@ -64,6 +64,10 @@ class Describer {
            (owner == map_.sessions.end() ? "session " + plain(number(c.owner))
                                          : owner->second.name);
   }
+  std::string operator()(const ReleasePool& c) const {
+    return (c.stage == ReleaseStage::kReleased ? "end" : "begin") +
+           (" the release of " + name_of(c.pool));
+  }
   std::string operator()(const ExcludeOwners& c) const {
     std::string names;
     for (const SessionId id : c.sessions) {

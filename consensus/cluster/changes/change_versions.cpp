@@ -113,6 +113,7 @@ ClusterVersion version_needed(const RaiseVersion&) { return kFirstClusterVersion
 ClusterVersion version_needed(const NoteRelease&) { return 2; }
 ClusterVersion version_needed(const NotePools&) { return 3; }
 ClusterVersion version_needed(const ExcludeOwners&) { return 3; }
+ClusterVersion version_needed(const ReleasePool&) { return 3; }
 ClusterVersion version_needed(const SetShard&) { return 3; }
 ClusterVersion version_needed(const RemoveShard&) { return 3; }
 ClusterVersion version_needed(const NoteLoss&) { return 3; }

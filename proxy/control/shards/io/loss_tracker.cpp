@@ -143,6 +143,7 @@ LossTracker::Findings LossTracker::count(const cluster::Pool& pool, const cluste
   const cluster::Shard* shard =
       backend != map.backends.end() ? shard_of(map, backend->second) : nullptr;
   if (shard == nullptr) return estimate_stands(loss.findings, "the former primary was removed");
+  if (pool.is_released()) return estimate_stands(loss.findings, "the pool was released");
   const redis::ServerProgress* seen =
       progress_.seen_since(backend->first, measurement.next_reading);
   if (seen != nullptr && seen->run_id != loss.former.run_id) {

@@ -121,7 +121,8 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       UpdateMigration{PoolSerial{1}, 2, 3, {4, 5, 6, 7, 8, 9, 10, 11, "p"}},
       CancelMigration{PoolSerial{1}, 2, true, "r"},
       EndMigration{PoolSerial{1}, 2, {.keys_deleted = 3}},
-      NoteOrphans{PoolSerial{1}, 2, 3}};
+      NoteOrphans{PoolSerial{1}, 2, 3},
+      ReleasePool{PoolSerial{1}, ReleaseStage::kReleased, 2, {3}}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {
