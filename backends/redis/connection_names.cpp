@@ -34,12 +34,17 @@ std::string connection_name(uint64_t worker, uint32_t view) {
   return name;
 }
 
+std::string copier_name(uint64_t epoch, uint32_t view) {
+  return std::string(kCopierName) + std::to_string(epoch) + ':' + std::to_string(view);
+}
+
 std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence) {
   std::set<std::string_view> current;
   std::vector<std::pair<std::string_view, uint64_t>> older;
   for_each_name(clients, [&](uint64_t id, std::string_view name) {
-    if (!name.starts_with(kWorkerName)) return;
-    name.remove_prefix(kWorkerName.size());
+    const std::string_view kind = name.starts_with(kCopierName) ? kCopierName : kWorkerName;
+    if (!name.starts_with(kind)) return;
+    name.remove_prefix(kind.size());
     const std::string_view worker = base::cut_at(name, ':');
     if (base::parse_integer<uint32_t>(base::cut_at(name, '/')).value_or(0) >= fence) {
       current.insert(worker);

@@ -2,7 +2,7 @@
 // code does no I/O.
 //
 //   q:proxy:WORKER:VIEW/POOL:EPOCH   a worker. consensus/failover/fencing.h explains the view.
-//   q:copier/POOL:EPOCH              the runner of a migration
+//   q:copier:EPOCH:VIEW/POOL:EPOCH   the runner of a migration
 //
 // The part from "/" on fences migrations: see docs/internals/migration.md.
 #pragma once
@@ -15,7 +15,7 @@
 namespace quorate::redis {
 
 inline constexpr std::string_view kWorkerName = "q:proxy:";
-inline constexpr std::string_view kCopierName = "q:copier";
+inline constexpr std::string_view kCopierName = "q:copier:";
 
 /// A sorted set in database 0. A member is a pool (cluster::fence_name_of), and its score is that
 /// pool's Pool::migration_fence.
@@ -24,8 +24,10 @@ inline constexpr std::string_view kMigrationFenceKey = "~q:fence";
 /// Returns the name of a worker's connection: "q:proxy:WORKER:VIEW". `worker` must be random.
 std::string connection_name(uint64_t worker, uint32_t view);
 
-/// Returns the ids of the connections of each worker that has no connection with a view from
-/// `fence` on. `clients` is the text of CLIENT LIST, and may be hostile.
+std::string copier_name(uint64_t epoch, uint32_t view);
+
+/// Returns the ids of the connections of each worker or copier that has no connection with a view
+/// from `fence` on. `clients` is the text of CLIENT LIST, and may be hostile.
 std::vector<uint64_t> outdated_connections(std::string_view clients, uint32_t fence);
 
 /// Returns the last part of a name: "/POOL:EPOCH".

@@ -137,8 +137,8 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   command->add_flag("-y,--yes", options.yes, "do not ask for confirmation");
   command->add_flag_callback(
       "--no-wait", [&options] { options.wait = false; },
-      "do not wait until slots have moved, replicas are in sync,\n"
-      "or a switchover is done");
+      "do not wait until keys or slots have moved, replicas are\n"
+      "in sync, or a switchover is done");
   const auto json = std::make_shared<std::string>();
   command->add_option("-o,--output", *json, "print one line of JSON for each step")
       ->check(CLI::IsMember({"json"}));
@@ -160,8 +160,7 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
 
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
   auto* add =
-      add_change(backend, "add", "add a backend; it joins the ring once it passes health checks",
-                 true, change, result);
+      add_change(backend, "add", "add a backend, and migrate its keys to it", true, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
   add->add_option("replicas", change.shard_replicas, "further servers of the same shard");
   add->add_option("--shard", change.shard,
@@ -187,7 +186,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
                         "or the only copy of a shard would be given up");
     return command;
   };
-  named("remove", "remove a backend permanently", true, true)
+  named("remove", "migrate a backend's keys to the others, and remove it", true, true)
       ->add_flag("--whole-shard", change.whole_shard, "remove all servers of the backend's shard");
   named("drain",
         "take a backend out of service, until `backend ready`;\na primary first switches over to "
@@ -212,11 +211,19 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
     backend.get_subcommand(verb)->add_flag("--skip-check", change.skips_check,
                                            "do not inspect the new server first");
   }
-  for (const char* verb : {"add", "remove", "weight"}) {
-    backend.get_subcommand(verb)->add_flag(
-        "--moves-keys-away", change.moves_keys_away,
-        "accept that keys of an async or all pool move to other\n"
-        "shards without their data, and are then not found");
+  for (const char* verb : {"add", "remove", "replace", "weight"}) {
+    CLI::App& command = *backend.get_subcommand(verb);
+    command.add_flag("--no-migrate", change.no_migrate,
+                     "change the ring at once: keys that get another server\n"
+                     "are not found. Needed to remove a dead server");
+    add_time_option(command, "--max-pause", change.max_pause,
+                    "how long commands may wait at the end of the migration\n(default: 500ms)")
+        ->excludes("--no-migrate");
+    command
+        .add_flag("--keep-orphans", change.keep_orphans,
+                  "serve the keys that a server would receive and has already,\n"
+                  "except where the pool has a key of that name")
+        ->excludes("--no-migrate");
   }
 }
 

@@ -41,6 +41,8 @@ class BlockingClient {
   bool has_bad_reply() const { return has_bad_reply_; }
   /// Returns the server's version, or an empty string if no handshake has reported it.
   const std::string& version() const { return version_; }
+  /// Returns the socket's descriptor, or -1 if there never was a connection.
+  int descriptor() const { return socket_ ? socket_->descriptor() : -1; }
   /// Returns what TLS says about the server. It is empty for a plain connection.
   tls::Peer peer() const;
 

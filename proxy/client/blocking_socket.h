@@ -33,6 +33,7 @@ class BlockingSocket {
   BlockingSocket& operator=(BlockingSocket&& other) = delete;
   ~BlockingSocket();
 
+  int descriptor() const { return descriptor_; }
   /// Returns nullptr for a plain connection.
   const tls::Peer* peer() const;
   /// Returns the numeric address of the other end, or an empty string if it has gone.

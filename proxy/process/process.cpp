@@ -172,6 +172,7 @@ void Process::list_components() {
   components_.add(incident_tracker_);  // knows a backend before its first probe
   components_.add(health_checker_);
   components_.add(shards_);  // shards_ and service_ show the incidents of the same tick
+  components_.add(migrations_);
   components_.add(discoverer_);
   components_.add(resolver_);
   components_.add(service_);
@@ -293,6 +294,7 @@ Takeover::Upcalls Process::takeover_upcalls() {
 Upgrader::Upcalls Process::upgrader_upcalls() {
   return {.refusal = [this]() -> std::string {
             if (control::running_drill(topology_.map())) return "a drill is running; stop it first";
+            if (migrations_.is_running()) return "this proxy runs a migration; wait for its end";
             // A sweep would go on deleting by the ring of this process.
             return changes_.is_sweeping() ? "a sweep for orphans is running; wait for its end" : "";
           },

@@ -137,6 +137,7 @@ class Process {
   control::ShardService shards_;
   drill::DrillService drills_;
   control::ChangeApi changes_;
+  control::MigrationDriver migrations_{&loop_, phase_, topology_, facts_.memory, mailbox_};
   AdminPages pages_;
   AdminCommands commands_;
   AdminPort admin_port_;

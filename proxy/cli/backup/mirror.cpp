@@ -33,8 +33,10 @@ Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& opti
       pool_(pool, retry_policy),
       source_reader_(source, retry_policy),
       pool_reader_(pool, retry_policy),
-      feed_(source, ChangeFeed::Side::kSource, options.backlog_bytes, retry_policy),
-      pool_feed_(pool, ChangeFeed::Side::kPool, options.backlog_bytes, retry_policy),
+      feed_(source, keys::ChangeFeed::Side::kSource, options.backlog_bytes, "--backlog",
+            retry_policy),
+      pool_feed_(pool, keys::ChangeFeed::Side::kPool, options.backlog_bytes, "--backlog",
+                 retry_policy),
       streams_(options.backlog_bytes),
       only_database_(options.database),
       pool_can_swap_(!pool.is_quorum) {

@@ -19,11 +19,11 @@
 #include <utility>
 
 #include "consensus/base/time.h"
-#include "proxy/cli/backup/change_feed.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/progress.h"
-#include "proxy/cli/backup/stream_names.h"
+#include "proxy/client/keys/change_feed.h"
+#include "proxy/client/keys/stream_names.h"
 
 namespace quorate::backup {
 
@@ -96,9 +96,9 @@ class Mirror {
   Keyspace pool_;
   KeyReader source_reader_;
   KeyReader pool_reader_;
-  ChangeFeed feed_;
-  ChangeFeed pool_feed_;
-  StreamNames streams_;
+  keys::ChangeFeed feed_;
+  keys::ChangeFeed pool_feed_;
+  keys::StreamNames streams_;
   std::optional<uint32_t> only_database_;
   bool pool_can_swap_;
   std::set<uint32_t> databases_;  // of the source, as far as the pool has them

@@ -14,6 +14,7 @@
 
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/change/await_job.h"
+#include "proxy/cli/change/await_migration.h"
 #include "proxy/cli/change/await_moves.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/orphans_command.h"
@@ -204,6 +205,10 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   body["spare"] = options.spare;
   body["force"] = options.force;
   if (options.skips_check) body["skip_check"] = true;
+  if (options.no_migrate || options.over) body["no_migrate"] = true;
+  if (options.keep_orphans) body["keep_orphans"] = true;
+  if (options.delete_orphans) body["delete_orphans"] = true;
+  if (options.max_pause) body["max_pause_ms"] = *options.max_pause / std::chrono::milliseconds(1);
   body["dry_run"] = dry_run;
   return body;
 }
@@ -288,14 +293,15 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
   if (problem == kExitOk) problem = complete_version_plan(options, plan, err);
   if (problem != kExitOk) return problem;
   const bool hides_keys = plan.value("hides_keys", false);
+  const bool counts_orphans = options.moves_keys && !plan.value("migrates", false);
   const KeysInPlan keys =
-      options.moves_keys ? keys_in_plan(options, body_of(options, true), hides_keys) : KeysInPlan();
+      counts_orphans ? keys_in_plan(options, body_of(options, true), hides_keys) : KeysInPlan();
   for (const std::string& line : keys.lines) plan["consequences"].push_back(line);
   if (options.dry_run && options.form == OutputForm::kJson) {
     write_line(plan, out);
     return kExitOk;
   }
-  const bool lacks_consent = hides_keys && keys.may_have_keys && !options.moves_keys_away;
+  const bool lacks_consent = hides_keys && keys.may_have_keys && !options.no_migrate;
   if (shows || lacks_consent) {
     show_plan(plan, options.dry_run ? out : err);
   } else if (!options.delete_orphans) {
@@ -304,10 +310,10 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
   if (options.dry_run) return kExitOk;
   if (lacks_consent) {
     err << "quorate: nothing was changed, because pool " << at(plan, "pool")
-        << " has keys, and they do not move with their data; --moves-keys-away does it anyway\n";
+        << " has keys, and they do not move with their data; --no-migrate does it anyway\n";
     return kExitFailed;
   }
-  if (hides_keys) body["moves_keys_away"] = true;
+  if (hides_keys) body["no_migrate"] = true;
   problem = shows ? confirm(options, in, err) : kExitOk;
   return problem == kExitOk ? std::nullopt : std::optional(problem);
 }
@@ -315,6 +321,15 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
 int await_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
+  if (done.value("lacks_new_server", false)) {
+    err << "the keys migrate when the new server answers; quorate pool migration shows the "
+           "progress\n";
+    return kExitOk;
+  }
+  if (done.value("migrates", false)) {
+    return await_migration(options.admin, at(done, "pool"), done.value("id", uint64_t{0}),
+                           options.terminal, err);
+  }
   if (done.contains("awaits")) {
     const int followed = await_shard(options.admin, done, err);
     const bool goes_on = followed == kExitOk && !done.at("awaits").value("fenced_pool", "").empty();
@@ -377,7 +392,8 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       if (options.what == "backend drain" && options.wait && followed == kExitOk) {
         report_drained(options.admin, options.name, answered, err);
       }
-      const bool drops = options.delete_orphans && followed == kExitOk;
+      const bool drops =
+          options.delete_orphans && followed == kExitOk && !answered.value("migrates", false);
       return drops ? delete_orphans_after(options, answered, err) : followed;
     }
     if (!options.wait || followed != kExitOk) {

@@ -44,12 +44,14 @@ struct ChangeOptions {
   bool delete_orphans = false;
   bool whole_shard = false;
   bool skips_check = false;
-  bool moves_keys_away = false;  ///< keys of a pool with replicas may get other owners
-  bool moves_keys = false;       ///< the plan includes a count of orphaned keys
-  bool dangerous = false;        ///< a plan is shown first
-  bool interactive = false;      ///< standard input is a terminal, so a prompt is possible
-  bool wait = true;       ///< wait until slots have moved, or the servers of a shard are done
-  bool terminal = false;  ///< a progress bar may be drawn
+  bool no_migrate = false;  ///< keys may get other owners without their data
+  bool keep_orphans = false;
+  std::optional<base::Duration> max_pause;
+  bool moves_keys = false;   ///< the plan includes a count of orphaned keys
+  bool dangerous = false;    ///< a plan is shown first
+  bool interactive = false;  ///< standard input is a terminal, so a prompt is possible
+  bool wait = true;          ///< wait until slots have moved, or the servers of a shard are done
+  bool terminal = false;     ///< a progress bar may be drawn
 };
 
 /// Returns the exit code.

@@ -26,6 +26,12 @@ class TransientError : public Error {
   using Error::Error;
 };
 
+/// A TransientError that has not passed within the time of its RetryPolicy.
+class RepeatedError : public Error {
+ public:
+  using Error::Error;
+};
+
 /// What a command says after std::bad_alloc.
 inline constexpr std::string_view kOutOfMemory = "this command has run out of memory";
 

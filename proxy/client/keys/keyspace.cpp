@@ -1,5 +1,6 @@
 #include "proxy/client/keys/keyspace.h"
 
+#include <algorithm>
 #include <cstddef>
 #include <sstream>
 #include <utility>
@@ -16,6 +17,21 @@ Reply Keyspace::ask(uint32_t database, const Words& command) {
   server_.use(database);
   retry_policy_.run([&] { reply = server_.ask(command); });
   return reply;
+}
+
+std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view requests, size_t count) {
+  std::vector<Reply> replies;
+  if (count == 0) return replies;
+  replies.reserve(count);
+  server_.use(database);
+  retry_policy_.run([&] {
+    replies.clear();
+    server_.send(requests, count);
+    while (replies.size() < count) replies.push_back(server_.receive());
+  });
+  const auto error = std::ranges::find_if(replies, &Reply::is_error);
+  if (error != replies.end()) server_.refuse(error->text, "");
+  return replies;
 }
 
 std::string Keyspace::info(const std::string& section) {
@@ -141,10 +157,16 @@ void Keyspace::write_once(std::span<const Record> records) {
   std::vector<const Record*> senders;
   const auto flush = [&] {
     server_.send(bytes, senders.size());
+    // All replies are read first, so that the connection can be used again.
+    const Record* refused = nullptr;
+    std::string error;
     for (const Record* sender : senders) {
-      const Reply reply = server_.receive();
-      if (reply.is_error()) server_.refuse(reply.text, named_key(sender->key));
+      Reply reply = server_.receive();
+      if (refused != nullptr || !reply.is_error() || reply.text.starts_with("BUSYKEY")) continue;
+      refused = sender;
+      error = std::move(reply.text);
     }
+    if (refused != nullptr) server_.refuse(error, named_key(refused->key));
     bytes.clear();
     senders.clear();
   };

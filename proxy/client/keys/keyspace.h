@@ -24,6 +24,8 @@ class Keyspace {
   const std::string& name() const { return server_.name(); }
   /// Returns the reply to one command, which may be an error.
   Reply ask(uint32_t database, const Words& command);
+  /// Sends `count` requests at once, and returns their replies. Throws if one is an error.
+  std::vector<Reply> ask_all(uint32_t database, std::string_view requests, size_t count);
   /// Returns a section of INFO.
   std::string info(const std::string& section);
   /// Returns the number of databases that a client can select.
@@ -41,7 +43,8 @@ class Keyspace {
                        const std::function<void()>& on_restart);
   /// Returns for each key whether it exists.
   std::vector<bool> exist(uint32_t database, const Words& keys);
-  /// Writes the records. A record of a key that does not exist deletes the key.
+  /// Writes the records. A record of a key that does not exist deletes the key. A RESTORE without
+  /// REPLACE leaves an existing key alone.
   void write(uint32_t database, std::span<const Record> records);
 
  private:

@@ -230,6 +230,18 @@ bool are_alike(const Record& one, const Record& other, int64_t slack_ms) {
          std::ranges::equal(one.commands, other.commands, are_commands_alike);
 }
 
+void shift_expiry(Record& record, int64_t by_ms) {
+  if (by_ms == 0) return;
+  for (Words& words : record.commands) {
+    const std::string& verb = words.front();
+    const bool is_third = verb == "PEXPIREAT" || (verb == "RESTORE" && words[4] == "ABSTTL");
+    if (!is_third && (verb != "SET" || words.size() != 5)) continue;
+    std::string& time = is_third ? words[2] : words[4];
+    const int64_t was = base::parse_integer<int64_t>(time).value_or(0);
+    if (was < INT64_MAX / 2) time = std::to_string(std::max<int64_t>(was + by_ms, 1));
+  }
+}
+
 void append_words(std::string& out, const Words& words) {
   wire::append_array(out, words.size());
   for (const std::string& word : words) wire::append_bulk(out, word);

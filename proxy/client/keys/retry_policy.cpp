@@ -18,10 +18,11 @@ void RetryPolicy::run(const std::function<void()>& step) {
     try {
       return step();
     } catch (const TransientError& error) {
+      if (!length_) throw;
       if (deadline && common::monotonic_now() >= *deadline) {
-        throw Error(error.what(), error.exit_code());
+        throw RepeatedError(error.what(), error.exit_code());
       }
-      if (!deadline) deadline = common::monotonic_now() + length_;
+      if (!deadline) deadline = common::monotonic_now() + *length_;
       if (failures == 1) callbacks_.note(std::string(error.what()) + "; trying again");
     }
     has_repeated_ = true;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <functional>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -18,18 +19,19 @@ class RetryPolicy {
     std::function<std::string()> interruption;
   };
 
-  RetryPolicy(base::Duration length, Callbacks callbacks)
+  /// Without a `length`, no step is repeated, and a TransientError reaches the caller.
+  RetryPolicy(std::optional<base::Duration> length, Callbacks callbacks)
       : length_(length), callbacks_(std::move(callbacks)) {}
 
   /// Runs `step` until it ends without a TransientError: at least twice, and for the whole length.
-  /// Then throws a plain Error. REQUIRES: a repetition of the step does no harm.
+  /// Then throws a RepeatedError. REQUIRES: a repetition of the step does no harm.
   void run(const std::function<void()>& step);
   /// Throws if the work must end.
   void check() const;
   bool has_repeated() const { return has_repeated_; }
 
  private:
-  base::Duration length_;
+  std::optional<base::Duration> length_;
   Callbacks callbacks_;
   bool has_repeated_ = false;
 };

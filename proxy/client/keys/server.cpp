@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <chrono>
 
 #include "backends/redis/info.h"
 #include "proxy/client/keys/error.h"
@@ -11,8 +10,6 @@
 namespace quorate::keys {
 
 namespace {
-
-constexpr std::chrono::seconds kLongestSilence{60};
 
 config::Protocol protocol_at(const Endpoint& endpoint) {
   return endpoint.is_memcached ? config::Protocol::kMemcached : config::Protocol::kRedis;
@@ -103,14 +100,17 @@ bool Server::has_input() const {
 }
 
 void Server::disconnect() {
+  if (client_ && endpoint_.interrupter) endpoint_.interrupter->remove(client_->descriptor());
   client_.reset();
   is_ready_ = false;
 }
 
 void Server::connect() {
   disconnect();
-  auto& opened = client_.emplace(endpoint_.address, protocol_at(endpoint_), kLongestSilence);
+  if (std::exchange(has_connected_, true) && endpoint_.connects_once) lose();
+  auto& opened = client_.emplace(endpoint_.address, protocol_at(endpoint_), endpoint_.timeout);
   if (!opened.ok()) lose();
+  if (endpoint_.interrupter) endpoint_.interrupter->add(opened.descriptor());
   opened.set_max_reply_bytes(endpoint_.max_value_bytes);
   const auto read = [this](std::string& bytes) {
     if (client_) bytes += client_->receive_bytes(SIZE_MAX);
@@ -121,6 +121,10 @@ void Server::connect() {
   unread_ = 0;
   database_ = 0;
   if (!endpoint_.password.empty() || !endpoint_.user.empty()) log_in();
+  if (!endpoint_.connection_name.empty()) {
+    require(exchange(client::redis_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
+            "HELLO");
+  }
   if (!endpoint_.run_id.empty()) {
     const Reply info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {

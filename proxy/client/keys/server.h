@@ -3,9 +3,11 @@
 // Replies stream through an Input, so a large value is in memory only once.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +16,7 @@
 
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/keys/input.h"
+#include "proxy/client/keys/interrupter.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
 
@@ -33,11 +36,17 @@ struct Endpoint {
   bool has_mixed_versions = false;  ///< one server may know a command that another lacks
   /// If set, a Redis with another run_id is refused: it has restarted, and may have lost its keys.
   std::string run_id;
+  base::Duration timeout = std::chrono::seconds(60);  ///< the longest silence of the server
+  /// If set, a lost connection stays lost. Whoever ends it can then be sure that nothing follows.
+  bool connects_once = false;
+  std::string connection_name{};
+  std::shared_ptr<Interrupter> interrupter{};
 };
 
 class Server {
  public:
   explicit Server(Endpoint endpoint) : endpoint_(std::move(endpoint)) {}
+  ~Server() { disconnect(); }
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
@@ -78,6 +87,7 @@ class Server {
   std::optional<client::BlockingClient> client_;
   Input input_{nullptr, 0};
   bool is_ready_ = false;
+  bool has_connected_ = false;
   size_t unread_ = 0;
   uint32_t database_ = 0;
   uint32_t wanted_database_ = 0;

@@ -10,7 +10,9 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/config/address.h"
+#include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
+#include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/prefix_commands.h"
 #include "proxy/control/changes/ramp_command.h"
@@ -75,6 +77,7 @@ class Planner {
     const auto cause = force ? cluster::Cause::kOperatorForced : cluster::Cause::kOperator;
     if (verb == "eject") return eject(*found.value(), cause);
     if (verb == "ready") return add_step(cluster::ReadyBackend{serial, cause, {}});
+    note_drained_keys(verb, *found.value());
     if (verb == "drain") return add_step(cluster::DrainBackend{serial, force});
     if (verb == "weight") return set_weight(*found.value());
     if (verb == "replace") return replace(*found.value(), force);
@@ -92,6 +95,18 @@ class Planner {
       return problem;
     }
     return unknown;
+  }
+
+  /// A drain takes a backend off the ring at once, also where `backend remove` would migrate.
+  void note_drained_keys(const std::string& verb, const cluster::Backend& backend) {
+    if (request_.is_alone || cluster::why_no_migration(map_, map_.pools.at(backend.pool))) return;
+    if (verb == "drain") {
+      command_.consequences.emplace_back(
+          "its keys are not found until `backend ready`; `backend remove` would migrate them");
+    } else if (verb == "remove" && backend.state == cluster::BackendState::kDraining) {
+      command_.consequences.emplace_back(
+          "its keys stay behind, because it is drained; after `backend ready` they would migrate");
+    }
   }
 
   std::string eject(const cluster::Backend& backend, cluster::Cause cause) {
@@ -377,10 +392,12 @@ class Planner {
     spec.zone = request_.zone;
     spec.weight = request_.number_or("weight", spec.weight);
     spec.spare = request_.spare;
-    command_.consequences.emplace_back(
-        pool.value()->spec.is_quorum()
-            ? "the server must be empty; the backend is ready when its slots have moved to it"
-            : "the backend joins the ring when it passes its health checks");
+    if (request_.spare || !migrates_keys(request_, map_, *pool.value())) {
+      command_.consequences.emplace_back(
+          pool.value()->spec.is_quorum()
+              ? "the server must be empty; the backend is ready when its slots have moved to it"
+              : "the backend joins the ring when it passes its health checks");
+    }
     std::string problem = add_step(cluster::AddBackend{pool.value()->serial, spec});
     if (!problem.empty() || !command_.dry_run || pool.value()->spec.is_quorum()) return problem;
     // Keys move only when the new backend has joined the ring.
@@ -467,14 +484,23 @@ class Planner {
 base::Result<OperatorCommand, std::string> plan_operator_command(
     const OperatorRequest& request, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned) {
-  return Planner(request, map, returned).plan();
+  if (auto cancellation = plan_removal_of_new_node(request, map)) return std::move(*cancellation);
+  auto planned = Planner(request, map, returned).plan();
+  if (!planned.ok()) return planned;
+  return with_migration(std::move(planned).value(), request, map);
 }
 
 base::Result<OperatorCommand, std::string> parse_operator_command(
     const std::string& json, const cluster::ClusterMap& map,
-    const std::vector<cluster::ThawSlots::Returned>& returned) {
-  const auto request = parse_operator_request(json);
+    const std::vector<cluster::ThawSlots::Returned>& returned, const config::Settings* settings) {
+  auto request = parse_operator_request(json);
   if (!request) return Failure{std::string("the body is not a JSON object")};
+  if (settings != nullptr) {
+    request->is_alone = !settings->cluster.grouped();
+    for (const config::PoolSettings& pool : settings->pools) {
+      if (pool.resolve == config::Resolve::kAll) request->dns_pools.insert(pool.name);
+    }
+  }
   return plan_operator_command(*request, map, returned);
 }
 

@@ -14,6 +14,10 @@
 #include "consensus/group/output.h"
 #include "proxy/control/changes/operator_request.h"
 
+namespace quorate::config {
+struct Settings;
+}
+
 namespace quorate::control {
 
 struct OperatorCommand {
@@ -33,8 +37,10 @@ struct OperatorCommand {
     bool any() const { return !in_sync.empty() || !demoted.empty() || !fenced_pool.empty(); }
   } awaits;
   /// True if keys of a pool with replicas get other owners, where they are not found. The request
-  /// must then say "moves_keys_away".
+  /// must then say "no_migrate".
   bool hides_keys = false;
+  bool migrates = false;          ///< the last step begins a migration
+  bool lacks_new_server = false;  ///< that migration waits for a server that does not answer
   std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty
   std::string pool;  ///< the backend's pool; empty if the command names no backend
   std::string removed_pool;  ///< the pool that the command removes, or empty
@@ -45,9 +51,10 @@ base::Result<OperatorCommand, std::string> plan_operator_command(
     const OperatorRequest& request, const cluster::ClusterMap& map,
     const std::vector<cluster::ThawSlots::Returned>& returned);
 
-/// Parses `json` and returns the result of plan_operator_command().
+/// Parses `json` and returns the result of plan_operator_command(). `settings` is the proxy's file.
 base::Result<OperatorCommand, std::string> parse_operator_command(
     const std::string& json, const cluster::ClusterMap& map,
-    const std::vector<cluster::ThawSlots::Returned>& returned = {});
+    const std::vector<cluster::ThawSlots::Returned>& returned = {},
+    const config::Settings* settings = nullptr);
 
 }  // namespace quorate::control

@@ -1,5 +1,6 @@
 #include "proxy/control/changes/operator_plan.h"
 
+#include <algorithm>
 #include <variant>
 #include <vector>
 
@@ -55,16 +56,27 @@ cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster:
   return definition;
 }
 
-cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map) {
+cluster::ClusterMap map_after_steps(const OperatorCommand& command,
+                                    const cluster::ClusterMap& map) {
   cluster::ClusterMap after = map;
   for (const group::Request& step : command.steps) {
     const auto* change = std::get_if<cluster::Change>(&step);
     if (change != nullptr) static_cast<void>(cluster::apply(after, after.index + 1, *change));
   }
+  return after;
+}
+
+cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map) {
+  cluster::ClusterMap after = map_after_steps(command, map);
   for (auto& [serial, backend] : after.backends) {
     if (map.backends.contains(serial) || backend.state != cluster::BackendState::kJoining) continue;
     backend.state = cluster::BackendState::kUp;
     ++after.pools.at(backend.pool).epoch;  // the builder makes a new ring only for a new epoch
+  }
+  const cluster::Pool* pool = command.migrates ? after.find_pool(command.pool) : nullptr;
+  if (pool != nullptr && pool->migration) {
+    after.epoch = std::max(after.epoch, pool->epoch);
+    cluster::complete_migration(after, pool->serial);
   }
   return after;
 }

@@ -24,7 +24,10 @@ OrMessage<const cluster::Backend*> backend_named(const cluster::ClusterMap& map,
 /// Returns the change that leaves the pool as it is.
 cluster::DefinePool definition_of(const cluster::ClusterMap& map, const cluster::Pool& pool);
 
-/// Returns the map as it will be when the command is done, and new backends have joined.
+/// Returns the map right after the command's last step.
+cluster::ClusterMap map_after_steps(const OperatorCommand& command, const cluster::ClusterMap& map);
+/// Returns the map as it will be when the command is done, new backends have joined, and its keys
+/// have migrated.
 cluster::ClusterMap map_after(const OperatorCommand& command, const cluster::ClusterMap& map);
 
 /// Checks `change` against the map and adds it as a step, with its text and its consequences.

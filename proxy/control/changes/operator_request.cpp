@@ -52,7 +52,9 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.dry_run = flag("dry_run");
   request.whole_shard = flag("whole_shard");
   request.skips_check = flag("skip_check");
-  request.moves_keys_away = flag("moves_keys_away");
+  request.no_migrate = flag("no_migrate");
+  request.keeps_orphans = flag("keep_orphans");
+  request.deletes_orphans = flag("delete_orphans");
   if (!body["bounded_loss"].is_null()) request.bounded_loss = flag("bounded_loss");
   request.without = strings_of(body["without"]);
   request.shard_replicas = strings_of(body["shard_replicas"]);

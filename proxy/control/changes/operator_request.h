@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -33,10 +34,16 @@ struct OperatorRequest {
   std::optional<bool> bounded_loss;
   bool spare = false;
   bool whole_shard = false;
-  bool moves_keys_away = false;
-  bool skips_check = false;  ///< new servers are not inspected first
+  bool no_migrate = false;
+  bool keeps_orphans = false;
+  bool deletes_orphans = false;  ///< the command line does that before the change
+  bool skips_check = false;      ///< new servers are not inspected first
   bool force = false;
   bool dry_run = false;
+
+  // From the file of the proxy that plans, not from the body.
+  bool is_alone = false;            ///< it has no [cluster]
+  std::set<std::string> dns_pools;  ///< those with `resolve = "all"`
 
   uint32_t number_or(const std::string& key, uint32_t fallback) const;
 };

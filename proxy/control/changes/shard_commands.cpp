@@ -9,6 +9,7 @@
 #include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/control/changes/consequences.h"
+#include "proxy/control/changes/migration_plan.h"
 
 namespace quorate::control {
 
@@ -55,11 +56,6 @@ class ShardPlanner {
  private:
   OrMessage<OperatorCommand> finish(const std::string& problem) {
     if (!problem.empty()) return base::Failure{problem};
-    if (command_.hides_keys && !request_.dry_run && !request_.moves_keys_away) {
-      return base::Failure{"keys of pool " + pool_.spec.name +
-                           " would get other owners without their data, and would not be found; "
-                           "--moves-keys-away does it anyway"};
-    }
     return std::move(command_);
   }
 
@@ -89,6 +85,7 @@ class ShardPlanner {
   void note_moved_keys() {
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool_.serial);
     if (!line) return;
+    if (migrates_keys(request_, map_, pool_)) return tell(*line);
     tell(*line + " to other shards, without their data");
     command_.hides_keys = replicates();
     if (replicates() && pool_.spec.protocol == cluster::Protocol::kRedis) {
@@ -167,7 +164,8 @@ class ShardPlanner {
     }
     command_.text =
         fmt::format("add shard {} to {}", cluster::shown_shard_name(name), pool_.spec.name);
-    tell("the shard joins the ring when " + request_.address + " passes its health checks");
+    if (!migrates_keys(request_, map_, pool_))
+      tell("the shard joins the ring when " + request_.address + " passes its health checks");
     if (request_.shard_replicas.empty() && replicates()) {
       tell(
           "the shard has one server, and so one copy of its keys. To add a replica to an "

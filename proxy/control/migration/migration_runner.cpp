@@ -51,6 +51,12 @@ std::string missing_replica(const cluster::ClusterMap& map, const cluster::Pool&
 
 }  // namespace
 
+cluster::SetMigrationState giving_up(const cluster::Pool& pool) {
+  const cluster::Migration& migration = *pool.migration;
+  return {pool.serial, migration.epoch,
+          migration.is_before_cutover() ? cluster::MigrationState::kCopying : migration.state};
+}
+
 MigrationRunner::Output MigrationRunner::advance(const Input& input) {
   const cluster::Migration& migration = *input.pool.migration;
   Output output;
@@ -74,10 +80,7 @@ MigrationRunner::Output MigrationRunner::advance(const Input& input) {
   output.report = report(input, gives_up);
   if (gives_up) {
     is_giving_up_ = true;
-    output.proposal = cluster::SetMigrationState{
-        .pool = input.pool.serial,
-        .epoch = migration.epoch,
-        .state = is_paused ? cluster::MigrationState::kCopying : migration.state};
+    output.proposal = giving_up(input.pool);
   }
   return output;
 }

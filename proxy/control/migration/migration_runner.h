@@ -12,6 +12,9 @@
 
 namespace quorate::control {
 
+/// Returns the change by which a runner ends its pause, and leaves the pool's migration to others.
+cluster::SetMigrationState giving_up(const cluster::Pool& pool);
+
 class MigrationRunner {
  public:
   /// All that the runner looks at.

@@ -6,6 +6,7 @@
 
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/migration/io/migration_survey.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {
@@ -86,17 +87,38 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
     for (const ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? replaces : !failure.is_warning) {
-        return answer(409, outcome_json({}, "invalid",
-                                        "nothing was changed, because " + failure.text +
-                                            " (--skip-check changes it anyway)"));
+        return answer(
+            409, outcome_json({}, "invalid",
+                              "nothing was changed, because " + failure.text +
+                                  (failure.is_final ? "" : " (--skip-check changes it anyway)")));
       }
+      if (failure.is_absent) command.value().lacks_new_server = command.value().migrates;
       command.value().consequences.push_back(
           failure.text + (failure.is_absent ? "; it is not used until it passes" : ""));
     }
     steps_->carry_out(std::move(command).value(), answer);
   };
   server_check_.check(settings_, *membership_, topology_.map(),
-                      map_after(planned.value(), topology_.map()), on_checked);
+                      map_after(planned.value(), topology_.map()),
+                      survey_of(planned.value(), request), on_checked);
+}
+
+ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
+                                         const OperatorRequest& request) const {
+  if (!command.migrates || topology_.plan().pool_named(command.pool) == nullptr) return {};
+  const cluster::ClusterMap map = map_after_steps(command, topology_.map());
+  const cluster::Pool& pool = *map.find_pool(command.pool);
+  if (!pool.migration) return {};
+  const MigrationSite site(map, pool, PlanBuilder(topology_.builder()).build(settings_, map),
+                           std::make_shared<const MigrationRoutes>(map, pool), facts_.memory.limit);
+  return [site, accepts_orphans = request.keeps_orphans || request.deletes_orphans] {
+    MigrationSurvey survey = survey_migration(site, accepts_orphans);
+    std::vector<ServerCheck::Failure> findings = {
+        {.text = std::move(survey.refusal), .is_final = true}};
+    for (std::string& line : survey.lines)
+      findings.push_back({.text = std::move(line), .is_warning = true});
+    return findings;
+  };
 }
 
 OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
@@ -110,7 +132,8 @@ OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
 
 base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::string& body) const {
   if (std::string why = refusal_(); !why.empty()) return base::Failure{std::move(why)};
-  auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()));
+  auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()),
+                                       &settings_);
   if (!parsed.ok()) return parsed;
   const OperatorCommand& command = parsed.value();
   for (const std::string& why :

@@ -54,6 +54,9 @@ class ChangeApi final : public Component {
  private:
   /// Returns the command that `body` asks for, or why this proxy refuses it.
   base::Result<OperatorCommand, std::string> command_of(const std::string& body) const;
+  /// Returns the check of the keys that would migrate; it is empty if none would.
+  ServerCheck::Survey survey_of(const OperatorCommand& command,
+                                const OperatorRequest& request) const;
   std::string refusal_for_removal(const OperatorCommand& command) const;
 
   uv_loop_t* loop_;

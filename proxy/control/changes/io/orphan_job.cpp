@@ -52,7 +52,7 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
   std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
   OperatorCommand command;
   if (body.contains("change")) {
-    auto parsed = parse_operator_command(body["change"].dump(), context.map);
+    auto parsed = parse_operator_command(body["change"].dump(), context.map, {}, &context.settings);
     if (!parsed.ok()) return orphan_refusal("invalid", parsed.error());
     command = std::move(parsed).value();
     name = command.pool;

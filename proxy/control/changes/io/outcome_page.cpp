@@ -41,6 +41,8 @@ std::string outcome_json(const OperatorCommand& command, const std::string& outc
                       {"fenced_pool", command.awaits.fenced_pool}};
   }
   if (command.hides_keys) body["hides_keys"] = true;
+  if (command.migrates) body["migrates"] = true;
+  if (command.lacks_new_server) body["lacks_new_server"] = true;
   if (!command.then.empty()) body["then"] = Json::parse(command.then);
   body["text"] = text;
   return page_text(body);

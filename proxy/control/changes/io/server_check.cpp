@@ -47,8 +47,6 @@ config::BackendSettings settings_of_server(const config::PoolSettings& pool,
 
 /// The inspection of one new server. run() blocks, and uses only this object.
 struct InspectionJob {
-  uv_work_t work{};
-  std::shared_ptr<CheckResults> results;
   std::shared_ptr<const cluster::ClusterMap> map;
   const cluster::Backend* backend = nullptr;  ///< in `map`
   config::PoolSettings file;
@@ -101,6 +99,33 @@ struct InspectionJob {
   }
 };
 
+/// Runs one part of a check on a thread.
+void run_part(uv_loop_t* loop, const std::shared_ptr<CheckResults>& results,
+              ServerCheck::Survey find) {
+  struct Part {
+    std::shared_ptr<CheckResults> results;
+    ServerCheck::Survey find;
+    std::vector<ServerCheck::Failure> failures{};
+    uv_work_t work{};
+  };
+  ++results->parts_left;
+  auto* part = new Part{results, std::move(find)};
+  part->work.data = part;
+  uv_queue_work(
+      loop, &part->work,
+      [](uv_work_t* work) {
+        auto* running = static_cast<Part*>(work->data);
+        running->failures = running->find();
+      },
+      [](uv_work_t* work, int) {
+        const std::unique_ptr<Part> done(static_cast<Part*>(work->data));
+        for (ServerCheck::Failure& failure : done->failures) {
+          if (!failure.text.empty()) done->results->failures.push_back(std::move(failure));
+        }
+        done->results->end_part();
+      });
+}
+
 /// Asks the members that this proxy reaches. The others report `proxy_impaired` later.
 void ask_members_for_login(member::Membership& membership, const cluster::ClusterMap& map,
                            const member::NewServer& server,
@@ -124,7 +149,7 @@ void ask_members_for_login(member::Membership& membership, const cluster::Cluste
 }  // namespace
 
 void ServerCheck::check(const config::Settings& settings, member::Membership& membership,
-                        const cluster::ClusterMap& before, cluster::ClusterMap after,
+                        const cluster::ClusterMap& before, cluster::ClusterMap after, Survey survey,
                         OnDone on_done) {
   const auto results = std::make_shared<CheckResults>(CheckResults{is_closed_, std::move(on_done)});
   const auto map = std::make_shared<const cluster::ClusterMap>(std::move(after));
@@ -138,17 +163,13 @@ void ServerCheck::check(const config::Settings& settings, member::Membership& me
     if (!settings_of_server(*pool, spec).password.empty()) {
       ask_members_for_login(membership, *map, {pool->name, spec.name, spec.address}, results);
     }
-    ++results->parts_left;
-    auto* job =
-        new InspectionJob{.results = results, .map = map, .backend = &backend, .file = *pool};
-    job->work.data = job;
-    uv_queue_work(
-        loop_, &job->work, [](uv_work_t* work) { static_cast<InspectionJob*>(work->data)->run(); },
-        [](uv_work_t* work, int) {
-          const std::unique_ptr<InspectionJob> done(static_cast<InspectionJob*>(work->data));
-          done->results->end_part(std::move(done->failure));
-        });
+    run_part(loop_, results,
+             [job = InspectionJob{.map = map, .backend = &backend, .file = *pool}]() mutable {
+               job.run();
+               return std::vector{std::move(job.failure)};
+             });
   }
+  if (survey) run_part(loop_, results, std::move(survey));
   results->end_part();
 }
 

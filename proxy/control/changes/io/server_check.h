@@ -24,14 +24,19 @@ class ServerCheck {
     std::string text;         ///< names the server and the reason
     bool is_absent = false;   ///< the server does not answer, and may fit the pool once it runs
     bool is_warning = false;  ///< the server fits the pool, but one feature fails
+    bool is_final = false;    ///< --skip-check is no way out
   };
+  /// A further check, which may block.
+  using Survey = std::function<std::vector<Failure>()>;
   using OnDone = std::function<void(const std::vector<Failure>&)>;
 
   explicit ServerCheck(uv_loop_t* loop) : loop_(loop) {}
 
-  /// Checks the addresses that only `after` has. Calls `on_done` once, unless close() comes first.
+  /// Checks the addresses that only `after` has, and runs `survey` if it is set. Calls `on_done`
+  /// once, unless close() comes first.
   void check(const config::Settings& settings, member::Membership& membership,
-             const cluster::ClusterMap& before, cluster::ClusterMap after, OnDone on_done);
+             const cluster::ClusterMap& before, cluster::ClusterMap after, Survey survey,
+             OnDone on_done);
   /// The loop must keep running until the inspections have ended.
   void close() { *is_closed_ = true; }
 

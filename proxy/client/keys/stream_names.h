@@ -1,5 +1,5 @@
-// StreamNames: the keys that an import has seen as streams. Redis reports no change of a consumer
-// group (XREADGROUP, XACK, XCLAIM, XGROUP), so the import must look at these keys again. Pure.
+// StreamNames: the keys that a copy has seen as streams. Redis reports no change of a consumer
+// group (XREADGROUP, XACK, XCLAIM, XGROUP), so the copy must look at these keys again. Pure.
 #pragma once
 
 #include <cstddef>
@@ -9,9 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/key_types.h"
+#include "proxy/client/keys/record.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class StreamNames {
  public:
@@ -32,4 +32,4 @@ class StreamNames {
   std::set<std::pair<uint32_t, std::string>> names_;
 };
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

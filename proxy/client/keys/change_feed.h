@@ -8,19 +8,26 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <unordered_set>
+#include <utility>
 
-#include "proxy/cli/backup/key_types.h"
+#include "proxy/client/keys/retry_policy.h"
+#include "proxy/client/keys/server.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 class ChangeFeed {
  public:
   enum class Side : uint8_t { kSource, kPool };
 
-  ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, RetryPolicy& retry_policy)
-      : server_(endpoint), side_(side), max_bytes_(max_bytes), retry_policy_(retry_policy) {}
+  /// `bound` names `max_bytes` for the operator, and must be a literal.
+  ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, const char* bound, RetryPolicy& retry_policy)
+      : server_(endpoint), side_(side), max_bytes_(max_bytes), bound_(bound), retry_policy_(retry_policy) {}
+
+  /// From now on, the feed forgets the keys for which `is_wanted` returns false.
+  void keep_only(std::function<bool(const std::string&)> is_wanted) { is_wanted_ = std::move(is_wanted); }
 
   /// On return, every change before the call is among the keys, or there is a gap.
   void catch_up();
@@ -35,6 +42,7 @@ class ChangeFeed {
   /// Returns true if the key is among the keys, or there is a gap.
   bool covers(const std::string& key) const { return !gap_.empty() || keys_.contains(key); }
   bool is_half_full() const { return bytes_ > max_bytes_ / 2; }
+  bool has_gap() const { return !gap_.empty(); }
   Words take_keys();
   /// Returns the reason for a gap, or "". The gap is then forgotten.
   std::string take_gap();
@@ -44,12 +52,14 @@ class ChangeFeed {
   /// Returns true for the reply that catch_up() waits for.
   bool receive();
   void take_names(Reply& names);
-  void open_gap(const char* reason);
+  void open_gap(std::string reason);
   void lose_connection();
 
   Server server_;
   Side side_;
   size_t max_bytes_;
+  const char* bound_;
+  std::function<bool(const std::string&)> is_wanted_;
   RetryPolicy& retry_policy_;
   bool is_subscribed_ = false;
   std::unordered_set<std::string> keys_;
@@ -57,4 +67,4 @@ class ChangeFeed {
   std::string gap_;
 };
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

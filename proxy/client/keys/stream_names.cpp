@@ -1,6 +1,6 @@
-#include "proxy/cli/backup/stream_names.h"
+#include "proxy/client/keys/stream_names.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 void StreamNames::add(uint32_t database, const std::string& key) {
   constexpr size_t kBytesPerName = 80;  // what the set needs besides the name
@@ -20,4 +20,4 @@ std::vector<std::pair<uint32_t, Words>> StreamNames::pages() const {
   return all;
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

@@ -1,11 +1,11 @@
-#include "proxy/cli/backup/change_feed.h"
+#include "proxy/client/keys/change_feed.h"
 
 #include <utility>
 #include <vector>
 
-#include "proxy/cli/backup/key_types.h"
+#include "proxy/client/keys/error.h"
 
-namespace quorate::backup {
+namespace quorate::keys {
 
 void ChangeFeed::catch_up() {
   retry_policy_.run([this] {
@@ -42,10 +42,10 @@ void ChangeFeed::disconnect() {
 
 void ChangeFeed::add(std::string key) {
   constexpr size_t kBytesPerKey = 80;  // what the set needs besides the name
-  if (!gap_.empty()) return;
+  if (!gap_.empty() || (is_wanted_ && !is_wanted_(key))) return;
   const size_t size = key.size() + kBytesPerKey;
   if (keys_.insert(std::move(key)).second) bytes_ += size;
-  if (bytes_ > max_bytes_) open_gap("more keys have changed than --backlog holds");
+  if (bytes_ > max_bytes_) open_gap(std::string("more keys have changed than ") + bound_ + " holds");
 }
 
 Words ChangeFeed::take_keys() {
@@ -93,8 +93,8 @@ void ChangeFeed::take_names(Reply& names) {
   for (Reply& name : names.elements) add(std::move(name.text));
 }
 
-void ChangeFeed::open_gap(const char* reason) {
-  gap_ = reason;
+void ChangeFeed::open_gap(std::string reason) {
+  gap_ = std::move(reason);
   keys_.clear();
   bytes_ = 0;
 }
@@ -104,4 +104,4 @@ void ChangeFeed::lose_connection() {
   open_gap("the connection that reports changes was lost");
 }
 
-}  // namespace quorate::backup
+}  // namespace quorate::keys

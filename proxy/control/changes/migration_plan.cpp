@@ -1,0 +1,143 @@
+#include "proxy/control/changes/migration_plan.h"
+
+#include <algorithm>
+#include <utility>
+#include <variant>
+
+#include "consensus/base/format.h"
+
+namespace quorate::control {
+
+namespace {
+
+bool may_change_ring(const std::string& action) {
+  const auto actions = {"backend add", "backend remove", "backend replace", "backend weight",
+                        "pool set"};
+  return std::ranges::find(actions, action) != actions.end();
+}
+
+/// Returns words that continue "because", or nullopt.
+std::optional<std::string> why_keys_stay(const OperatorRequest& request,
+                                         const cluster::ClusterMap& map,
+                                         const cluster::Pool& pool) {
+  if (request.is_alone && pool.spec.protocol == cluster::Protocol::kRedis)
+    return "this proxy is in no [cluster]";
+  if (auto why = cluster::why_no_migration(map, pool)) return why;
+  if (request.dns_pools.contains(pool.spec.name)) return "the pool takes its backends from DNS";
+  const auto lacks_pool = [&](const auto& entry) {
+    const cluster::Member& member = entry.second;
+    return member.role != cluster::MemberRole::kVoter ||
+           (member.has_named_pools &&
+            std::ranges::count(member.pools, pool.spec.name, &cluster::FilePool::name) == 0);
+  };
+  if (std::ranges::all_of(map.members, lacks_pool)) return "no voter has the pool in its file";
+  return request.no_migrate ? std::optional("--no-migrate was given") : std::nullopt;
+}
+
+/// Returns the change that gives `pool` the ring and the servers that it has in `after`.
+cluster::BeginMigration migration_to(const cluster::ClusterMap& after,
+                                     const cluster::ClusterMap& map, const cluster::Pool& pool) {
+  const cluster::Pool& next = after.pools.at(pool.serial);
+  cluster::BeginMigration begin{pool.serial, cluster::ring_of(map, pool),
+                                cluster::ring_of(after, next)};
+  for (cluster::BackendSpec spec : definition_of(after, next).backends) {
+    const auto node =
+        std::ranges::find(begin.ring.nodes, shard_name_of(spec), &cluster::MigrationNode::name);
+    if (node == begin.ring.nodes.end()) continue;
+    const cluster::Backend* known = cluster::server_of_node(map, pool, node->name);
+    if (known != nullptr &&
+        (!pool.shards.empty() || !next.shards.empty() || known->spec.address == spec.address))
+      continue;
+    if (known != nullptr) node->holder = spec.name += ".migrating";
+    begin.added.push_back(std::move(spec));
+  }
+  return begin;
+}
+
+void tell_what_stays(OperatorCommand& command, const OperatorRequest& request,
+                     const std::string& why) {
+  if (request.no_migrate && command.hides_keys) return;  // the plan says it already
+  command.consequences.push_back("no key migrates, because " + why +
+                                 ": a key that gets another server is missed there");
+}
+
+}  // namespace
+
+bool migrates_keys(const OperatorRequest& request, const cluster::ClusterMap& map,
+                   const cluster::Pool& pool) {
+  return may_change_ring(request.action) && !why_keys_stay(request, map, pool);
+}
+
+OrMessage<OperatorCommand> with_migration(OperatorCommand command, const OperatorRequest& request,
+                                          const cluster::ClusterMap& map) {
+  const cluster::Pool* pool = map.find_pool(command.pool);
+  if (pool == nullptr || pool->spec.is_quorum() || pool->migration ||
+      !may_change_ring(request.action))
+    return command;
+  const cluster::ClusterMap after = map_after(command, map);
+  const cluster::Pool& next = after.pools.at(pool->serial);
+  cluster::BeginMigration begin = migration_to(after, map, *pool);
+  // Without any backend on a ring, there are no keys to copy, or there is no place for them.
+  if (begin.ring == begin.from || begin.from.nodes.empty() || begin.ring.nodes.empty())
+    return command;
+  std::optional<std::string> why = why_keys_stay(request, map, *pool);
+  if (!why) why = cluster::why_no_migration(after, next);
+  if (why) {
+    tell_what_stays(command, request, *why);
+    // An operator who has upgraded only some proxies may expect a migration.
+    cluster::ClusterMap upgraded = map;
+    upgraded.cluster_version = cluster::kNewestClusterVersion;
+    command.hides_keys = command.hides_keys || migrates_keys(request, upgraded, next);
+    if (!command.hides_keys || request.dry_run || request.no_migrate) return command;
+    return base::Failure{"keys of pool " + command.pool +
+                         " would get other owners without their data, because " + *why +
+                         "; --no-migrate does it anyway"};
+  }
+  begin.max_pause_ms = request.number_or("max_pause_ms", begin.max_pause_ms);
+  if (request.keeps_orphans) begin.orphans = cluster::OrphanPolicy::kKeep;
+  if (const auto refusal = cluster::refusal_for(map, begin)) return base::Failure{refusal->text};
+  command.steps.clear();
+  cluster::DefinePool settings = definition_of(map, *pool);
+  settings.spec = next.spec;
+  settings.spec.placement = pool->spec.placement;
+  if (settings.spec != pool->spec) command.steps.emplace_back(cluster::Change(settings));
+  command.consequences.push_back(
+      "the keys migrate while clients go on; at the end, commands wait for at most " +
+      base::format_duration_ms(begin.max_pause_ms));
+  if (begin.from.nodes.size() == 1 && begin.ring.nodes.size() > 1) {
+    command.consequences.emplace_back(
+        "the pool has had one server for all keys: afterwards, a transaction or a script whose "
+        "keys "
+        "have no common hash tag can get -CROSSSLOT");
+  }
+  command.steps.emplace_back(cluster::Change(std::move(begin)));
+  command.awaits = {};
+  command.migrates = true;
+  return command;
+}
+
+std::optional<OperatorCommand> plan_removal_of_new_node(const OperatorRequest& request,
+                                                        const cluster::ClusterMap& map) {
+  if (request.action != "backend remove") return std::nullopt;
+  const auto named = backend_named(map, request.pool, request.name);
+  if (!named.ok()) return std::nullopt;
+  const cluster::Backend& backend = *named.value();
+  const cluster::Pool& pool = map.pools.at(backend.pool);
+  const cluster::Shard* shard = cluster::shard_of(map, backend);
+  if (!pool.migration || !pool.migration->is_before_cutover() ||
+      pool.migration->off_ring != std::vector{shard_name_of(backend.spec)} ||
+      (shard != nullptr && !request.whole_shard &&
+       cluster::servers_of(map, pool, *shard).size() > 1)) {
+    return std::nullopt;
+  }
+  OperatorCommand command;
+  command.text =
+      "remove " + pool.spec.name + "/" + backend.spec.name + ", and so cancel its migration";
+  command.pool = pool.spec.name;
+  command.dry_run = request.dry_run;
+  command.steps.emplace_back(
+      cluster::Change(cluster::CancelMigration{pool.serial, pool.migration->id}));
+  return command;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,124 @@
+#include "proxy/control/migration/io/copier.h"
+
+#include <algorithm>
+#include <chrono>
+#include <new>
+#include <utility>
+
+#include "backends/redis/connection_names.h"
+#include "proxy/client/keys/error.h"
+
+namespace quorate::control {
+
+Copier::Copier(MigrationSite site, std::function<void(CopierResult)> on_result)
+    : site_(std::move(site)),
+      on_result_(std::move(on_result)),
+      retry_policy_(
+          std::nullopt,
+          {.interruption = [this] { return interrupter_->is_interrupted() ? "stopped" : ""; }}),
+      thread_([this] { run(); }) {}
+
+void Copier::start(CopierTask task, OrphanFinder::Plan plan) {
+  const std::lock_guard lock(mutex_);
+  order_ = {std::move(task), std::move(plan)};
+  has_order_.notify_one();
+}
+
+void Copier::stop() {
+  interrupter_->interrupt();
+  const std::lock_guard lock(mutex_);
+  has_order_.notify_one();
+}
+
+CopierCounts Copier::counts() const {
+  return {counts_.to_scan, counts_.scanned, counts_.copied, counts_.deleted};
+}
+
+void Copier::run() {
+  using enum CopierResult::End;
+  while (true) {
+    std::unique_lock lock(mutex_);
+    has_order_.wait(lock, [this] { return order_ || interrupter_->is_interrupted(); });
+    if (!order_) break;
+    const Order order = *std::exchange(order_, std::nullopt);
+    lock.unlock();
+    try {
+      on_result_(carry_out(order));
+    } catch (const keys::TransientError& error) {
+      on_result_({kFailed, error.what()});
+    } catch (const keys::RepeatedError& error) {
+      on_result_({kFailed, error.what()});
+    } catch (const keys::Error& error) {
+      on_result_({kImpossible, error.what()});
+    } catch (const std::bad_alloc&) {
+      on_result_({kFailed, "the runner has run out of memory"});
+    }
+  }
+  fence_.reset();
+  keys_.reset();
+  nodes_.clear();
+  has_stopped_ = true;
+}
+
+keys::Endpoint Copier::endpoint_of(const relay::BackendPlan& server) const {
+  // The dump of a large key keeps a server silent for long.
+  constexpr std::chrono::seconds kShortestTimeout{10};
+  keys::Endpoint endpoint = endpoint_of_node(
+      server, std::max<base::Duration>(site_.pool->limits.wait_limit(), kShortestTimeout));
+  endpoint.max_value_bytes = site_.max_key_bytes();
+  endpoint.connection_name = redis::copier_name(epoch_, server.mark_check.view) +
+                             redis::migration_suffix(site_.pool->migration.fence_name, epoch_);
+  endpoint.interrupter = interrupter_;
+  return endpoint;
+}
+
+CopierResult Copier::connect(const CopierTask& task) {
+  if (!site_.refusal.empty()) throw keys::Error(site_.refusal);
+  epoch_ = task.epoch;
+  CopierResult result;
+  for (const auto& entry : task.servers) {
+    const size_t index = entry.first;
+    const NodeConnection& node =
+        nodes_
+            .try_emplace(index, site_, index, endpoint_of(site_.servers[index].server()),
+                         retry_policy_)
+            .first->second;
+    for (const auto& earlier : result.run_ids) node.require_other_than(nodes_.at(earlier.first));
+    result.run_ids[index] = node.run_id();
+  }
+  keys_.emplace(site_, nodes_, retry_policy_, counts_);
+  fence_.emplace(site_.pool->migration.fence_name, nodes_, retry_policy_,
+                 [this] { keys_->listen(); });
+  return result;
+}
+
+CopierResult Copier::carry_out(const Order& order) {
+  const CopierTask& task = order.task;
+  if (!keys_ || !fence_) return connect(task);
+  const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
+    const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
+      return one != nullptr && one->serial == serial;
+    });
+    if (found == order.plan->backends.end()) throw keys::TransientError("is not in the plan");
+    return endpoint_of(**found);
+  };
+  switch (task.step) {
+    case CopierStep::kConnect: break;
+    case CopierStep::kFenceRunners: fence_->kill(redis::kCopierName, epoch_); break;
+    case CopierStep::kCheckTargets: keys_->check_targets(); break;
+    case CopierStep::kKeepOrphans: keys_->keep_orphans(); break;
+    case CopierStep::kDeleteCopies: keys_->delete_copies(false); break;
+    case CopierStep::kStartFeed: keys_->start_feed(); break;
+    case CopierStep::kCopyAll: keys_->copy_all(); break;
+    case CopierStep::kCopyChanges: return {.text = keys_->copy_changes()};
+    case CopierStep::kRaiseFence: fence_->raise(task.epoch); break;
+    case CopierStep::kAwaitProxies: return fence_->await_proxies(task);
+    case CopierStep::kKillProxies: fence_->kill(redis::kWorkerName, task.epoch); break;
+    case CopierStep::kAwaitReplicas: return fence_->await_replicas(task, endpoint_of_replica);
+    case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
+    case CopierStep::kCleanUp: keys_->delete_copies(true); break;
+  }
+  return {};
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,343 @@
+#include "proxy/control/migration/io/key_copier.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <thread>
+#include <utility>
+
+#include "consensus/base/format.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+namespace {
+
+using Route = MigrationRoutes::Route;
+
+constexpr size_t kKeysInBatch = 500;
+constexpr uint64_t kBytesInBatch = uint64_t{4} << 20;
+/// sweep_rate is meant for quorum pools, where the copy of a key costs several times as much.
+constexpr uint64_t kCopiesPerSweptKey = 5;
+
+/// Returns how far the server's clock is ahead of this proxy's monotonic clock.
+int64_t clock_of(keys::Keyspace& server) {
+  constexpr int64_t kLongest = int64_t{1} << 40;  // so that the sum cannot overflow
+  base::Duration shortest = base::Duration::max();
+  int64_t ahead_ms = 0;
+  for (int tries = 0; tries < 3; ++tries) {  // a slow reply tells little
+    const base::Instant asked = common::monotonic_now();
+    keys::Reply time = server.ask_all(0, client::redis_command({"TIME"}), 1).front();
+    const base::Duration took = common::monotonic_now() - asked;
+    if (took >= shortest) continue;
+    shortest = took;
+    const auto part = [&](size_t i) {
+      return std::clamp<int64_t>(time.at(i).number(), 0, kLongest);
+    };
+    ahead_ms = part(0) * 1000 + part(1) / 1000 -
+               (asked + took / 2).time_since_epoch() / std::chrono::milliseconds(1);
+  }
+  return ahead_ms;
+}
+
+}  // namespace
+
+KeyCopier::KeyCopier(const MigrationSite& site, NodeConnections& nodes,
+                     keys::RetryPolicy& retry_policy, SharedCopierCounts& counts)
+    : site_(site),
+      nodes_(nodes),
+      retry_policy_(retry_policy),
+      reader_policy_(base::Duration(), {[](const std::string&) {}, [] { return std::string(); }}),
+      counts_(counts) {
+  for (auto& [index, node] : nodes_) {
+    facts_[index] = {
+        .has_exact_expiry = !node.keyspace().ask(0, {"PEXPIRETIME", "~q:0"}).is_error(),
+        .has_max_memory = node.room().has_value(),
+        .clock_ms = clock_of(node.keyspace())};
+    look_at(index);
+  }
+}
+
+ServerActivity::Changes KeyCopier::look_at(size_t node) {
+  NodeConnection& server = nodes_.at(node);
+  const std::vector<keys::Reply> sections = server.keyspace().ask_all(
+      0, client::redis_command({"INFO", "stats"}) + client::redis_command({"INFO", "commandstats"}),
+      2);
+  redis::Info info;
+  for (const keys::Reply& section : sections) info.add(section.text);
+  ServerActivity::Changes changes = facts_.at(node).activity.look(info);
+  if (!changes.reset.empty())
+    throw keys::TransientError(server.server().label + " " + changes.reset);
+  if (changes.has_evicted && server.node().gets_copies && !sources_.empty()) {
+    throw keys::Error(server.server().label +
+                      " has evicted keys, so it has no room for the copies");
+  }
+  return changes;
+}
+
+void KeyCopier::listen() {
+  retry_policy_.check();
+  for (auto& [index, source] : sources_) source.feed.listen();
+}
+
+void KeyCopier::pace(size_t keys) {
+  constexpr std::chrono::milliseconds kSlice{10};
+  const base::Duration length = base::Duration(std::chrono::seconds(1)) * keys /
+                                (site_.pool->limits.sweep_rate * kCopiesPerSweptKey);
+  for (base::Instant now; (now = common::monotonic_now()) < paced_until_; listen()) {
+    std::this_thread::sleep_for(std::min<base::Duration>(paced_until_ - now, kSlice));
+  }
+  paced_until_ = common::monotonic_now() + length;
+}
+
+void KeyCopier::scan(size_t Route::*end, bool shows_progress, const Visit& visit) {
+  std::vector<size_t> chosen;
+  uint64_t to_scan = 0;
+  for (auto& [index, node] : nodes_) {
+    if (!(end == &Route::owner ? node.node().is_owner : node.node().gets_copies)) continue;
+    chosen.push_back(index);
+    for (const auto& size : node.sizes()) to_scan += size.second;
+  }
+  if (shows_progress) counts_.to_scan = to_scan;
+  for (const size_t index : chosen) {
+    nodes_.at(index).scan([&](uint32_t database, keys::Words& page) {
+      const size_t listed = page.size();
+      std::erase_if(page, [&](const std::string& key) {
+        const auto route = site_.routes->route_of(key);
+        return !route || *route.*end != index;
+      });
+      listen();
+      pace(page.size());
+      if (!page.empty()) visit(index, database, page);
+      if (shows_progress) counts_.scanned = std::min(counts_.scanned + listed, to_scan);
+      return true;
+    });
+  }
+  if (shows_progress) counts_.scanned = to_scan;
+}
+
+void KeyCopier::check_targets() {
+  scan(&Route::copy, false, [this](size_t node, uint32_t, const keys::Words& page) {
+    throw keys::Error(fmt::format(
+        "{} has orphaned keys that it would receive, such as {}: repeat the command with "
+        "--delete-orphans or --keep-orphans",
+        nodes_.at(node).server().label, keys::named_key(page.front())));
+  });
+}
+
+void KeyCopier::keep_orphans() {
+  scan(&Route::copy, false, [this](size_t node, uint32_t database, keys::Words& page) {
+    NodeConnection& holder = nodes_.at(node);
+    in_groups(node, database, std::move(page), [&](std::span<const keys::KeyFacts> group) {
+      std::map<size_t, std::vector<keys::Record>> by_owner;
+      for (keys::Record& record : keys::dump_records(holder.keyspace(), database, group,
+                                                     facts_.at(node).has_exact_expiry)) {
+        if (!record.exists()) continue;
+        const size_t owner = site_.routes->route_of(record.key)->owner;
+        keys::shift_expiry(record, clock_shift_ms(node, owner));
+        record.commands.front().pop_back();  // without REPLACE, the owner's key stays
+        by_owner[owner].push_back(std::move(record));
+      }
+      for (const auto& [index, records] : by_owner) {
+        NodeConnection& owner = nodes_.at(index);
+        owner.keyspace().write(holder.database_at(owner, database), records);
+      }
+    });
+  });
+}
+
+void KeyCopier::delete_copies(bool is_cleanup) {
+  scan(&Route::copy, is_cleanup, [&](size_t node, uint32_t database, keys::Words& page) {
+    std::set<size_t> owners;
+    for (const std::string& key : page) owners.insert(site_.routes->route_of(key)->owner);
+    for (const size_t owner : owners) {
+      if (is_cleanup && nodes_.contains(owner)) nodes_.at(owner).keyspace().ask(0, {"PING"});
+    }
+    page.insert(page.begin(), "UNLINK");
+    std::string request;
+    keys::append_words(request, page);
+    const int64_t deleted =
+        nodes_.at(node).keyspace().ask_all(database, request, 1).front().number();
+    if (is_cleanup) counts_.deleted += static_cast<uint32_t>(deleted);
+  });
+  // SWAPDB may have put keys behind the cursor.
+  for (const auto& entry : nodes_) look_at(entry.first);
+}
+
+void KeyCopier::start_feed() {
+  // Evictions before the first copy do no harm.
+  for (const auto& entry : nodes_) look_at(entry.first);
+  const auto owners =
+      std::ranges::count(site_.routes->nodes(), true, &MigrationRoutes::Node::is_owner);
+  const size_t backlog = site_.max_memory / 16 / static_cast<size_t>(std::max<int64_t>(owners, 1));
+  for (auto& [index, node] : nodes_) {
+    if (!node.node().is_owner) continue;
+    const auto leaves = [this, owner = index](const std::string& key) {
+      const auto route = site_.routes->route_of(key);
+      return route && route->owner == owner;
+    };
+    Source& source =
+        sources_.try_emplace(index, node.endpoint(), backlog, retry_policy_).first->second;
+    source.feed.keep_only(leaves);
+    source.feed.catch_up();
+  }
+  copy_functions();
+}
+
+void KeyCopier::copy_all() {
+  scan(&Route::owner, true, [this](size_t node, uint32_t database, keys::Words& page) {
+    copy(node, database, std::move(page));
+    for (auto& [index, source] : sources_) {
+      if (source.feed.is_half_full() || source.feed.has_gap()) copy_changed_keys(index);
+    }
+  });
+}
+
+std::string KeyCopier::copy_changes() {
+  const uint64_t before = counts_.copied;
+  largest_ = {};
+  bool has_new_functions = false;
+  for (const auto& entry : nodes_) {
+    const size_t node = entry.first;
+    const ServerActivity::Changes changes = look_at(node);
+    const auto source = sources_.find(node);
+    if (source == sources_.end()) continue;
+    has_new_functions = has_new_functions || changes.functions;
+    source->second.feed.catch_up();
+    copy_changed_keys(node);
+    if (!changes.streams) continue;
+    for (auto& [database, page] : source->second.streams.pages())
+      copy(node, database, std::move(page));
+  }
+  if (has_new_functions) copy_functions();
+  const std::string count = base::counted(counts_.copied - before, "key");
+  if (!largest_.exists) return count;
+  return fmt::format("{}; the largest is {} with {} bytes", count, keys::named_key(largest_.key),
+                     base::format_count(largest_.bytes));
+}
+
+void KeyCopier::copy_changed_keys(size_t node) {
+  Source& source = sources_.at(node);
+  NodeConnection& server = nodes_.at(node);
+  if (const std::string gap = source.feed.take_gap(); !gap.empty()) {
+    throw keys::TransientError(server.server().label + ": " + gap);
+  }
+  const keys::Words changed = source.feed.take_keys();
+  if (changed.empty()) return;
+  // The feed names no database, and a key may be the first of its database.
+  for (const auto& size : server.sizes()) source.databases.insert(size.first);
+  for (size_t begin = 0; begin < changed.size(); begin += kKeysInBatch) {
+    const auto some =
+        std::span(changed).subspan(begin, std::min(kKeysInBatch, changed.size() - begin));
+    for (const uint32_t database : source.databases)
+      copy(node, database, {some.begin(), some.end()});
+  }
+}
+
+void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
+                          const std::function<void(std::span<const keys::KeyFacts>)>& visit) {
+  const auto facts = keys::describe_keys(nodes_.at(node).keyspace(), database, std::move(keys));
+  for (std::span<const keys::KeyFacts> rest = facts; !rest.empty();) {
+    if (rest.front().bytes > site_.max_key_bytes()) {
+      throw keys::Error(fmt::format("{} has {} bytes, more than a quarter of a proxy's max_memory",
+                                    keys::named_key(rest.front().key),
+                                    base::format_count(rest.front().bytes)));
+    }
+    size_t count = 1;
+    uint64_t bytes = rest.front().bytes;
+    while (count < rest.size() && (bytes += rest[count].bytes) <= kBytesInBatch) ++count;
+    visit(rest.first(count));
+    rest = rest.subspan(count);
+    listen();
+  }
+}
+
+void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys) {
+  Source& source = sources_.at(node);
+  source.databases.insert(database);
+  in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
+    for (const keys::KeyFacts& one : group) {
+      if (one.is_stream) source.streams.add(database, one.key);
+      if (one.bytes > largest_.bytes) largest_ = one;
+    }
+    if (!source.streams.is_complete()) {
+      throw keys::Error("the names of the streams need more than a sixteenth of max_memory");
+    }
+    require_room(group);
+    copy_group(node, database, group);
+  });
+}
+
+void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
+  std::map<size_t, uint64_t> by_target;
+  for (const keys::KeyFacts& one : keys)
+    by_target[site_.routes->route_of(one.key)->copy] += one.bytes;
+  for (const auto& [index, bytes] : by_target) {
+    NodeConnection& target = nodes_.at(index);
+    if (bytes == 0 || !facts_.at(index).has_max_memory || target.room().value_or(bytes) >= bytes)
+      continue;
+    throw keys::Error(target.server().label + " has no room for further keys within its maxmemory");
+  }
+}
+
+void KeyCopier::copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
+  Source& source = sources_.at(node);
+  if (!source.reader) {
+    auto records = keys::dump_records(nodes_.at(node).keyspace(), database, keys,
+                                      facts_.at(node).has_exact_expiry);
+    try {
+      return write(node, database, records);
+    } catch (const keys::Error& error) {
+      if (!keys::is_refusal_of_dump(error.what())) throw;
+    }
+    keys::Endpoint endpoint = nodes_.at(node).endpoint();
+    endpoint.connects_once = false;  // it only reads, and the feed notices a restart
+    source.reader.emplace(endpoint, reader_policy_);
+  }
+  keys::Words names;
+  for (const keys::KeyFacts& one : keys) names.push_back(one.key);
+  source.reader->read(database, names,
+                      [&](std::vector<keys::Record>& records) { write(node, database, records); });
+}
+
+void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>& records) {
+  std::map<size_t, std::vector<keys::Record>> by_target;
+  for (keys::Record& record : records) {
+    const size_t target = site_.routes->route_of(record.key)->copy;
+    keys::shift_expiry(by_target[target].emplace_back(std::move(record)),
+                       clock_shift_ms(node, target));
+  }
+  for (const auto& [index, some] : by_target) {
+    NodeConnection& target = nodes_.at(index);
+    target.keyspace().write(nodes_.at(node).database_at(target, database), some);
+    counts_.copied += static_cast<uint64_t>(std::ranges::count_if(some, &keys::Record::exists));
+  }
+}
+
+void KeyCopier::copy_functions() {
+  if (sources_.empty()) return;
+  // A server before Redis 7.0, or a user without the right, has no functions to copy.
+  keys::Reply libraries =
+      nodes_.at(sources_.begin()->first).keyspace().ask(0, {"FUNCTION", "LIST", "WITHCODE"});
+  for (auto& [index, node] : nodes_) {
+    if (!node.node().is_off_ring) continue;
+    for (keys::Reply& library : libraries.elements) {
+      node.keyspace().ask_all(0,
+                              client::redis_command({"FUNCTION", "LOAD", "REPLACE",
+                                                     library.field("library_code").text}),
+                              1);
+    }
+  }
+}
+
+int64_t KeyCopier::clock_shift_ms(size_t from, size_t to) const {
+  // A smaller difference may come from the measurement, and expiries should stay exact.
+  constexpr int64_t kNoiseMs = 100;
+  const int64_t shift = facts_.at(to).clock_ms - facts_.at(from).clock_ms;
+  return std::abs(shift) <= kNoiseMs ? 0 : shift;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,100 @@
+// KeyCopier: the copier's steps that read, write and delete keys. They block. Failures are thrown
+// as keys::Error.
+//
+// Invariant: after a round, the targets have every change that the sources made before the round
+// began. The feeds listen before any key is read, so a key that changes afterwards is copied again.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+
+#include "proxy/client/keys/change_feed.h"
+#include "proxy/client/keys/dumps.h"
+#include "proxy/client/keys/key_reader.h"
+#include "proxy/client/keys/stream_names.h"
+#include "proxy/control/migration/io/proxy_fence.h"
+#include "proxy/control/migration/server_activity.h"
+
+namespace quorate::control {
+
+/// CopierCounts, for two threads.
+struct SharedCopierCounts {
+  std::atomic<uint64_t> to_scan{0};
+  std::atomic<uint64_t> scanned{0};
+  std::atomic<uint64_t> copied{0};
+  std::atomic<uint64_t> deleted{0};
+};
+
+class KeyCopier {
+ public:
+  /// `nodes` are connected. The references must outlive the object.
+  KeyCopier(const MigrationSite& site, NodeConnections& nodes, keys::RetryPolicy& retry_policy,
+            SharedCopierCounts& counts);
+
+  // See CopierStep.
+  void check_targets();
+  void keep_orphans();
+  void delete_copies(bool is_cleanup);
+  void start_feed();
+  void copy_all();
+  /// Returns what the round has copied.
+  std::string copy_changes();
+
+  /// Takes the names that the feeds have received, so that the servers need not hold them.
+  void listen();
+
+ private:
+  struct ServerFacts {
+    ServerActivity activity{};
+    bool has_exact_expiry = true;
+    bool has_max_memory = false;
+    int64_t clock_ms = 0;  ///< how far the server's clock is ahead of this proxy's
+  };
+  struct Source {
+    Source(const keys::Endpoint& endpoint, size_t backlog, keys::RetryPolicy& retry_policy)
+        : feed(endpoint, keys::ChangeFeed::Side::kSource, backlog, "a sixteenth of max_memory",
+               retry_policy),
+          streams(backlog) {}
+
+    keys::ChangeFeed feed;
+    keys::StreamNames streams;
+    std::set<uint32_t> databases{};         ///< those that have had keys
+    std::optional<keys::KeyReader> reader;  ///< set once a target has refused a dump
+  };
+  using Visit = std::function<void(size_t node, uint32_t database, keys::Words&)>;
+
+  /// Visits the keys whose route has the node at its `end`. With `shows_progress`, counts them.
+  void scan(size_t MigrationRoutes::Route::*end, bool shows_progress, const Visit& visit);
+  /// Throws if the copies at the node, or from it, have become useless.
+  ServerActivity::Changes look_at(size_t node);
+  /// Calls `visit` with groups of keys that fit into memory together.
+  void in_groups(size_t node, uint32_t database, keys::Words keys,
+                 const std::function<void(std::span<const keys::KeyFacts>)>& visit);
+  void copy(size_t node, uint32_t database, keys::Words keys);
+  void require_room(std::span<const keys::KeyFacts> keys);
+  void copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
+  void write(size_t node, uint32_t database, std::vector<keys::Record>& records);
+  void copy_changed_keys(size_t node);
+  void copy_functions();
+  /// Returns how much an expiry must grow on its way between two nodes.
+  int64_t clock_shift_ms(size_t from, size_t to) const;
+  /// Waits until `keys` further keys keep the rate.
+  void pace(size_t keys);
+
+  const MigrationSite& site_;
+  NodeConnections& nodes_;
+  keys::RetryPolicy& retry_policy_;
+  keys::RetryPolicy reader_policy_;
+  SharedCopierCounts& counts_;
+  std::map<size_t, ServerFacts> facts_;
+  std::map<size_t, Source> sources_;
+  keys::KeyFacts largest_;  // of this round
+  base::Instant paced_until_{};
+};
+
+}  // namespace quorate::control

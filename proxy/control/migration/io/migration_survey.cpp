@@ -1,0 +1,230 @@
+#include "proxy/control/migration/io/migration_survey.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <chrono>
+#include <map>
+#include <utility>
+
+#include "backends/wire/redis_commands.h"
+#include "backends/wire/resp_write.h"
+#include "consensus/base/format.h"
+#include "consensus/base/text.h"
+#include "proxy/client/keys/dumps.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr uint64_t kKeysInSurvey = 100'000;
+constexpr std::chrono::seconds kSurveyTime{2};
+
+/// The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
+constexpr auto kCommandsOfMigration = std::to_array<std::string_view>(
+    {"CLIENT LIST", "CLIENT KILL id 0", "CLIENT ID", "CLIENT TRACKING off",
+     "SUBSCRIBE __redis__:invalidate", "SCAN 0", "TYPE ~q:0", "MEMORY USAGE ~q:0", "DUMP ~q:0",
+     "PTTL ~q:0", "RESTORE ~q:0 0 0", "DEL ~q:0", "UNLINK ~q:0", "ZADD ~q:fence no-score 0",
+     "ZSCORE ~q:fence 0", "TIME"});
+
+struct Amount {
+  uint64_t keys = 0;
+  uint64_t bytes = 0;
+
+  void add(const Amount& more) {
+    keys += more.keys;
+    bytes += more.bytes;
+  }
+};
+
+std::string bytes_text(uint64_t bytes) {
+  constexpr auto kUnits = std::to_array({"KiB", "MiB", "GiB", "TiB"});
+  if (bytes < 1024) return fmt::format("{} B", bytes);
+  auto value = static_cast<double>(bytes) / 1024;
+  size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < kUnits.size(); ++unit) value /= 1024;
+  return fmt::format("{:.1f} {}", value, kUnits.at(unit));
+}
+
+/// Returns the commands that the server refuses, such as "DUMP, CLIENT KILL". A server checks the
+/// rights when it queues a command.
+std::string missing_rights(keys::Keyspace& server) {
+  if (server.ask(0, {"MULTI"}).is_error()) return {};
+  std::string missing;
+  for (const std::string_view line : kCommandsOfMigration) {
+    keys::Words words;
+    for (std::string_view rest = line; !rest.empty();) words.emplace_back(base::cut_at(rest, ' '));
+    const std::string error = server.ask(0, words).text;
+    if (!error.starts_with("NOPERM") && !error.starts_with("ERR unknown")) continue;
+    missing.append(missing.empty() ? "" : ", ").append(words[0]);
+    if (words[0] == "CLIENT" || words[0] == "MEMORY") missing.append(" ").append(words[1]);
+    if (error.find("key") != std::string::npos) missing += " (for the keys ~q:*)";
+  }
+  server.ask(0, {"DISCARD"});
+  return missing;
+}
+
+/// Returns how many connections of other programs have last written a key.
+uint64_t direct_writers(keys::Keyspace& server) {
+  const std::string text = server.ask(0, {"CLIENT", "LIST", "TYPE", "normal"}).text;
+  uint64_t count = 0;
+  for (std::string_view clients = text; !clients.empty();) {
+    const std::string_view line = base::cut_at(clients, '\n');
+    const size_t field = line.find(" cmd=");
+    if (field == std::string_view::npos || line.find(" name=q:") != std::string_view::npos)
+      continue;
+    std::string_view rest = line.substr(field + 5);
+    const auto table = wire::redis_command_table();
+    const auto spec = std::ranges::find(table, base::cut_at(rest, ' '), &wire::CommandSpec::name);
+    if (spec != table.end() && spec->flags.has(wire::CommandFlag::kWrite)) ++count;
+  }
+  return count;
+}
+
+class Surveyor {
+ public:
+  explicit Surveyor(const MigrationSite& site)
+      : site_(site), once_(std::nullopt, {.interruption = [] { return std::string(); }}) {}
+
+  MigrationSurvey run(bool accepts_orphans) {
+    try {
+      if (!site_.refusal.empty()) throw keys::Error(site_.refusal);
+      connect();
+      for (auto& [index, node] : nodes_) sample(index, node);
+      tell_keys();
+      for (auto& [index, node] : nodes_) tell_server(index, node, accepts_orphans);
+    } catch (const keys::Error& error) {
+      refuse(error.what());
+    }
+    return std::move(survey_);
+  }
+
+ private:
+  void refuse(const std::string& why) {
+    if (!survey_.refusal.empty()) return;
+    survey_.refusal = "the keys cannot migrate: " + why +
+                      ". --no-migrate changes the ring without them, and they are then not found";
+  }
+
+  void connect() {
+    for (size_t index = 0; index < site_.servers.size(); ++index) {
+      try {
+        nodes_.try_emplace(index, site_, index,
+                           endpoint_of_node(site_.servers[index].server(), kSurveyTime), once_);
+      } catch (const keys::TransientError&) {
+        // The inspection of a new server tells that it is missing.
+        if (site_.routes->nodes()[index].is_off_ring) continue;
+        throw;
+      }
+      NodeConnection& node = nodes_.at(index);
+      for (const auto& [other, earlier] : nodes_) {
+        if (other != index) node.require_other_than(earlier);
+      }
+      const std::string missing = missing_rights(node.keyspace());
+      if (!missing.empty()) throw keys::Error(node.server().label + " refuses " + missing);
+    }
+  }
+
+  void sample(size_t index, NodeConnection& node) {
+    const base::Instant deadline =
+        common::monotonic_now() + base::Duration(kSurveyTime) / nodes_.size();
+    uint64_t total = 0;
+    for (const auto& size : node.sizes()) total += size.second;
+    uint64_t seen = 0;
+    uint64_t returning = 0;
+    bool is_cut = false;
+    std::map<size_t, Amount> leaving;
+    node.scan([&](uint32_t database, keys::Words& page) {
+      is_cut = seen >= kKeysInSurvey / nodes_.size() || common::monotonic_now() >= deadline;
+      if (is_cut) return false;
+      seen += page.size();
+      std::erase_if(page, [&](const std::string& key) {
+        const auto route = site_.routes->route_of(key);
+        if (route && route->copy == index) ++returning;
+        return !route || route->owner != index;
+      });
+      for (keys::KeyFacts& one : keys::describe_keys(node.keyspace(), database, std::move(page))) {
+        leaving[site_.routes->route_of(one.key)->copy].add({1, one.bytes});
+        if (one.bytes > largest_.bytes) largest_ = std::move(one);
+      }
+      return true;
+    });
+    is_estimate_ = is_estimate_ || is_cut;
+    const double scale =
+        is_cut && seen != 0 ? static_cast<double>(total) / static_cast<double>(seen) : 1;
+    const auto scaled = [&](uint64_t count) {
+      return static_cast<uint64_t>(static_cast<double>(count) * scale);
+    };
+    for (const auto& [target, amount] : leaving)
+      arriving_[target].add({scaled(amount.keys), scaled(amount.bytes)});
+    returning_[index] = scaled(returning);
+  }
+
+  std::string text_of(uint64_t keys) const {
+    return (is_estimate_ ? "about " : "") + base::counted(keys, "key");
+  }
+
+  void tell_keys() {
+    Amount all;
+    for (const auto& [target, amount] : arriving_) all.add(amount);
+    std::string line = fmt::format("migrates {} with {}", text_of(all.keys), bytes_text(all.bytes));
+    if (largest_.exists) {
+      line += fmt::format("; the largest{} is {} with {}", is_estimate_ ? " of a sample" : "",
+                          keys::named_key(largest_.key), bytes_text(largest_.bytes));
+    }
+    survey_.lines.push_back(std::move(line));
+    if (largest_.bytes > site_.max_key_bytes()) {
+      refuse(keys::named_key(largest_.key) +
+             " needs more than a quarter of this proxy's max_memory");
+    }
+  }
+
+  void tell_server(size_t index, NodeConnection& node, bool accepts_orphans) {
+    const std::string& label = node.server().label;
+    if (const uint64_t writers = direct_writers(node.keyspace());
+        writers != 0 && node.node().is_owner) {
+      survey_.lines.push_back(fmt::format(
+          "{} has {} that bypassed the proxies to write; later writes that do so can be lost",
+          label, base::counted(writers, "connection")));
+    }
+    if (!node.node().gets_copies) return;
+    const Amount amount = arriving_[index];
+    const std::optional<uint64_t> room = node.room();
+    survey_.lines.push_back(fmt::format("{} receives {} with {}, and has {}", label,
+                                        text_of(amount.keys), bytes_text(amount.bytes),
+                                        room ? "room for " + bytes_text(*room) : "no maxmemory"));
+    if (room && amount.bytes > *room) {
+      refuse(fmt::format("{} would receive {}, and has room for {}", label,
+                         bytes_text(amount.bytes), bytes_text(*room)));
+    }
+    if (returning_[index] == 0) return;
+    const std::string orphans =
+        fmt::format("{} has {} that it would receive, and that no client sees now", label,
+                    text_of(returning_[index]));
+    survey_.lines.push_back(orphans);
+    if (accepts_orphans || !survey_.refusal.empty()) return;
+    survey_.refusal = orphans +
+                      ". --delete-orphans deletes them; --keep-orphans makes them visible, except "
+                      "where the pool has a key of that name";
+  }
+
+  const MigrationSite& site_;
+  keys::RetryPolicy once_;
+  std::map<size_t, NodeConnection> nodes_;
+  std::map<size_t, Amount> arriving_;
+  std::map<size_t, uint64_t> returning_;
+  keys::KeyFacts largest_;
+  bool is_estimate_ = false;
+  MigrationSurvey survey_;
+};
+
+}  // namespace
+
+MigrationSurvey survey_migration(const MigrationSite& site, bool accepts_orphans) {
+  return Surveyor(site).run(accepts_orphans);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,122 @@
+#include "proxy/control/migration/io/node_connection.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "backends/redis/connection_names.h"
+#include "backends/redis/info.h"
+#include "proxy/client/endpoints.h"
+#include "proxy/client/keys/error.h"
+
+namespace quorate::control {
+
+MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool& agreed,
+                             const OrphanFinder::Plan& serving,
+                             std::shared_ptr<const MigrationRoutes> all_routes, uint64_t memory)
+    : routes(std::move(all_routes)),
+      pool(serving->pools[serving->pool_named(agreed.spec.name)->id]),
+      max_memory(memory) {
+  const std::vector<OrphanFinder> finders = OrphanFinder::of_pool(pool->id, serving, serving, map);
+  const auto finder_of = [&](const std::string& node) {
+    return std::ranges::find(finders, cluster::server_of_node(map, agreed, node)->serial,
+                             [](const OrphanFinder& one) { return one.server().serial; });
+  };
+  // Of two backends with one address and one database, only the first has a finder.
+  for (const cluster::BackendView& one : cluster::view_of(map, agreed).nodes) {
+    if (finder_of(one.node.name) != finders.end()) continue;
+    refusal = "pool " + pool->name + " has two backends at " + one.address;
+    return;
+  }
+  for (const MigrationRoutes::Node& node : routes->nodes())
+    servers.push_back(*finder_of(node.name));
+  for (const cluster::MigrationNode& node : agreed.migration->other.nodes) {
+    if (finder_of(node.name)->server().database == finder_of(node.holder)->server().database)
+      continue;
+    refusal = "backend " + node.name + " has a `db` of its own, so it cannot be replaced in place";
+  }
+}
+
+keys::Endpoint endpoint_of_node(const relay::BackendPlan& server, base::Duration timeout) {
+  return {.name = server.label,
+          .address = client::address_of(server),
+          .user = server.user,
+          .password = server.password,
+          .login_advice = "the proxy's user needs this right for a migration",
+          .with_tls_advice = [](const std::string& problem) { return problem; },
+          .max_value_bytes = 64 * limits::kMiB,
+          .timeout = timeout,
+          .connects_once = true};
+}
+
+void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint64_t fence) {
+  // After its first write, a script may also write to a full server. Redis 6.0 has no ZADD GT.
+  constexpr const char* kScript =
+      "redis.call('ZREM',KEYS[1],'') "
+      "if tonumber(redis.call('ZSCORE',KEYS[1],ARGV[2]) or 0) < tonumber(ARGV[1]) then "
+      "redis.call('ZADD',KEYS[1],ARGV[1],ARGV[2]) end";
+  const std::string key(redis::kMigrationFenceKey);
+  const std::string score = std::to_string(fence);
+  const keys::Reply added = server.ask(0, {"ZADD", key, "GT", score, pool});
+  if (!added.is_error() || !server.ask(0, {"EVAL", kScript, "1", key, score, pool}).is_error())
+    return;
+  throw keys::Error(server.name() + " refuses the fence: " + keys::printable(added.text));
+}
+
+NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::Endpoint endpoint,
+                               keys::RetryPolicy& retry_policy)
+    : site_(site), node_(node), endpoint_(std::move(endpoint)), keyspace_(endpoint_, retry_policy) {
+  run_id_ = keys::info_field(keyspace_.info("server"), "run_id").substr(0, cluster::kMaxNameBytes);
+  const keys::Reply text = keyspace_.ask(
+      0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
+  uint32_t known_fence = 0;
+  std::string refusal =
+      server().mark_check.judge(cluster::parse_mark(text.text), known_fence).refusal;
+  if (refusal.empty()) refusal = site.servers[node].refusal(run_id_);
+  if (refusal.empty() && run_id_.empty()) refusal = "the server does not report its run_id";
+  if (refusal.empty() && keys::info_field(keyspace_.info("replication"), "role") != "master")
+    refusal = "the server is a replica";
+  if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);
+}
+
+std::map<uint32_t, uint64_t> NodeConnection::sizes() {
+  std::map<uint32_t, uint64_t> all = keyspace_.sizes();
+  std::erase_if(all, [this](const auto& one) { return !site_.servers[node_].covers(one.first); });
+  return all;
+}
+
+void NodeConnection::scan(const std::function<bool(uint32_t, keys::Words&)>& visit) {
+  bool goes_on = true;
+  for (const auto& size : sizes()) {
+    if (!goes_on) return;
+    keyspace_.scan(size.first,
+                   [&](keys::Words& page) { return goes_on = visit(size.first, page); });
+  }
+}
+
+uint32_t NodeConnection::database_at(const NodeConnection& other, uint32_t database) const {
+  if (database == server().database) return other.server().database;
+  if (other.server().database == 0 && site_.servers[other.node_].covers(database)) return database;
+  throw keys::Error(fmt::format("{} has keys in database {}, which the pool cannot use at {}",
+                                endpoint_.name, database, other.endpoint_.name));
+}
+
+void NodeConnection::require_other_than(const NodeConnection& other) const {
+  const bool shares = site_.servers[node_].covers(other.server().database) ||
+                      site_.servers[other.node_].covers(server().database);
+  if (run_id_ != other.run_id_ || !shares) return;
+  throw keys::Error(endpoint_.name + " and " + other.endpoint_.name + " are the same server");
+}
+
+std::optional<uint64_t> NodeConnection::room() {
+  const std::string text = keyspace_.info("memory");
+  const redis::Info info(text);
+  const uint64_t limit = info.number("maxmemory");
+  if (limit == 0) return std::nullopt;
+  // Clients go on writing, and a hash table that grows needs its new size at once.
+  const uint64_t usable = limit - limit / 20 + info.number("mem_not_counted_for_evict");
+  return usable - std::min(usable, info.number("used_memory"));
+}
+
+}  // namespace quorate::control

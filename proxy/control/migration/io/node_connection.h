@@ -1,0 +1,74 @@
+// NodeConnection: the blocking connection to one server that takes part in a migration, and what
+// the copier and the survey both ask there. Failures are thrown as keys::Error.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/client/keys/interrupter.h"
+#include "proxy/client/keys/keyspace.h"
+#include "proxy/control/changes/orphans.h"
+#include "proxy/control/migration/migration_routes.h"
+
+namespace quorate::control {
+
+/// What a thread needs to know about the servers of a migration. It is made on the control thread.
+struct MigrationSite {
+  /// REQUIRES: `serving` was made from `map`, and has the pool.
+  MigrationSite(const cluster::ClusterMap& map, const cluster::Pool& agreed,
+                const OrphanFinder::Plan& serving,
+                std::shared_ptr<const MigrationRoutes> all_routes, uint64_t memory);
+
+  std::shared_ptr<const MigrationRoutes> routes;
+  std::shared_ptr<const relay::PoolPlan> pool;
+  /// For each node of the routes: its server, and the databases that the pool has there.
+  std::vector<OrphanFinder> servers;
+  std::string refusal;  ///< why no key may be copied or deleted; `servers` is then incomplete
+  uint64_t max_memory;  ///< of this proxy, in bytes
+
+  uint64_t max_key_bytes() const { return max_memory / 4; }
+};
+
+/// Returns an endpoint that connects only once.
+keys::Endpoint endpoint_of_node(const relay::BackendPlan& server, base::Duration timeout);
+
+/// Raises the pool's fence at a primary, also if the server's memory is full.
+void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint64_t fence);
+
+class NodeConnection {
+ public:
+  /// Connects, and throws unless the server is a primary that has only this pool's keys in the
+  /// pool's databases. `site` and `retry_policy` must outlive the object.
+  NodeConnection(const MigrationSite& site, size_t node, keys::Endpoint endpoint,
+                 keys::RetryPolicy& retry_policy);
+
+  const MigrationRoutes::Node& node() const { return site_.routes->nodes()[node_]; }
+  const relay::BackendPlan& server() const { return site_.servers[node_].server(); }
+  const keys::Endpoint& endpoint() const { return endpoint_; }
+  const std::string& run_id() const { return run_id_; }
+  keys::Keyspace& keyspace() { return keyspace_; }
+
+  /// Returns the pool's databases that have keys, each with their number.
+  std::map<uint32_t, uint64_t> sizes();
+  /// Passes the pool's keys to `visit`, in pages, until that returns false.
+  void scan(const std::function<bool(uint32_t database, keys::Words&)>& visit);
+  /// Returns the database at `other` that stands for `database` here. Throws if there is none.
+  uint32_t database_at(const NodeConnection& other, uint32_t database) const;
+  /// Throws if both connections reach the same keys.
+  void require_other_than(const NodeConnection& other) const;
+  /// Returns the bytes that the server can still take, or nullopt if it has no maxmemory.
+  std::optional<uint64_t> room();
+
+ private:
+  const MigrationSite& site_;
+  const size_t node_;
+  const keys::Endpoint endpoint_;
+  keys::Keyspace keyspace_;
+  std::string run_id_;
+};
+
+}  // namespace quorate::control

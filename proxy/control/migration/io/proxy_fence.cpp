@@ -1,0 +1,98 @@
+#include "proxy/control/migration/io/proxy_fence.h"
+
+#include <algorithm>
+#include <chrono>
+#include <thread>
+#include <vector>
+
+#include "backends/redis/connection_names.h"
+#include "backends/redis/info.h"
+#include "backends/wire/resp_write.h"
+#include "proxy/client/keys/error.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+void ProxyFence::raise(uint64_t epoch) {
+  for (auto& [index, node] : nodes_) raise_migration_fence(node.keyspace(), pool_, epoch);
+}
+
+std::vector<uint64_t> ProxyFence::older_at(keys::Keyspace& server, std::string_view kind,
+                                           uint64_t epoch) const {
+  // A connection that has subscribed can run commands too, in RESP3. So no type is left out.
+  const auto list = server.ask_all(0, client::redis_command({"CLIENT", "LIST"}), 1);
+  return redis::connections_before(list.front().text, kind, pool_, epoch);
+}
+
+void ProxyFence::kill_at(keys::Keyspace& server, std::string_view kind, uint64_t epoch) const {
+  const std::vector<uint64_t> ids = older_at(server, kind, epoch);
+  std::string requests;
+  for (const uint64_t id : ids) {
+    wire::append_command(requests, {"CLIENT", "KILL", "ID", std::to_string(id)});
+  }
+  server.ask_all(0, requests, ids.size());
+}
+
+bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_done) const {
+  while (!is_done()) {
+    if (common::monotonic_now() >= deadline) return false;
+    idle_();
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+  return true;
+}
+
+CopierResult ProxyFence::await_proxies(const CopierTask& task) {
+  const base::Instant deadline = common::monotonic_now() + task.timeout;
+  const auto have_paused = [&](keys::Keyspace& server) {
+    return poll(deadline, [&] { return older_at(server, redis::kWorkerName, task.epoch).empty(); });
+  };
+  for (auto& [index, node] : nodes_) {
+    if (!have_paused(node.keyspace())) return {CopierResult::End::kNotYet};
+  }
+  try {
+    for (auto& [serial, replica] : replicas_) have_paused(replica);
+  } catch (const keys::TransientError&) {
+    replicas_.clear();  // await_replicas() connects again, and tells what is wrong
+  }
+  return {};
+}
+
+void ProxyFence::kill(std::string_view kind, uint64_t epoch) {
+  for (auto& [index, node] : nodes_) kill_at(node.keyspace(), kind, epoch);
+}
+
+CopierResult ProxyFence::await_replicas(const CopierTask& task, const EndpointOf& endpoint_of) {
+  const base::Instant deadline = common::monotonic_now() + task.timeout;
+  std::erase_if(replicas_, [&](const auto& known) {
+    return std::ranges::none_of(task.replicas,
+                                [&](const auto& one) { return one.second == known.first; });
+  });
+  for (const auto& [node, serial] : task.replicas) {
+    const std::string text = nodes_.at(node).keyspace().info("replication");
+    const redis::Info primary(text);
+    try {
+      keys::Keyspace& replica =
+          replicas_.try_emplace(serial, endpoint_of(serial), retry_policy_).first->second;
+      const bool has_all = poll(deadline, [&] {
+        const std::string own = replica.info("replication");
+        const redis::Info info(own);
+        return info["master_link_status"] == "up" &&
+               info["master_replid"] == primary["master_replid"] &&
+               info.number("slave_repl_offset") >= primary.number("master_repl_offset");
+      });
+      if (!has_all)
+        return {CopierResult::End::kNotYet, "replica " + replica.name() + " lags behind"};
+    } catch (const keys::Error& error) {
+      replicas_.erase(serial);
+      return {CopierResult::End::kNotYet, std::string("replica ") + error.what()};
+    }
+  }
+  return {};
+}
+
+void ProxyFence::kill_at_replicas(uint64_t epoch) {
+  for (auto& [serial, replica] : replicas_) kill_at(replica, redis::kWorkerName, epoch);
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,51 @@
+// ProxyFence: the copier's steps that keep old connections away from the servers of a migration,
+// and that wait for the replicas. They block. Failures are thrown as keys::Error.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "proxy/control/migration/copier_task.h"
+#include "proxy/control/migration/io/node_connection.h"
+
+namespace quorate::control {
+
+using NodeConnections = std::map<size_t, NodeConnection>;
+
+class ProxyFence {
+ public:
+  using EndpointOf = std::function<keys::Endpoint(cluster::BackendSerial)>;
+
+  /// `idle` is called while a step waits. The references must outlive the object.
+  ProxyFence(std::string pool, NodeConnections& nodes, keys::RetryPolicy& retry_policy,
+             std::function<void()> idle)
+      : pool_(std::move(pool)),
+        nodes_(nodes),
+        retry_policy_(retry_policy),
+        idle_(std::move(idle)) {}
+
+  void raise(uint64_t epoch);
+  CopierResult await_proxies(const CopierTask& task);
+  /// Ends the connections of this kind (connection_names.h) with an older epoch.
+  void kill(std::string_view kind, uint64_t epoch);
+  CopierResult await_replicas(const CopierTask& task, const EndpointOf& endpoint_of);
+  void kill_at_replicas(uint64_t epoch);
+
+ private:
+  std::vector<uint64_t> older_at(keys::Keyspace& server, std::string_view kind,
+                                 uint64_t epoch) const;
+  void kill_at(keys::Keyspace& server, std::string_view kind, uint64_t epoch) const;
+  /// Calls `is_done` until it returns true, or `deadline` has passed. Returns its last result.
+  bool poll(base::Instant deadline, const std::function<bool()>& is_done) const;
+
+  const std::string pool_;
+  NodeConnections& nodes_;
+  keys::RetryPolicy& retry_policy_;
+  const std::function<void()> idle_;
+  std::map<cluster::BackendSerial, keys::Keyspace> replicas_;
+};
+
+}  // namespace quorate::control
