@@ -33,6 +33,7 @@
 #include "proxy/control/io/component.h"
 #include "proxy/control/metrics/io/stats_collector.h"
 #include "proxy/control/plan/io/busy_script_tracker.h"
+#include "proxy/control/migration/io/migration_driver.h"
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/control/quorum/io/quorum_controller.h"
 #include "proxy/control/shards/io/shard_service.h"
