@@ -16,22 +16,21 @@ namespace {
 using cluster::MigrationMutation;
 using cluster::MigrationState;
 using cluster::mutated;
-using std::chrono::milliseconds;
 
 /// The time that proxies get to pause by themselves.
-constexpr milliseconds kProxyGrace{100};
+constexpr std::chrono::milliseconds kProxyGrace{100};
 /// A further round would not make the pause noticeably shorter.
-constexpr milliseconds kShortRound{5};
-constexpr milliseconds kBetweenRounds{100};
-constexpr milliseconds kReplicaWait{200};
-constexpr milliseconds kLongestPauseBackoff{60'000};
-constexpr milliseconds kLongestCleanupDelay{10'000};
+constexpr std::chrono::milliseconds kShortRound{5};
+constexpr std::chrono::milliseconds kBetweenRounds{100};
+constexpr std::chrono::milliseconds kReplicaWait{200};
+constexpr std::chrono::milliseconds kLongestPauseBackoff{60'000};
+constexpr std::chrono::milliseconds kLongestCleanupDelay{10'000};
 constexpr uint32_t kProbesBeforeCleanup = 50;
 /// After so many slow rounds or failed pauses, the operator is told.
 constexpr uint32_t kTriesBeforeProblem = 3;
 
-uint32_t whole_ms(base::Duration length) {
-  return static_cast<uint32_t>(std::chrono::ceil<milliseconds>(length).count());
+uint32_t rounded_up_ms(base::Duration length) {
+  return static_cast<uint32_t>(std::chrono::ceil<std::chrono::milliseconds>(length).count());
 }
 
 /// Returns true if the process had the migrated keys at the cutover, and cannot have lost them.
@@ -90,7 +89,8 @@ void MigrationAttempt::plan_copy(const cluster::Migration& migration) {
 void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
   if (state_ == MigrationState::kCleaning && progress_.keys_copied != 0) {
     // Meanwhile the sources still have the keys, in case a target fails under its new load.
-    const milliseconds probes{uint64_t{pool.spec.detection.interval_ms} * kProbesBeforeCleanup};
+    const std::chrono::milliseconds probes{uint64_t{pool.spec.detection.interval_ms} *
+                                           kProbesBeforeCleanup};
     steps_.emplace_back(Wait{std::min(probes, kLongestCleanupDelay)});
   }
   steps_.insert(steps_.end(), {CopierStep::kCleanUp, CopierStep::kAwaitReplicas, Proposal::kEnd});
@@ -119,7 +119,7 @@ MigrationAttempt::Output MigrationAttempt::advance(const cluster::ClusterMap& ma
     fail(std::move(change));
     return {};
   }
-  max_pause_ = milliseconds(pool.migration->max_pause_ms);
+  max_pause_ = std::chrono::milliseconds(pool.migration->max_pause_ms);
   if (state_ == MigrationState::kPaused && now >= paused_at_ + max_pause_) {
     resume(task_ == CopierStep::kAwaitReplicas ? "a replica is slow"
            : task_ == CopierStep::kCopyChanges ? "the last round is slow, or a server hangs"
@@ -250,7 +250,7 @@ void MigrationAttempt::on_result(const CopierResult& result, base::Instant now) 
 
 void MigrationAttempt::on_round(const CopierResult& result, base::Instant now) {
   const base::Duration length = now - task_began_;
-  progress_.round_ms = whole_ms(length);
+  progress_.round_ms = rounded_up_ms(length);
   if (state_ == MigrationState::kPaused) return;
   const bool shrinks = length < std::exchange(last_round_, length) / 2;
   const bool is_slow = length >= max_pause_ / 2;
@@ -295,11 +295,12 @@ void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant n
       break;
     case Proposal::kResume:
       state_ = MigrationState::kCopying;
-      progress_.pause_ms = whole_ms(now - paused_at_);
-      next_pause_ = now + std::min(milliseconds(1000 << std::min(failed_pauses_++, 6U)),
-                                   kLongestPauseBackoff);
+      progress_.pause_ms = rounded_up_ms(now - paused_at_);
+      next_pause_ =
+          now + std::min(std::chrono::milliseconds(1000 << std::min(failed_pauses_++, 6U)),
+                         kLongestPauseBackoff);
       break;
-    case Proposal::kCutOver: progress_.pause_ms = whole_ms(now - paused_at_); [[fallthrough]];
+    case Proposal::kCutOver: progress_.pause_ms = rounded_up_ms(now - paused_at_); [[fallthrough]];
     case Proposal::kCancel:
     case Proposal::kEnd:
       progress_.problem.clear();
