@@ -80,7 +80,8 @@ class Faults(MigrationTest):
     @slow
     def test_the_sources_keep_their_copies_if_a_target_loses_its_data_after_the_cutover(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first], probe_interval="200ms")
+        self.TIMES = {**self.TIMES, "probe_interval": "200ms"}
+        a, = self.found_with_nodes([first])
         self.fill(a)
         self.begin(a, "add", second[0].address)
         self.wait_for_state(a, "cleaning")

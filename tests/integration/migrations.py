@@ -83,14 +83,14 @@ class CheckedLoad:
 
 class MigrationTest(ShardsTest):
     # The cleanup begins after 50 health checks. With SLOW, a migration copies 500 keys a second.
-    QUICK = {"probe_interval": f"{int(20 * TIME_FACTOR)}ms", "probe_failures": 5}
-    SLOW = {**QUICK, "sweep_rate": 100}
+    TIMES = {**ShardsTest.TIMES, "probe_interval": "20ms", "probe_failures": 10}
+    SLOW = {"sweep_rate": 100}
 
     def found_with_nodes(self, nodes, consistency="none", names="a", **pool):
         """Returns the members of a new cluster. `nodes` is a list of lists of servers."""
         if consistency == "none":
-            return self.found(list(names), {"backends": [one.address for one, in nodes], **self.QUICK, **pool})
-        return self.found_with_shards(nodes, consistency, names, **{**self.QUICK, **pool})
+            return self.found(list(names), {"backends": [one.address for one, in nodes], **pool})
+        return self.found_with_shards(nodes, consistency, names, **{**pool})
 
     def nodes(self, count, consistency="none", **how):
         return self.shard_servers(count, 1 if consistency == "none" else 2, **how)
