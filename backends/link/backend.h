@@ -110,6 +110,11 @@ class Backend {
   bool is_switching_over() const { return (flags_ & kSwitchingOver) != 0; }
   void set_switching_over(bool is_moving) { set(kSwitchingOver, is_moving); }
 
+  /// Returns true if a migration lets no command go to this backend: the pool is paused, or the
+  /// server has a `newer_fence`.
+  bool is_paused() const { return (flags_ & kPaused) != 0; }
+  void set_paused(bool pauses) { set(kPaused, pauses); }
+
   /// Returns the fault that a drill injects on single requests (relay/backends/request_faults.h).
   const InjectedFault& request_fault() const { return request_fault_; }
   void set_request_fault(const InjectedFault& fault) {
@@ -174,7 +179,7 @@ class Backend {
   size_t retiring_count() const { return retiring_.size(); }
 
   /// The fast path of main_link(). Returns nullptr if the link does not exist yet, or if the
-  /// backend is unavailable, has retiring links, or has a request_fault().
+  /// backend is unavailable or paused, has retiring links, or has a request_fault().
   Link* plain_link(Flavor flavor, uint32_t place) {
     const auto& main = links_of(flavor).main;
     if (flags_ != 0 || place_of(place) >= main.size()) [[unlikely]]
@@ -231,6 +236,7 @@ class Backend {
   base::Instant described{};      ///< the last time at which the description was read or asked for
   std::string last_refusal;       ///< the error that ended the last handshake
   uint32_t known_fence = 0;       ///< for cluster::MarkCheck::judge()
+  uint64_t newer_fence = 0;       ///< the server's migration fence if it is above the plan's, or 0
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately
@@ -259,6 +265,7 @@ class Backend {
   static constexpr uint8_t kRemoved = 4;
   static constexpr uint8_t kRetiring = 8;
   static constexpr uint8_t kDrilled = 16;
+  static constexpr uint8_t kPaused = 32;
   static constexpr uint8_t kSwitchingOver = 64;
   static constexpr uint8_t kBackedUp = 128;
   void set(uint8_t flags, bool on) {

@@ -17,12 +17,15 @@ struct Credentials {
   bool readonly = false;  ///< redis: send READONLY, so that a cluster's replica answers reads
   /// redis: the connection's name. A named connection also asks for the server's mark.
   std::string_view name{};
+  /// redis: with a name, the pool whose migration fence the connection asks for; or empty
+  std::string_view fence_name{};
 };
 
 struct Greeting {
   std::string bytes;
   uint32_t replies = 0;
-  uint32_t mark_reply = 0;  ///< the number of the reply with the server's mark, from 1; or 0
+  uint32_t mark_reply = 0;   ///< the number of the reply with the server's mark, from 1; or 0
+  uint32_t fence_reply = 0;  ///< likewise for the migration fence
 };
 
 /// The meaning of one reply in the handshake.

@@ -63,6 +63,11 @@ struct RedisLinkState {
   bool is_carry_acked =
       false;              ///< a lent link: the replies that are left of the last read may leave
   uint32_t examined = 0;  ///< pushed() when the requests were last looked at
+  // For migrations (proxy/relay/backends/migration_pause.h).
+  uint64_t first_fence = 0;  ///< the migration fence in the name that the handshake sets
+  uint64_t fence = 0;        ///< the migration fence in the last name that was queued
+  uint64_t renamed_at = 0;   ///< the requests before this offset were routed under an older fence
+  bool is_interrupted = false;  ///< the proxy unblocks the link's command, to route it again
 };
 
 /// The times from which a link's timeouts and backoff are measured.
@@ -104,6 +109,8 @@ class Link : public Channel {
     redis.queueing_error.clear();
     redis.probe_error = ErrorCode::kOther;
     redis.examined = 0;
+    redis.renamed_at = 0;
+    redis.is_interrupted = false;
   }
   /// Starts the handshake: sends `greeting` and expects `replies` replies to it.
   void on_connected(base::ChunkPool& pool, std::string_view greeting, uint32_t replies);
@@ -124,6 +131,11 @@ class Link : public Channel {
   void expect_mark(uint32_t left) { left_at_mark_ = left; }
   bool awaits_mark() const {
     return state_ == LinkState::kHandshake && greeting_replies_left_ == left_at_mark_;
+  }
+  /// Like expect_mark(), for the migration fence.
+  void expect_migration_fence(uint32_t left) { left_at_fence_ = left; }
+  bool awaits_migration_fence() const {
+    return state_ == LinkState::kHandshake && greeting_replies_left_ == left_at_fence_;
   }
 
   /// Returns true if the link is open or connecting, and is not full.
@@ -272,6 +284,7 @@ class Link : public Channel {
   bool partly_delivered_ = false;
   uint32_t greeting_replies_left_ = 0;
   uint32_t left_at_mark_ = 0;
+  uint32_t left_at_fence_ = 0;
   uint32_t popped_ = 0;
   uint32_t max_commands_ = limits::kPendingPerLink;
   size_t max_bytes_ = SIZE_MAX;

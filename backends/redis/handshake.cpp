@@ -3,10 +3,12 @@
 #include <utility>
 #include <vector>
 
+#include "backends/redis/connection_names.h"
 #include "backends/redis/shard_poll.h"
 #include "backends/wire/resp_cursor.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
+#include "consensus/cluster/migration_mutation.h"
 
 namespace quorate::redis {
 
@@ -117,6 +119,10 @@ link::Greeting greeting(link::Flavor flavor, const link::Credentials& credential
     ask_for_mark(result.bytes);
     result.mark_reply = ++result.replies;
   }
+  if (!credentials.fence_name.empty()) {
+    add({"ZSCORE", kMigrationFenceKey, credentials.fence_name});
+    result.fence_reply = result.replies;
+  }
   if (credentials.database != 0) {
     append_select(result.bytes, credentials.database);
     ++result.replies;
@@ -147,6 +153,16 @@ link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view
   // A server repeats the arguments of a command that it does not know, and so the password.
   verdict.refusal = error.substr(0, error.find(", with args beginning with"));
   return verdict;
+}
+
+uint64_t migration_fence_in(std::string_view reply) {
+  // Servers print a whole number of up to 53 bits without a point or an exponent.
+  if (!reply.starts_with('$') && !reply.starts_with(',')) return 0;
+  return base::parse_integer<uint64_t>(text_in(reply)).value_or(0);
+}
+
+bool is_fenced_out(uint64_t named, uint64_t fence) {
+  return fence > named && !cluster::mutated(cluster::MigrationMutation::kHandshakeIgnoresFence);
 }
 
 void ask_for_run_id(link::Greeting& handshake) {

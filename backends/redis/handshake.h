@@ -14,13 +14,20 @@
 
 namespace quorate::redis {
 
-/// With a name, the question for the mark comes behind HELLO, and only SELECT and READONLY follow.
+/// With a name, the questions for the mark and the migration fence come behind HELLO, and only
+/// SELECT and READONLY follow.
 /// HELLO sets the name, because a server takes it from every user, also while it is busy.
 /// REQUIRES: a RESP flavor.
 link::Greeting greeting(link::Flavor flavor, const link::Credentials& credentials);
 /// Appends the request that gives a connection a new name.
 void append_rename(std::string& out, link::Flavor flavor, std::string_view name);
 link::GreetingVerdict judge_greeting_reply(link::Flavor flavor, std::string_view reply);
+
+/// Returns the migration fence in the reply to the handshake's question; 0 for nil or an error.
+uint64_t migration_fence_in(std::string_view reply);
+/// Returns true if a connection must send no command. `named` is the epoch in its name, and `fence`
+/// is what it has read at the server after it has set that name.
+bool is_fenced_out(uint64_t named, uint64_t fence);
 
 /// Adds the question for the server's process to the handshake of a shard's server.
 void ask_for_run_id(link::Greeting& handshake);

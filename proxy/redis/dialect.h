@@ -13,6 +13,7 @@
 //   pushes/        messages that servers send unasked: channels, invalidations, MONITOR
 //   data/          commands that backends execute: on one key, split, on all backends, scripts
 //   blocking/      BLPOP, WAIT and the other commands that wait
+//   migration/     commands that go to another owner after the pause of a migration
 //   connection/    commands about the connection or the proxy: AUTH, CLIENT, MULTI, SUBSCRIBE, INFO
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   prefixes/      commands whose keys a rule puts in other pools
@@ -79,6 +80,8 @@
 #include "proxy/redis/filters/slot_redirects.h"
 #include "proxy/redis/joined_replies.h"
 #include "proxy/redis/large_commands.h"
+#include "proxy/redis/migration/interrupter.h"
+#include "proxy/redis/migration/rerouter.h"
 #include "proxy/redis/pushes/invalidation_queue.h"
 #include "proxy/redis/pushes/invalidations.h"
 #include "proxy/redis/pushes/monitors.h"
@@ -137,15 +140,17 @@ class RedisDialect final : public relay::Dialect {
 
   void stop_waiting(Session& session) override { unblocker_.stop_waiting(session); }
   void unblock_for_shutdown(Session& session) override { unblocker_.unblock_for_shutdown(session); }
+  void interrupt(Session& session) override { interrupter_.interrupt(session); }
 
   bool redirect(link::Link& link, const link::ReplyPiece& error) override {
+    if (link.redis.is_interrupted && interrupter_.on_error(link, error)) return true;
     if (relay_.primaries.is_in_shard(relay_.backends.of(link)))
       return retries_.on_error(link, error);
-    return redirects_.follow(link, error);
+    return link.redis.follows_redirects && redirects_.follow(link, error);
   }
   void prepare_retry(Session& session, link::Link& link, link::Pending& pending,
                      std::string_view request, bool asking) override {
-    if (relay_.primaries.is_in_shard(relay_.backends.of(link))) {
+    if (!relay_.backends.pool_of(link).plan->follows_servers) {
       retries_.prepare(session, link, pending, request);
     } else {
       redirects_.prepare(link, pending, request, asking);
@@ -161,6 +166,11 @@ class RedisDialect final : public relay::Dialect {
   }
   void on_untracked(Session& session, uint32_t slot, std::string_view request) override {
     invalidations_.on_untracked(session, slot, request);
+  }
+  relay::NewRoute route_again(Session& session, const link::Pending& pending,
+                              std::string_view request, link::Backend& former,
+                              bool is_outdated) override {
+    return rerouter_.route(session, pending, request, former, is_outdated);
   }
   std::optional<std::string> first_key_of(std::string_view request) const override;
   bool has_only_async_keys(const relay::PoolPlan& plan, std::string_view request) override;
@@ -243,6 +253,8 @@ class RedisDialect final : public relay::Dialect {
   Unblocker unblocker_{relay_, rounds_};
   Blocking blocking_{relay_,     invalidations_, rounds_, replies_,
                      databases_, marks_,         steps_,  unblocker_};
+  Interrupter interrupter_{relay_};
+  Rerouter rerouter_{relay_, learned_};
   ClientQuestions client_questions_{relay_, tracking_, unblocker_};
   ClientModes modes_{relay_, failed_, replies_, server_};
   ClientCommands client_{relay_, replies_, server_, users_, modes_, tracking_, client_questions_};
@@ -256,7 +268,7 @@ class RedisDialect final : public relay::Dialect {
   ReadTransactions read_transactions_{relay_, invalidations_, databases_};
   Transactions transactions_{relay_,  invalidations_, read_transactions_, replies_,
                              server_, forwarder_,     scripts_,           paused_writes_,
-                             local_,  exec_replies_,  script_gate_};
+                             local_,  exec_replies_,  script_gate_,       rerouter_};
 
   // Quorum pools.
   QuorumDataCommands quorum_commands_{relay_, quorum_driver_, replies_};

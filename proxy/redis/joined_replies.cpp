@@ -80,7 +80,7 @@ void JoinedReplies::render(const Session& session, const Join& join, base::ByteC
     case JoinKind::kListing: CrossPoolListings::render(relay_, session, join, text_); break;
     case JoinKind::kVisibleKeys:
       append_failure(join);
-      if (text_.empty()) render_visible_keys(session, join, text_);
+      if (text_.empty()) render_visible_keys(relay_, session, join, text_);
       break;
     default:
       append_failure(join);

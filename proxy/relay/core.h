@@ -65,8 +65,8 @@ struct Core {
   LentLinks lent{turn, pools, backends, clients, output, fences, links, losses};
   Delivery delivery{dialects, receivers, turn,  pools,  meter, backends,  clients,
                     output,   requests,  links, losses, lent,  primaries, held};
-  Uploads uploads{chunks, dialects, turn,     pools, backends, clients, memory,
-                  output, fences,   requests, links, losses,   lent,    primaries};
+  Uploads uploads{chunks, dialects, turn,  pools,  backends, clients,   memory, output,
+                  fences, requests, links, losses, lent,     primaries, held};
   Unfinished unfinished{dialects, turn, pools, clients, uploads};
 };
 

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "backends/link/backend.h"
 #include "backends/link/greeting.h"
@@ -35,6 +36,19 @@ struct SendDecision {
   base::Duration pause{};  ///< the time until the request should be tried again; or zero
 
   bool passes() const { return refusal.empty() && pause == base::Duration::zero(); }
+};
+
+/// What becomes of a held request in a pool whose keys have migrated. One field is set.
+struct NewRoute {
+  struct Part {
+    link::Pending pending;
+    std::string request;
+  };
+
+  link::Backend* backend = nullptr;  ///< takes the request as it is
+  std::string reply{};               ///< an error, because no backend can take the request
+  std::vector<Part> parts{};         ///< the fragments that replace the request
+  std::string command{};             ///< a blocking command, which its session dispatches again
 };
 
 class Dialect {
@@ -129,6 +143,9 @@ class Dialect {
   /// Handles a client that has ended its input. As on a server, its blocking command is answered if
   /// the command need not wait, and the session is closed otherwise.
   virtual void stop_waiting(Session&) {}
+  /// Unblocks the only request of the session's pinned link at its server. Unless the command has
+  /// got something, it is then routed again.
+  virtual void interrupt(Session&) {}
   /// Ends the blocking command and closes its client, because the proxy is shutting down.
   virtual void unblock_for_shutdown(Session&) {}
 
@@ -156,6 +173,12 @@ class Dialect {
   /// A request of a session with CLIENT TRACKING is sent again, on a link that tracks no keys. Its
   /// reply will fill `slot`.
   virtual void on_untracked(Session&, uint32_t /*slot*/, std::string_view /*request*/) {}
+  /// Routes a request that was held for `former` by the present ring. `is_outdated` means that a
+  /// migration has paused the pool since the request was routed.
+  virtual NewRoute route_again(Session&, const link::Pending&, std::string_view /*request*/,
+                               link::Backend& former, bool /*is_outdated*/) {
+    return {.backend = &former};
+  }
   /// Returns the first key of a forwarded request, if the request has a key.
   virtual std::optional<std::string> first_key_of(std::string_view /*request*/) const {
     return std::nullopt;

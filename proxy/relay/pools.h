@@ -40,6 +40,7 @@ class Pools {
   };
 
   const ServingPlan& plan() const { return *plan_; }
+  const std::shared_ptr<const ServingPlan>& shared_plan() const { return plan_; }
   /// REQUIRES: a plan has had this pool. A pool that was removed keeps its last PoolPlan.
   PoolRuntime& operator[](cluster::PoolId id) const { return *runtimes_[id]; }
 

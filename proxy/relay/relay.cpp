@@ -46,7 +46,7 @@ Relay::Relay(uint32_t worker, uint64_t seed, ProcessFacts& facts)
                 core_.links, core_.losses, core_.lent, core_.primaries),
       handshakes_(core_.chunks, core_.dialects, core_.receivers, core_.turn, core_.backends,
                   core_.clients, core_.links, core_.losses, core_.primaries, core_.requests,
-                  base::Random(seed + 2).next()),
+                  core_.uploads, base::Random(seed + 2).next()),
       guard_(core_.chunks, core_.turn, core_.backends, core_.clients, core_.memory, core_.fences,
              core_.joins, core_.links, core_.losses, core_.delivery),
       acks_(core_, base::Random(seed + 1).next()),
@@ -90,6 +90,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   if (former != nullptr && former->drill.secret != plan->drill.secret) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
+  const bool has_new_fence = migration_pause_.adopt(former.get());
   recovery_.on_primaries_changed(changes);
   for (const auto& server : plan->backends) {
     if (server == nullptr || former == nullptr || server->id >= former->backends.size()) continue;
@@ -107,7 +108,7 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   }
   for (const auto id : newly_ejected) recovery_.close_waiting_links(core_.backends[id]);
   core_.receivers.notify(&Receiver::on_plan);
-  if (!changes.moves.empty()) core_.held.sort_by_slots();
+  if (!changes.moves.empty() || has_new_fence) core_.held.sort_by_slots();
   core_.held.retry(true);
   core_.primaries.resume_all();
   run_ready_work();
@@ -246,6 +247,7 @@ void Relay::on_time(base::Instant now) {
   core_.pauses.on_time();
   core_.logins.on_time();
   core_.receivers.notify(&Receiver::on_time);
+  migration_pause_.on_time();
   core_.held.retry(false);
   core_.primaries.on_time();
   exits_.on_time();

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "proxy/relay/backends/link_reader.h"
+#include "proxy/relay/backends/migration_pause.h"
 #include "proxy/relay/backends/script_errors.h"
 #include "proxy/relay/backends/timeouts.h"
 #include "proxy/relay/clients/client_reader.h"
@@ -111,6 +112,7 @@ class Relay {
   ReplicaAcks acks_;
   ScriptErrors script_errors_;
   LinkReader link_reader_;
+  MigrationPause migration_pause_{core_, handshakes_};
   Shedding shedding_{core_};
   PoolExits exits_{core_, disconnects_};
   bool draining_ = false;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -20,6 +21,7 @@ class PostponedReads {
     uint32_t backend;
     link::Flavor flavor;
     std::string request;
+    std::optional<uint64_t> fence;  ///< the migration fence under which it was routed, if known
   };
 
   bool empty() const { return by_slot_.empty(); }

@@ -50,7 +50,7 @@ enum class Wait : uint8_t {
   kOutput,    ///< until the unsent replies are at the low water mark (pacing.h)
   kSideLink,  ///< until a side connection is free
   kBackend,   ///< until a backend connection has sent its queued requests
-  kPrimary,   ///< until the shard's primary takes commands, or an injected fault ends
+  kPrimary,   ///< until a failover, a migration's pause or an injected fault is over
   kPaused,    ///< until CLIENT PAUSE is over
   kLogin,     ///< until the delay for wrong passwords is over (relay/clients/logins.h)
   kQuestion,  ///< until a backend answers a request that the proxy made for this command
@@ -70,6 +70,7 @@ struct Transaction {
   bool needs_acks = false;   ///< a command or watched key is not exempt from replica acks
   bool watching = false;     ///< keys are watched on the pinned connection
   bool watch_lost = false;   ///< the state at WATCH is lost, which counts as a changed key
+  bool keys_moved = false;   ///< a migration may have given the keys of `queued` other owners
   std::unique_ptr<redis::QuorumCommand> quorum_command;  ///< a quorum pool's queued commands
   WatchedKeys watched;                                   ///< only in a quorum pool
   /// An element of EXEC's reply that the proxy makes itself, or changes.
@@ -142,11 +143,12 @@ struct LargeInput {
   Scanner scanner;
   Sink sink;
   link::Link* link = nullptr;      ///< kLink; cleared when the link is lost
+  uint64_t begin = 0;              ///< kLink: the command's offset in the link's requests
   bool answered = false;           ///< kLink: the server replied before the upload ended
   uint64_t received = 0;           ///< bytes behind the command's first read
   bool complete = false;           ///< kHold, kGather: the command is complete and awaits dispatch
   bool may_stream = false;         ///< kHold: the command is held only while it stays moderate
-  bool is_kept = false;            ///< kLink: the link keeps the sent bytes, for another primary
+  bool is_kept = false;            ///< kLink: the link keeps the sent bytes, for another server
   bool echoes = false;             ///< kNowhere, memcached text: every line is answered ERROR
   std::string held;                ///< kHold, kGather
   std::vector<uint8_t> key_sizes;  ///< kHold, memcached text: the size of each key in `held`

@@ -9,6 +9,9 @@
 //   +      the last sender sends 70,000 more bytes, which makes a large command or reply
 //   x      the last sender closes its connection
 //   t      three seconds pass
+//   m      one millisecond passes
+//   p      a migration pauses the pool. With more bytes, the servers get a still newer fence
+//   c      the cutover, which puts B on the ring or takes it off
 #include <algorithm>
 #include <array>
 #include <chrono>
@@ -26,14 +29,21 @@ using simulation::Socket;
 namespace {
 
 /// Bit 0: memcached. Bit 1: one backend instead of two. Bit 2: redirections are followed.
-std::shared_ptr<const relay::ServingPlan> plan_of(uint8_t bits) {
+/// Bit 3, for Redis without bit 2: a migration, in which bit 1 keeps B off the ring.
+bool migrates(uint8_t bits) { return (bits & 13) == 8; }
+
+std::shared_ptr<const relay::ServingPlan> plan_of(
+    uint8_t bits, uint64_t fence = 0,
+    cluster::MigrationState state = cluster::MigrationState::kCopying) {
   const bool is_redis = (bits & 1) == 0;
   auto settings = simulation::default_settings(is_redis ? cluster::Protocol::kRedis
                                                         : cluster::Protocol::kMemcached);
   settings.operator_commands = true;
   settings.follows_servers = is_redis && (bits & 4) != 0;
   std::vector<simulation::BackendSpec> backends = {{.letter = 'A'}};
-  if ((bits & 2) == 0) backends.push_back({.letter = 'B'});
+  if ((bits & 2) == 0 || migrates(bits))
+    backends.push_back({.letter = 'B', .on_ring = (bits & 2) == 0});
+  if (migrates(bits)) settings.migration = {"p", fence, state, true};
   return simulation::make_plan(settings, backends);
 }
 
@@ -48,7 +58,7 @@ std::string greeting_reply(link::Flavor flavor) {
 
 class Scene {
  public:
-  explicit Scene(uint8_t pool) : loop_(1, plan_of(pool)) { settle(); }
+  explicit Scene(uint8_t pool) : loop_(1, plan_of(pool)), pool_(pool) { settle(); }
 
   void step(char what, std::string_view bytes) {
     switch (what) {
@@ -61,12 +71,26 @@ class Scene {
         if (last_ != nullptr) last_->ended = true;
         break;
       case 't': loop_.advance_to(loop_.now() + std::chrono::seconds(3)); break;
+      case 'm': loop_.advance_to(loop_.now() + std::chrono::milliseconds(1)); break;
+      case 'p':
+      case 'c':
+        if (migrates(pool_)) migrate(what == 'p', !bytes.empty());
+        break;
       default: return;
     }
     settle();
   }
 
  private:
+  void migrate(bool pauses, bool is_behind) {
+    using enum cluster::MigrationState;
+    if (!pauses) pool_ ^= 2;
+    if (pauses || !is_paused_) ++fence_;
+    is_paused_ = pauses;
+    servers_fence_ = fence_ + (is_behind ? 1 : 0);
+    loop_.adopt(plan_of(pool_, fence_, pauses ? kPaused : kCleaning));
+  }
+
   Socket* client(size_t number) {
     Socket*& socket = clients_[number];
     if (socket == nullptr || !socket->open) socket = &loop_.accept(0);
@@ -94,7 +118,10 @@ class Scene {
       loop_.flush();
       for (const simulation::Dial& dial : loop_.take_dials()) {
         Socket* socket = loop_.connected(dial);
-        if (socket != nullptr) socket->to_relay = greeting_reply(socket->link->flavor());
+        if (socket == nullptr) continue;
+        socket->to_relay = greeting_reply(socket->link->flavor());
+        if (socket->link->greeting_replies_left() == 3)  // the mark and the fence
+          socket->to_relay += "_\r\n," + std::to_string(servers_fence_) + "\r\n";
       }
       loop_.flush();
       loop_.for_each_socket([&](Socket& socket) {
@@ -107,6 +134,10 @@ class Scene {
   }
 
   simulation::RelayLoop loop_;
+  uint8_t pool_;
+  uint64_t fence_ = 0;
+  uint64_t servers_fence_ = 0;
+  bool is_paused_ = false;
   std::array<Socket*, 2> clients_{};
   Socket* last_ = nullptr;
 };

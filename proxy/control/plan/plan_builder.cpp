@@ -172,6 +172,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     // A quorum command needs a deadline, because replicas may never reply.
     pool.limits.request_timeout = pool.limits.wait_limit();
   }
+  const bool may_migrate = is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kRedis &&
+                           !agreed.spec.is_quorum();
   std::map<cluster::BackendSerial, cluster::BackendId> ids;
   const std::vector<const cluster::Backend*>& backends = backends_by_pool_[agreed.serial];
   std::multiset<std::string_view> addresses;
@@ -183,7 +185,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     one.run_id = run_id_of(map, backend);
     if (agreed.spec.is_quorum()) one.database = 0;
     if (is_in_cluster_) one.mark_check = cluster::mark_check_of(map, backend);
-    ids[backend.serial] = add(plan, std::move(one), backend.spec.name);
+    // A server keeps its id and its connections when a cutover gives it another backend's name.
+    ids[backend.serial] = add(plan, std::move(one), may_migrate ? "" : backend.spec.name);
   }
   const cluster::PoolView view = cluster::view_of(map, agreed);
   for (const cluster::BackendView& one : view.nodes) {
@@ -192,10 +195,10 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
-  if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kRedis &&
-      !agreed.spec.is_quorum()) {
+  if (may_migrate) {
     pool.migration = {cluster::fence_name_of(map, agreed), agreed.migration_fence, {}};
     if (agreed.migration) pool.migration.state = agreed.migration->state;
+    pool.migration.has_begun_any = agreed.migration || agreed.last_migration.id != 0;
   }
   pool.placement = placement_of(pool.id, map, view);
   if (pool.placement.empty()) {

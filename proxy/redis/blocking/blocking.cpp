@@ -44,7 +44,7 @@ DispatchResult Blocking::wait_for_replicas(const Command& command) {
   Session& session = command.session;
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
-  const bool on_one = pool.plan->nodes.size() == 1;
+  const bool on_one = pool.plan->has_one_backend();
   if (session.input_ended && (!on_one || !session.is_half_closed())) {
     session.closing = true;
     return kDone;
@@ -58,6 +58,7 @@ DispatchResult Blocking::wait_for_replicas(const Command& command) {
   const auto& without_slots = pool.plan->without_slots;  // these nodes may have no replicas
   for (const cluster::BackendId node : pool.plan->nodes) {
     if (std::ranges::find(without_slots, node) != without_slots.end()) continue;
+    if (pool.plan->is_off_ring(node)) continue;
     blocked->backends.push_back(node);
   }
   blocked->words.assign(arguments.begin(), arguments.end());

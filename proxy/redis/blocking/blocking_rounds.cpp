@@ -104,7 +104,9 @@ void BlockingRounds::on_no_reply(link::Backend& backend, const link::Pending& pe
                                  RequestEnd outcome) {
   Session* session = relay_.clients.find_live(pending.owner);
   if (session == nullptr || session->blocked == nullptr) return;
-  if (outcome == RequestEnd::kNotExecuted && relay_.primaries.has_failover_target(backend)) {
+  const bool is_outdated = session->pin != nullptr && relay_.backends.is_outdated(*session->pin);
+  if (outcome == RequestEnd::kNotExecuted &&
+      (is_outdated || relay_.primaries.has_failover_target(backend))) {
     return relay_.primaries.schedule_soon(*session);  // the step is repeated
   }
   ++relay_.pools[session->pool].counters.own_errors;

@@ -54,9 +54,15 @@ void BlockingSteps::next(Session& session) {
   }
   if (blocked.unblock == BlockedCommand::Unblock::kTimeout) return end_waiting(session);
   if (!blocked.is_wait) return next_of_pop(session);
-  if (blocked.next == blocked.backends.size()) return end_waiting(session);
-  if (pin(session, relay_.primaries.primary_of(relay_.backends[blocked.backends[blocked.next]])))
-    send_wait(session);
+  for (; blocked.next < blocked.backends.size(); ++session.blocked->next) {
+    link::Backend& backend =
+        relay_.primaries.primary_of(relay_.backends[blocked.backends[blocked.next]]);
+    // A migration has waited for the replicas of the new owners before it removes a node.
+    if (backend.removed() && relay_.backends.migration_of(backend).fence != 0) continue;
+    if (pin(session, backend)) send_wait(session);
+    return;
+  }
+  end_waiting(session);
 }
 
 void BlockingSteps::next_of_pop(Session& session) {

@@ -5,8 +5,10 @@
 #include <cmath>
 #include <cstdlib>
 #include <string>
+#include <vector>
 
 #include "backends/wire/key_walk.h"
+#include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 
 namespace quorate::redis {
@@ -95,6 +97,23 @@ std::string_view timeout_error(RedisCommand command, std::span<const std::string
   const bool is_number =
       seconds_of(arguments[place.index]).has_value();  // a server calls a huge timeout negative
   return is_number ? "ERR timeout is negative" : "ERR timeout is not a float or out of range";
+}
+
+std::string with_timeout(RedisCommand command, std::span<const std::string_view> arguments,
+                         Milliseconds left) {
+  std::vector<std::string_view> words(arguments.begin(), arguments.end());
+  // Redis 7.0 may round 0.001 seconds down to 0, which means no limit.
+  const int64_t count = std::max<int64_t>(left.count(), 2);
+  std::string text = std::to_string(count);
+  if (timeout_of(command, arguments) > Milliseconds(count)) {
+    const TimeoutPlace place = timeout_place(command, arguments);
+    if (!place.in_milliseconds)
+      text = std::to_string(count / 1000) + "." + std::to_string(1000 + count % 1000).substr(1);
+    words[place.index] = text;
+  }
+  std::string bytes;
+  wire::append_command(bytes, words);
+  return bytes;
 }
 
 std::string_view nothing_of(RedisCommand command, bool resp3) {

@@ -28,6 +28,10 @@ std::optional<std::chrono::milliseconds> timeout_of(wire::RedisCommand command,
 std::string_view timeout_error(wire::RedisCommand command,
                                std::span<const std::string_view> arguments);
 
+/// Returns the command with the timeout `left`. A command without a limit stays as it is.
+std::string with_timeout(wire::RedisCommand command, std::span<const std::string_view> arguments,
+                         Milliseconds left);
+
 /// Returns the reply of a blocking command that has timed out.
 std::string_view nothing_of(wire::RedisCommand command, bool resp3);
 

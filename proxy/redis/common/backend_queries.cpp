@@ -61,11 +61,13 @@ bool is_exempt_from_acks(const PoolPlan& pool, const wire::CommandSpec& spec, Ar
 
 link::Backend& first_backend(Core& relay, PoolRuntime& pool) {
   for (const cluster::BackendId node : pool.plan->nodes) {
+    if (pool.plan->is_off_ring(node)) continue;
     // A shard keeps its data while its primary is replaced.
     if (relay.backends[node].available() || pool.plan->has_shard_replicas())
       return relay.backends[node];
   }
-  return relay.backends[pool.plan->nodes.front()];
+  const PoolPlan& plan = *pool.plan;
+  return relay.backends[plan.migration.state ? *plan.holders.begin() : plan.nodes.front()];
 }
 
 bool seems_busy(Core& relay, const Session& session, link::Backend& backend) {

@@ -16,7 +16,13 @@ std::string unserved_error(const relay::PrefixPlan& rule) {
 void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd end) {
   switch (end) {
     case RequestEnd::kNotExecuted:
-      out.append("-ERR backend ").append(backend.label()).append(" unavailable\r\n");
+      out.append("-ERR backend ").append(backend.label()).append(" unavailable");
+      if (backend.is_paused()) {
+        out.append(backend.newer_fence != 0
+                       ? ": keys have migrated, and this proxy lacks the new map"
+                       : ": the pool is paused for a migration");
+      }
+      out.append("\r\n");
       return;
     case RequestEnd::kTimedOut:
       out.append("-ERR backend ").append(backend.label()).append(" timed out\r\n");

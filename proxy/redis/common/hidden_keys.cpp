@@ -1,6 +1,7 @@
 #include "proxy/redis/common/hidden_keys.h"
 
 #include <algorithm>
+#include <array>
 #include <vector>
 
 #include "backends/wire/glob.h"
@@ -20,10 +21,10 @@ using wire::RedisCommand;
 namespace {
 
 /// Returns `before`, the quoted name and `after` for each single key of the table.
-std::string for_single_keys(std::string_view before, std::string_view after = {}) {
+std::string for_single_keys(bool has_fence, std::string_view before, std::string_view after = {}) {
   std::string text;
   for (const ReservedKey& row : kReservedKeys) {
-    if (row.is_prefix()) continue;
+    if (row.is_prefix() || (row.name == kMigrationFenceKey && !has_fence)) continue;
     text.append(before).append("'").append(row.name).append("'").append(after);
   }
   return text;
@@ -33,27 +34,31 @@ std::string for_single_keys(std::string_view before, std::string_view after = {}
 /// double quote, so MONITOR shows it as it is. SELECT in a script does not change the connection's
 /// database.
 struct HidingScripts {
+  bool has_fence;  ///< the pool has had a migration
   std::string flush =
-      "redis.call('SELECT',0) local view=redis.call('GET','~q:view') "
-      "local reply=redis.pcall(unpack(ARGV)) "
+      std::string("redis.call('SELECT',0) local view=redis.call('GET','~q:view') ") +
+      (has_fence ? "local fence=redis.pcall('ZRANGE','~q:fence',0,-1,'WITHSCORES') "
+                   "redis.pcall('DEL','~q:fence') local reply=redis.pcall(unpack(ARGV)) "
+                   "for i=1,#fence,2 do redis.pcall('ZADD','~q:fence',fence[i+1],fence[i]) end "
+                 : "local reply=redis.pcall(unpack(ARGV)) ") +
       "if view and not reply.err then redis.call('SET','~q:view',view) end return reply";
   std::string count =
-      "return redis.call('DBSIZE')-redis.call('EXISTS'" + for_single_keys(",") + ")";
+      "return redis.call('DBSIZE')-redis.call('EXISTS'" + for_single_keys(has_fence, ",") + ")";
   std::string draw =
       "for i=1,1000 do local key=redis.call('RANDOMKEY') if" +
-      for_single_keys(" and key~=").substr(4) +  // without the first " and"
+      for_single_keys(has_fence, " and key~=").substr(4) +  // without the first " and"
       " then return key end if redis.call('DBSIZE')<2 then break end end return false";
   std::string list =
       "local reply=redis.pcall(unpack(ARGV)) "
       "local keys=type(reply[2])=='table' and reply[2] or reply " +
-      for_single_keys("for i=1,#keys do if keys[i]==",
-                      " then table.remove(keys,i) break end end ") +
+      for_single_keys(
+          has_fence, "for i=1,#keys do if keys[i]==", " then table.remove(keys,i) break end end ") +
       "return reply";
 };
 
-const HidingScripts& hiding_scripts() {
-  static const HidingScripts kScripts;
-  return kScripts;
+const HidingScripts& hiding_scripts(bool has_fence) {
+  static const std::array<HidingScripts, 2> kScripts{{{.has_fence = false}, {.has_fence = true}}};
+  return kScripts[has_fence ? 1 : 0];
 }
 
 // The scripts that follow a command. ARGV[1] is the size of the largest database that they may
@@ -80,13 +85,15 @@ bool may_match_single_key(std::string_view pattern) {
 }
 
 /// Returns the script for a command in database 0, or an empty view if the command needs none.
-std::string_view script_for(RedisCommand id, Arguments arguments) {
+std::string_view script_for(const PoolPlan& pool, RedisCommand id, Arguments arguments) {
+  const HidingScripts& scripts = hiding_scripts(pool.migration.has_fence_key());
   std::string_view pattern = "*";
   switch (id) {
+    case RedisCommand::kSwapdb:  // a pool with shards refuses it
     case RedisCommand::kFlushall:
-    case RedisCommand::kFlushdb: return hiding_scripts().flush;
-    case RedisCommand::kDbsize: return hiding_scripts().count;
-    case RedisCommand::kRandomkey: return hiding_scripts().draw;
+    case RedisCommand::kFlushdb: return scripts.flush;
+    case RedisCommand::kDbsize: return scripts.count;
+    case RedisCommand::kRandomkey: return scripts.draw;
     case RedisCommand::kKeys: pattern = arguments[1]; break;
     case RedisCommand::kScan:
       for (size_t i = 2; i + 1 < arguments.size(); i += 2) {
@@ -96,16 +103,18 @@ std::string_view script_for(RedisCommand id, Arguments arguments) {
     default: return {};
   }
   if (!may_match_single_key(pattern)) return {};
-  return hiding_scripts().list;
+  return scripts.list;
 }
 
-bool take_visible_keys(std::string_view reply, std::vector<std::string_view>& keys) {
+bool take_visible_keys(const PoolPlan& pool, cluster::BackendId node, std::string_view reply,
+                       std::vector<std::string_view>& keys) {
   wire::RespCursor cursor(reply);
   wire::RespElement element;
   if (!cursor.read(element) || !element.is_array()) return false;
   while (!cursor.at_end()) {
     if (!cursor.read(element) || !element.is_bulk()) return false;
-    if (!relay::has_hidden_prefix(element.text)) keys.push_back(element.text);
+    if (!relay::has_hidden_prefix(element.text) && !pool.is_copy(element.text, node))
+      keys.push_back(element.text);
   }
   return true;
 }
@@ -128,12 +137,16 @@ void render_size(const std::vector<relay::Fragment>& fragments, std::string& out
   wire::append_integer(out, sum);
 }
 
-void render_random_key(const Session& session, const Join& join, std::string& out) {
+void render_random_key(const PoolPlan& pool, const Session& session, const Join& join,
+                       std::string& out) {
   const auto& fragments = join.memory.fragments;
   for (size_t i = 0; i < fragments.size(); ++i) {
-    wire::RespCursor cursor(fragments[(size_t{2} * join.opaque + i) % fragments.size()].reply);
+    const size_t first = size_t{join.memory.order.front()} * join.opaque;
+    const relay::Fragment& fragment = fragments[(first + i) % fragments.size()];
+    wire::RespCursor cursor(fragment.reply);
     wire::RespElement key;
-    if (cursor.read(key) && key.is_bulk() && !relay::has_hidden_prefix(key.text)) {
+    if (cursor.read(key) && key.is_bulk() && !relay::has_hidden_prefix(key.text) &&
+        !pool.is_copy(key.text, fragment.backend)) {
       return wire::append_bulk(out, key.text);
     }
   }
@@ -144,24 +157,34 @@ void render_random_key(const Session& session, const Join& join, std::string& ou
 
 bool append_hiding_script(Core& relay, const Command& command, Arguments arguments,
                           std::string& out) {
-  const std::string_view script = script_for(command.spec.id, arguments);
   const PoolPlan& pool = *relay.pools[command.session.pool].plan;
+  const RedisCommand id = command.spec.id;
+  const std::string_view script = script_for(pool, id, arguments);
   if (script.empty() || relay::count_single_keys(pool) == 0) return false;
   const bool is_in_first_database = link::database_of(command.session.database) == 0 &&
                                     relay.backends.plan_of(pool.nodes.front()).database == 0;
-  if (!is_in_first_database && command.spec.id != RedisCommand::kFlushall) return false;
+  if (!is_in_first_database && id != RedisCommand::kFlushall && id != RedisCommand::kSwapdb)
+    return false;
   std::vector<std::string_view> words = {"EVAL", script, "0"};
   words.insert(words.end(), arguments.begin(), arguments.end());
   wire::append_command(out, words);
   return true;
 }
 
+bool is_hiding_script(std::string_view script) {
+  return std::ranges::any_of(std::array{false, true}, [script](bool has_fence) {
+    const HidingScripts& own = hiding_scripts(has_fence);
+    return script == own.flush || script == own.count || script == own.draw || script == own.list;
+  });
+}
+
 bool hides_prefixes(const Core& relay, const PoolPlan& pool) {
   return relay::may_have_hidden_prefix(relay.pools.plan(), pool, relay.turn.wall_time());
 }
 
-uint32_t requests_to_hide_prefixes(const Core& relay, const PoolPlan& pool, RedisCommand id) {
-  if (!hides_prefixes(relay, pool)) return 0;
+uint32_t requests_to_hide_keys(const Core& relay, const PoolPlan& pool, RedisCommand id) {
+  const bool names_keys = id == RedisCommand::kKeys || id == RedisCommand::kRandomkey;
+  if (!hides_prefixes(relay, pool)) return pool.migration.state && names_keys ? 1 : 0;
   if (id == RedisCommand::kKeys) return 1;
   return id == RedisCommand::kDbsize || id == RedisCommand::kRandomkey ? 2 : 0;
 }
@@ -190,24 +213,27 @@ uint64_t count_in_reply(std::string_view reply) {
   return static_cast<uint64_t>(std::max<int64_t>(count.value_or(0), 0));
 }
 
-bool append_visible_keys(std::string_view reply, std::string& out) {
+bool append_visible_keys(const PoolPlan& pool, cluster::BackendId node, std::string_view reply,
+                         std::string& out) {
   std::vector<std::string_view> keys;
-  if (!take_visible_keys(reply, keys)) return false;
+  if (!take_visible_keys(pool, node, reply, keys)) return false;
   wire::append_command(out, keys);
   return true;
 }
 
-void render_visible_keys(const Session& session, const Join& join, std::string& out) {
+void render_visible_keys(const Core& relay, const Session& session, const Join& join,
+                         std::string& out) {
   const auto id = static_cast<RedisCommand>(join.opcode);
-  if (const relay::Fragment* refusal = first_refusal(join, id == RedisCommand::kKeys ? 1 : 2)) {
+  if (const relay::Fragment* refusal = first_refusal(join, join.memory.order.front())) {
     out.append(refusal->reply);
     return;
   }
   if (id == RedisCommand::kDbsize) return render_size(join.memory.fragments, out);
-  if (id == RedisCommand::kRandomkey) return render_random_key(session, join, out);
+  const PoolPlan& pool = *join.plan->pools[relay.backends[join.memory.fragments[0].backend].pool()];
+  if (id == RedisCommand::kRandomkey) return render_random_key(pool, session, join, out);
   std::vector<std::string_view> keys;
   for (const relay::Fragment& fragment : join.memory.fragments) {
-    if (!take_visible_keys(fragment.reply, keys)) {
+    if (!take_visible_keys(pool, fragment.backend, fragment.reply, keys)) {
       return wire::append_error(out, "ERR the backends' replies do not fit together");
     }
   }
@@ -236,13 +262,21 @@ bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std:
          (relay::is_hidden_key(pool, key) && channel.substr(0, colon).ends_with("@0__"));
 }
 
+bool is_event_of_copy(const PoolPlan& pool, cluster::BackendId node, std::string_view channel,
+                      std::string_view text) {
+  // While this worker is paused, other proxies may use the new ring already.
+  if (!pool.migration.state || pool.migration.is_paused()) return false;
+  std::string_view event = channel.substr(channel.find(':') + 1);
+  std::string_view key = text;
+  if (channel.starts_with("__keyspace@")) std::swap(event, key);
+  return (event == "restore" || event == "del") && pool.is_copy(key, node);
+}
+
 bool is_about_hidden_key(std::string_view words) {
   constexpr std::string_view kEval = "\"EVAL\" \"";
   if (words.starts_with(kEval)) {
     words.remove_prefix(kEval.size());
-    const std::string_view script = words.substr(0, words.find('"'));
-    const HidingScripts& own = hiding_scripts();
-    return script == own.flush || script == own.count || script == own.draw || script == own.list;
+    return is_hiding_script(words.substr(0, words.find('"')));
   }
   words.remove_prefix(std::min(words.find(' '), words.size()));
   if (!words.starts_with(" \"")) return false;

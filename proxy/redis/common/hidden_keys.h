@@ -7,6 +7,8 @@
 //              a script follows the client's command. That command is sent too, because a server
 //              may forbid scripts. The script visits every key, so it skips a large database.
 //
+// During a migration, lists also leave out the keys that their server does not own.
+//
 // ReservedKeyFilter, Scans, Broadcasts, InfoCommand and the classes of pushes/ call them.
 #pragma once
 
@@ -22,9 +24,11 @@ namespace quorate::redis {
 // --- single keys ---
 
 /// Returns false if the command can be sent as it is. Otherwise appends the script that takes its
-/// place. `arguments` may differ from those of `command`. The script of a flush keeps the view key.
+/// place. `arguments` may differ from those of `command`. The script of a flush keeps the single
+/// keys.
 bool append_hiding_script(Core& relay, const Command& command, Arguments arguments,
                           std::string& out);
+bool is_hiding_script(std::string_view script);
 
 // --- prefixes ---
 
@@ -33,7 +37,7 @@ bool hides_prefixes(const Core& relay, const PoolPlan& pool);
 
 /// Returns the number of requests that each backend gets for a broadcast whose reply must be
 /// corrected, or 0 if the reply needs no correction.
-uint32_t requests_to_hide_prefixes(const Core& relay, const PoolPlan& pool, wire::RedisCommand id);
+uint32_t requests_to_hide_keys(const Core& relay, const PoolPlan& pool, wire::RedisCommand id);
 
 /// Returns the script that follows DBSIZE, RANDOMKEY or INFO on a connection to `backend`.
 std::string script_to_hide_prefixes(const Core& relay, const link::Backend& backend,
@@ -42,11 +46,14 @@ std::string script_to_hide_prefixes(const Core& relay, const link::Backend& back
 /// Returns the number in the reply to DBSIZE or to the script; 0 for an error.
 uint64_t count_in_reply(std::string_view reply);
 
-/// Returns false if `reply` is no array of keys. Otherwise appends it without the hidden prefixes.
-bool append_visible_keys(std::string_view reply, std::string& out);
+/// Returns false if `reply` is no array of keys. Otherwise appends it without the hidden prefixes,
+/// and without the copies that `node` has.
+bool append_visible_keys(const PoolPlan& pool, cluster::BackendId node, std::string_view reply,
+                         std::string& out);
 
 /// Appends the reply for a join of kind kVisibleKeys, whose fragments have all been answered.
-void render_visible_keys(const Session& session, const Join& join, std::string& out);
+void render_visible_keys(const Core& relay, const Session& session, const Join& join,
+                         std::string& out);
 
 // --- pushes ---
 
@@ -57,6 +64,10 @@ bool remove_hidden_keys(const PoolPlan& pool, std::string_view keys, std::string
 /// Returns true if a message is a keyspace notification about a hidden key.
 bool is_event_of_hidden_key(const PoolPlan& pool, std::string_view channel, std::string_view text);
 
+/// Returns true if a keyspace notification of `node` says that a migration has made or deleted a
+/// copy.
+bool is_event_of_copy(const PoolPlan& pool, cluster::BackendId node, std::string_view channel,
+                      std::string_view text);
 /// Returns true if the words of a line of MONITOR are the proxies' own use of a single key.
 bool is_about_hidden_key(std::string_view words);
 

@@ -43,6 +43,8 @@ void probe_before_script(Core& relay, link::Link& link, const wire::CommandSpec&
 }
 
 void probe_before_transaction(Core& relay, link::Link& link, size_t commands) {
+  const PoolPlan& pool = *relay.backends.pool_of(link).plan;
+  if (!pool.follows_servers && !pool.has_shard_replicas()) return;
   relay.requests.send_probe(link, probe_without_keys(true), commands);
 }
 

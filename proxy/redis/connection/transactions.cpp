@@ -87,8 +87,7 @@ DispatchResult Transactions::enqueue(const Command& command) {
     if (const Stop stop = local_.prepare(command)) return *stop;
     return hold(command);
   }
-  const std::vector<cluster::BackendId>& nodes = relay_.pools[session.pool].plan->nodes;
-  const bool one_backend = nodes.size() == 1;
+  const bool one_backend = relay_.pools[session.pool].plan->has_one_backend();
   transaction.writes = transaction.writes || paused_writes_.may_replicate(command);
   if (runs_script(command.spec)) {
     if (const Stop stop = note_script(command)) return *stop;
@@ -111,7 +110,7 @@ DispatchResult Transactions::enqueue(const Command& command) {
   } else if (backend == nullptr && session.holds_pin) {
     backend = relay_.backends.find(session.pin->backend());
   } else if (backend == nullptr && one_backend) {
-    backend = relay_.backends.find(nodes.front());
+    backend = &first_backend(relay_, relay_.pools[session.pool]);
   }
   if (backend != nullptr && waits_for_pin(session, *backend)) return Wait::kAnswered;
   const bool elsewhere =
@@ -243,6 +242,11 @@ DispatchResult Transactions::exec(const Command& command) {
     exec_replies_.send(session, "*0\r\n", own);
     return kDone;
   }
+  if (const auto error =
+          transaction.keys_moved ? rerouter_.error_of_queued(session) : std::nullopt) {
+    drop(session);
+    return replies_.refuse(session, *error);
+  }
   if (!transaction.script_calls.empty()) {
     const auto decision = gate_.admit(*relay_.pools[session.pool].plan, transaction.script_calls);
     if (!decision.refusal.empty()) {
@@ -301,7 +305,7 @@ std::optional<std::string> Transactions::queueing_error(const Command& command) 
     return std::string(*error);
   }
   if (ExecReplies::is_own(command)) return std::nullopt;
-  const bool one_backend = relay_.pools[session.pool].plan->nodes.size() == 1;
+  const bool one_backend = relay_.pools[session.pool].plan->has_one_backend();
   if (changes_connection(spec) && !(one_backend && operates_server(session, spec))) {
     return std::string("ERR '").append(spec.name).append("' is not queued by this proxy");
   }

@@ -12,6 +12,7 @@
 //
 // In a pool with replicas, the proxy holds all commands until EXEC, and then sends them as one
 // request. So a transaction outlasts a change of the primary (proxy/redis/shard_retries.h).
+// The same holds during a migration, so that a transaction outlasts the pause.
 //
 // WATCH pins the link too. If the link is lost, the watched keys count as changed and EXEC replies
 // nil. If the link is lost after the backend got MULTI, EXEC is refused. Neither case executes
@@ -33,6 +34,7 @@
 #include "proxy/redis/data/forwarder.h"
 #include "proxy/redis/data/paused_writes.h"
 #include "proxy/redis/data/scripts.h"
+#include "proxy/redis/migration/rerouter.h"
 #include "proxy/redis/pushes/invalidations.h"
 
 namespace quorate::redis {
@@ -42,7 +44,7 @@ class Transactions {
   Transactions(Core& relay, Invalidations& invalidations, ReadTransactions& reads,
                OwnReplies& replies, PoolServer& server, Forwarder& forwarder, Scripts& scripts,
                PausedWrites& paused_writes, LocalCommands& local, ExecReplies& exec_replies,
-               ScriptGate& gate)
+               ScriptGate& gate, Rerouter& rerouter)
       : relay_(relay),
         invalidations_(invalidations),
         reads_(reads),
@@ -53,7 +55,8 @@ class Transactions {
         paused_writes_(paused_writes),
         local_(local),
         exec_replies_(exec_replies),
-        gate_(gate) {}
+        gate_(gate),
+        rerouter_(rerouter) {}
 
   /// The Pending::opcode of WATCH, and of a command that a server queues.
   static constexpr uint16_t kWatching = 1;
@@ -138,6 +141,7 @@ class Transactions {
   LocalCommands& local_;
   ExecReplies& exec_replies_;
   ScriptGate& gate_;
+  Rerouter& rerouter_;
   std::string text_;  // scratch buffer
 };
 

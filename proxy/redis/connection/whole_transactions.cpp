@@ -1,4 +1,5 @@
-// The part of Transactions for pools with replicas, where a transaction is sent as one request.
+// The part of Transactions for pools with replicas or a migration, where a transaction is sent as
+// one request.
 #include <string>
 
 #include "proxy/redis/common/backend_queries.h"
@@ -11,8 +12,9 @@ namespace quorate::redis {
 bool Transactions::is_sent_whole(const Session& session) const {
   // The pool's consistency may change while a transaction is open.
   const session::Transaction& transaction = *session.transaction;
+  const PoolPlan& pool = *relay_.pools[session.pool].plan;
   return transaction.shard_key ||
-         (!transaction.begun && relay_.pools[session.pool].plan->has_shard_replicas());
+         (!transaction.begun && (pool.has_shard_replicas() || pool.migration.state));
 }
 
 link::Backend* Transactions::chosen_backend(const Session& session) {

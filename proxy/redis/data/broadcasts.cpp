@@ -20,13 +20,17 @@ DispatchResult Broadcasts::send(const Command& command, wire::ReplyJoin how) {
   parts_.clear();
   // Reads skip an ejected backend. Writes include it, so that it keeps no deleted data.
   std::set<cluster::BackendId> targets = pool.plan->holders;
-  if (may_write(spec)) targets.insert(nodes.begin(), nodes.end());
+  for (size_t i = 0; may_write(spec) && i < nodes.size(); ++i) {
+    // The runner of a migration notices a flush at the source, and deletes the copies.
+    if (!pool.plan->is_off_ring(nodes[i]) || relay_.backends[nodes[i]].available())
+      targets.insert(nodes[i]);
+  }
   for (const cluster::BackendId target : targets) {
     parts_.push_back({.backend = relay_.backends.find(target), .link = nullptr});
   }
   if (parts_.empty()) return replies_.refuse_unavailable(session, relay_.backends[nodes.front()]);
   if (const Stop stop = pick_links(session)) return *stop;
-  if (const uint32_t requests = requests_to_hide_prefixes(relay_, *pool.plan, spec.id)) {
+  if (const uint32_t requests = requests_to_hide_keys(relay_, *pool.plan, spec.id)) {
     return send_and_hide_keys(command, requests);
   }
   const wire::CommandForm form = command.form();
@@ -58,6 +62,8 @@ DispatchResult Broadcasts::send_and_hide_keys(const Command& command, uint32_t r
   Join& join = relay_.joins.open(session, JoinKind::kVisibleKeys,
                                  static_cast<uint32_t>(parts_.size()) * requests, false);
   join.opcode = static_cast<uint16_t>(command.spec.id);
+  join.memory.order.assign(1, static_cast<uint16_t>(requests));
+  join.plan = relay_.pools.shared_plan();
   join.opaque = static_cast<uint32_t>(relay_.random.below(parts_.size()));
   uint32_t fragment = 0;
   for (const Part& part : parts_) {

@@ -37,22 +37,35 @@ uint64_t number_of(const link::Backend& primary) {
 
 constexpr uint64_t kShardPlaces = kPlaces >> 10;
 
-/// Returns a number from 1 to 1023 that changes with the shard's primary.
-uint32_t tag_of(const relay::ShardPlan& shard) {
+/// Returns a number from 1 to 1023 that changes with the node's primary, and with each pause of a
+/// migration. `node` is a place in PoolPlan::nodes.
+uint32_t tag_of(const Core& relay, const PoolPlan& pool, size_t node) {
   constexpr uint64_t kTags = 1023;
-  const uint64_t of_name = hash_of(ring::HashKind::kXxh3, shard.name) % kTags;
-  return static_cast<uint32_t>(1 + (of_name + shard.since) % kTags);
+  const bool is_shard = !pool.shards.empty();
+  const std::string& name =
+      is_shard ? pool.shards[node].name : relay.backends[pool.nodes[node]].label();
+  const uint64_t fence = pool.migration.fence;
+  const uint64_t sum = hash_of(ring::HashKind::kXxh3, name) % kTags +
+                       (is_shard ? pool.shards[node].since : 0) +
+                       (fence == 0 ? 0 : 1 + fence % (kTags - 1));
+  return static_cast<uint32_t>(1 + sum % kTags);
 }
 
-/// Returns the client's cursor, after a shard has answered with `place`.
-uint64_t cursor_in_shards(const PoolPlan& pool, const Join& join, uint64_t place) {
-  const size_t shard = join.opcode;
+/// Returns the first place from `node` on that a migration has not off the ring, or the end.
+size_t node_from(const PoolPlan& pool, size_t node) {
+  while (node < pool.nodes.size() && pool.is_off_ring(pool.nodes[node])) ++node;
+  return node;
+}
+
+/// Returns the client's cursor, after a node has answered a cursor with a tag with `place`.
+uint64_t tagged_cursor(const Core& relay, const PoolPlan& pool, const Join& join, uint64_t place) {
+  const size_t node = join.opcode;
   // A new primary may have answered to the cursor of the former one. The old tag then restarts.
-  const bool is_stale = shard >= pool.shards.size() || tag_of(pool.shards[shard]) != join.opaque;
+  const bool is_stale = node >= pool.nodes.size() || tag_of(relay, pool, node) != join.opaque;
   if (place != 0 || is_stale)
-    return cursor_of(shard, join.opaque * kShardPlaces + place % kShardPlaces);
-  if (shard + 1 == pool.shards.size()) return 0;
-  return cursor_of(shard + 1, tag_of(pool.shards[shard + 1]) * kShardPlaces);
+    return cursor_of(node, join.opaque * kShardPlaces + place % kShardPlaces);
+  const size_t next = node_from(pool, node + 1);
+  return next == pool.nodes.size() ? 0 : cursor_of(next, tag_of(relay, pool, next) * kShardPlaces);
 }
 
 }  // namespace
@@ -62,7 +75,7 @@ DispatchResult Scans::send(const Command& command) {
   const Arguments arguments = command.arguments;
   PoolRuntime& pool = relay_.pools[session.pool];
   const PoolPlan& plan = *pool.plan;
-  if (!plan.shards.empty()) return send_to_shard(command);
+  if (!plan.shards.empty() || plan.migration.fence != 0) return send_with_tag(command);
   const bool may_be_replaced = plan.follows_servers && !plan.by_slot;
   const auto cursor = base::parse_integer<uint64_t>(arguments[1]);
   if (plan.nodes.size() == 1 && !may_be_replaced) {
@@ -81,18 +94,20 @@ DispatchResult Scans::send(const Command& command) {
   return send_part(command, backend, goes_on ? *cursor % kPlaces : 0);
 }
 
-DispatchResult Scans::send_to_shard(const Command& command) {
+DispatchResult Scans::send_with_tag(const Command& command) {
   const auto cursor = base::parse_integer<uint64_t>(command.arguments[1]);
   if (!cursor) return replies_.refuse(command.session, "ERR invalid cursor");
-  const auto& shards = relay_.pools[command.session.pool].plan->shards;
-  // A SCAN inside MULTI returns the cursors of the server, which have no tag.
-  const bool is_plain = *cursor < kShardPlaces;
+  const PoolPlan& pool = *relay_.pools[command.session.pool].plan;
+  // A SCAN inside MULTI returns the cursors of the server, which have no tag. So does a SCAN in a
+  // pool of one backend, which must restart after a migration.
+  const bool is_plain = *cursor < kShardPlaces && pool.migration.fence == 0;
   const uint64_t named = *cursor / kPlaces - 1;
-  const bool goes_on =
-      named < shards.size() && *cursor % kPlaces / kShardPlaces == tag_of(shards[named]);
-  const auto shard = static_cast<uint16_t>(goes_on ? named : 0);
-  return send_part(command, relay_.backends[shards[shard].primary],
-                   goes_on || is_plain ? *cursor % kShardPlaces : 0, shard, tag_of(shards[shard]));
+  const bool goes_on = named < pool.nodes.size() && !pool.is_off_ring(pool.nodes[named]) &&
+                       *cursor % kPlaces / kShardPlaces == tag_of(relay_, pool, named);
+  const auto node = static_cast<uint16_t>(goes_on ? named : node_from(pool, 0));
+  return send_part(command, relay_.backends[pool.nodes[node]],
+                   goes_on || is_plain ? *cursor % kShardPlaces : 0, node,
+                   tag_of(relay_, pool, node));
 }
 
 DispatchResult Scans::send_part(const Command& command, link::Backend& backend, uint64_t place,
@@ -108,6 +123,7 @@ DispatchResult Scans::send_part(const Command& command, link::Backend& backend, 
   Join& join = relay_.joins.open(session, JoinKind::kScan, 1, false);
   join.opcode = shard;
   join.opaque = tag;
+  join.plan = relay_.pools.shared_plan();
   const wire::CommandForm form = command.form();
   const relay::Fenced fenced(relay_.fences, *link, !form.is_known);
   relay_.requests.append(*link, text_);
@@ -131,10 +147,12 @@ bool Scans::render(const Join& join, std::string& out) {
   uint64_t cursor = 0;
   const cluster::BackendId node = fragment.backend;
   const PoolPlan& plan = *relay_.pools[relay_.backends[node].pool()].plan;
-  if (join.opcode == kKeepsCursor) {
+  if (join.opcode == kKeepsCursor && plan.migration.fence == 0) {
     cursor = *place;
   } else if (join.opaque != 0) {
-    cursor = cursor_in_shards(plan, join, *place);
+    cursor = tagged_cursor(relay_, plan, join, *place);
+  } else if (plan.migration.fence != 0) {
+    cursor = cursor_of(node, 0);  // the pool has paused meanwhile; a cursor without a tag restarts
   } else if (plan.follows_servers && !plan.by_slot) {
     if (*place != 0) cursor = cursor_of(number_of(relay_.backends[node]), *place);
   } else if (*place != 0) {
@@ -146,7 +164,9 @@ bool Scans::render(const Join& join, std::string& out) {
   wire::append_array(out, 2);
   wire::append_bulk(out, std::to_string(cursor));
   const std::string_view keys = reply.substr(end + 2);
-  if (!hides_prefixes(relay_, plan) || !append_visible_keys(keys, out)) out.append(keys);
+  const PoolPlan& asked = *join.plan->pools[plan.id];
+  const bool hides_keys = hides_prefixes(relay_, plan) || asked.migration.state;
+  if (!hides_keys || !append_visible_keys(asked, node, keys, out)) out.append(keys);
   return true;
 }
 

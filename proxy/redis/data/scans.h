@@ -15,6 +15,7 @@
 //
 // In a pool with shards, the number is the shard's place, and the top ten of the 43 bits are a tag
 // of its name and its primary's primary term. A cursor with another tag restarts the SCAN.
+// From the first pause of a migration on, every pool has such tags, and each pause changes them.
 #pragma once
 
 #include <string>
@@ -38,7 +39,7 @@ class Scans {
   bool render(const Join& join, std::string& out);
 
  private:
-  DispatchResult send_to_shard(const Command& command);
+  DispatchResult send_with_tag(const Command& command);
   /// Sends the command with the backend's own cursor. The join gets `shard` and `tag`.
   DispatchResult send_part(const Command& command, link::Backend& backend, uint64_t place,
                            uint16_t shard = 0, uint32_t tag = 0);

@@ -118,6 +118,11 @@ void Scripts::on_existence(Session& session, link::Link* link, bool is_missing) 
   if (!is_missing || body == nullptr || session.slots.in_flight() != 1 || !link->takes_requests()) {
     return relay_.output.answer(session, missing->pending.slot, kNoScriptReply);
   }
+  // The keys may have migrated since the command was routed. A retry loads the script, too.
+  if (link::Backend& backend = relay_.backends.of(*link);
+      backend.is_paused() || relay_.backends.migration_of(backend).fence != 0) {
+    return relay_.held.hold_unexecuted(backend, missing->pending, missing->request, false);
+  }
   std::string load;
   wire::append_command(load, {"SCRIPT", "LOAD", *body});
   relay_.requests.forward_quietly(session, *link, load, link->redis.database);

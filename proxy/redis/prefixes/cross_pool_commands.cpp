@@ -163,7 +163,7 @@ Stop CrossPoolCommands::prepare(const Command& command, Part& part) {
   const PoolPlan& plan = *relay_.pools[part.pool].plan;
   const size_t step = part.words.size() / part.places.size();
   for (size_t at = 0; at < part.words.size(); at += step) {
-    if ((plan.is_quorum() || !plan.shards.empty()) &&
+    if ((plan.is_quorum() || relay::count_single_keys(plan) != 0) &&
         part.words[at].starts_with(acceptor::kReservedPrefix)) {
       return replies_.refuse(session, kReservedKey);
     }

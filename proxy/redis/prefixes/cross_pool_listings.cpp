@@ -20,22 +20,39 @@ using wire::RedisCommand;
 
 namespace {
 
-constexpr uint64_t kBackendCursors = uint64_t{1} << 36;
-constexpr uint64_t kServerTags = 128;
+constexpr uint64_t kBackendCursors = uint64_t{1} << 32;
+constexpr uint64_t kServerTags = 2048;
 constexpr uint64_t kSourceUnit = kBackendCursors * kServerTags;
 constexpr uint64_t kPoolCursors = uint64_t{1} << 53;
 constexpr uint64_t kLongCursor = uint64_t{1} << 62;
 
 uint64_t start_of_source(uint64_t number) { return (number + 1) * kSourceUnit; }
 
+/// Returns 0 unless a migration has paused one of the session's pools. The number changes with each
+/// pause, and with the number of sources.
+uint64_t tag_of_migrations(const Core& relay, const Session& session) {
+  uint64_t fences = 0;
+  uint64_t nodes = 0;
+  for (const TargetPool target :
+       target_pools_of_start(*relay.pools[session.listener_pool].plan, "")) {
+    if (target.unserved != nullptr) continue;
+    fences += relay.pools[target.pool].plan->migration.fence;
+    nodes += relay.pools[target.pool].plan->nodes.size();
+  }
+  return fences == 0 ? 0 : fences + 31 * nodes;
+}
+
 /// Returns a number that changes when another server, or another process, has the backend's keys.
-uint16_t tag_of_server(const Core& relay, const link::Backend& backend) {
+/// It is odd after a migration, and a multiple of 16 before.
+uint16_t tag_of_server(const Core& relay, const Session& session, const link::Backend& backend) {
   const auto& shards = relay.pools[backend.pool()].plan->shards;
   const auto shard = std::ranges::find(shards, backend.number(), &relay::ShardPlan::primary);
   const uint64_t tag = shard != shards.end()
                            ? hash_of(ring::HashKind::kXxh3, shard->name) + shard->since
                            : hash_of(ring::HashKind::kXxh3, backend.label());
-  return static_cast<uint16_t>(tag % kServerTags);
+  const uint64_t migrations = tag_of_migrations(relay, session);
+  return static_cast<uint16_t>((migrations == 0 ? 16 * tag : 2 * (tag + migrations) + 1) %
+                               kServerTags);
 }
 
 /// Returns the text with which every key begins that the command's pattern matches.
@@ -51,12 +68,12 @@ std::string_view start_of_pattern(const Command& command) {
 /// Reads an array of keys of `pool`, and appends those that the rules of `listener_pool` put there.
 /// Returns false if the reply has another form.
 bool take_held_keys(wire::RespCursor& reply, const PoolPlan& listener_pool, const PoolPlan& pool,
-                    std::vector<std::string_view>& keys) {
+                    cluster::BackendId node, std::vector<std::string_view>& keys) {
   wire::RespElement element;
   if (!reply.read(element) || !element.is_array()) return false;
   while (!reply.at_end()) {
     if (!reply.read(element) || !element.is_bulk()) return false;
-    if (relay::is_hidden_key(pool, element.text)) continue;
+    if (relay::is_hidden_key(pool, element.text) || pool.is_copy(element.text, node)) continue;
     if (target_pool_of(listener_pool, element.text) == TargetPool{pool.id})
       keys.push_back(element.text);
   }
@@ -137,18 +154,25 @@ DispatchResult CrossPoolListings::scan(const Command& command, std::vector<Sourc
   }
   const uint64_t number = is_long ? (*cursor - kLongCursor) / 2 / kPoolCursors
                                   : std::max<uint64_t>(*cursor / kSourceUnit, 1) - 1;
-  std::erase_if(sources, [number](const Source& source) { return source.number < number; });
+  const auto tag_of = [&](const Source& source) {
+    return tag_of_server(relay_, session, relay_.backends[source.backend]);
+  };
+  const auto is_named = [&](const Source& source) {
+    return source.number == number && *cursor / kBackendCursors % kServerTags == tag_of(source);
+  };
+  // A migration moves keys between the sources, and changes their numbers.
+  const bool has_migrated = tag_of_migrations(relay_, session) != 0;
+  const bool restarts = has_migrated && !is_long && std::ranges::none_of(sources, is_named);
+  if (!restarts)
+    std::erase_if(sources, [number](const Source& source) { return source.number < number; });
   if (sources.empty()) return replies_.send(session, "*2\r\n$1\r\n0\r\n*0\r\n");
-  const uint64_t end_cursor = sources.size() > 1 ? start_of_source(sources[1].number) : 0;
+  uint64_t end_cursor = sources.size() > 1 ? start_of_source(sources[1].number) : 0;
+  if (end_cursor != 0 && has_migrated) end_cursor += tag_of(sources[1]) * kBackendCursors;
   sources.resize(1);
   const Source& source = sources.front();
-  const bool is_same_server = *cursor / kBackendCursors % kServerTags ==
-                              tag_of_server(relay_, relay_.backends[source.backend]);
   uint64_t own = 0;
   if (source.number == number && source.is_quorum && is_long) own = *cursor / 2 % kPoolCursors;
-  if (source.number == number && !source.is_quorum && !is_long && is_same_server) {
-    own = *cursor % kBackendCursors;
-  }
+  if (!source.is_quorum && !is_long && is_named(source)) own = *cursor % kBackendCursors;
   const std::string own_text = std::to_string(own);
   std::vector<std::string_view> words(command.arguments.begin(), command.arguments.end());
   words[1] = own_text;
@@ -178,7 +202,9 @@ DispatchResult CrossPoolListings::ask(const Command& command, Arguments words,
   join.opcode = static_cast<uint16_t>(command.spec.id);
   join.opaque = sources.front().number;
   join.memory.keys = std::to_string(end_cursor);
-  join.memory.order.assign(1, tag_of_server(relay_, relay_.backends[sources.front().backend]));
+  join.memory.order.assign(
+      1, tag_of_server(relay_, session, relay_.backends[sources.front().backend]));
+  join.plan = relay_.pools.shared_plan();
   std::string bytes;
   wire::append_command(bytes, words);
   const wire::CommandForm form = command.form();
@@ -207,10 +233,12 @@ void CrossPoolListings::render(const Core& relay, const Session& session, const 
   std::vector<std::string_view> keys;
   for (const relay::Fragment& fragment : join.memory.fragments) {
     const link::Backend& backend = relay.backends[fragment.backend];
-    const PoolPlan& pool = *relay.pools[backend.pool()].plan;
+    const PoolPlan& pool = *join.plan->pools[backend.pool()];
     wire::RespCursor reply(fragment.reply);
-    if (scans) cursor = take_cursor(reply, join, tag_of_server(relay, backend), pool.is_quorum());
-    if (!cursor || !take_held_keys(reply, *relay.pools[session.listener_pool].plan, pool, keys)) {
+    if (scans)
+      cursor = take_cursor(reply, join, tag_of_server(relay, session, backend), pool.is_quorum());
+    if (!cursor || !take_held_keys(reply, *relay.pools[session.listener_pool].plan, pool,
+                                   fragment.backend, keys)) {
       return wire::append_error(out, "ERR the backends' replies do not fit together");
     }
   }

@@ -5,12 +5,13 @@
 // one after the other. Sources are numbered by the rules and the rings, so that every proxy
 // understands a cursor:
 //
-//   a backend          bits 43..: 1 + the source    36..42: the server's tag    0..35: its cursor
+//   a backend          bits 43..: 1 + the source    32..42: the server's tag    0..31: its cursor
 //
 //   a quorum pool   bit 62: 1    54..61: the source    1..53: its cursor    0: 1
 //
-// After a failover the tag differs, and the source is scanned from its start. The lowest bit
-// reveals a client that has rounded a long cursor to a floating point number.
+// After a failover the tag differs, and the source is scanned from its start. Once a migration has
+// paused one of the pools, another tag restarts the whole SCAN. The lowest bit reveals a client
+// that has rounded a long cursor to a floating point number.
 #pragma once
 
 #include <cstdint>

@@ -37,6 +37,7 @@ constexpr std::string_view kOwnWords[] = {
     "\"pUBLISH\"",
     "\"iNFO\"",
     "\"pUBSUB\"",
+    "\"cLIENT\" \"SETNAME\"",
     "\"ECHO\" \"QUORATE-",
     "\"FUNCTION\" \"RESTORE\" \"\\n\\x00]\\x9b",
     "\"PUBLISH\" \"~q:e:",
@@ -105,6 +106,13 @@ Wait Monitors::listen_to_all(Session& session) {
     monitor.feeds.push_back({.link = link, .held = {}});
     link->framer.expect_lines();
     std::string bytes;
+    if (link->state() != link::LinkState::kConnecting &&
+        !relay_.backends.migration_of(backend).fence_name.empty()) {
+      // The runner of a migration would kill a connection that keeps its fence in its name.
+      wire::append_command(bytes, {"cLIENT", "SETNAME", "q:monitor"});
+      relay_.requests.forward_quietly(session, *link, std::exchange(bytes, {}),
+                                      link->redis.database);
+    }
     wire::append_command(bytes, {"MONITOR"});
     ask(session, *link, bytes);
     wait = Wait::kQuestion;
@@ -163,6 +171,7 @@ void Monitors::on_link_lost(Session& session, const link::Link& link) {
   feeds.erase(feed);
   const Backend& backend = relay_.backends[link.backend()];
   if (!was_confirmed || !session.monitor->has_begun || backend.removed()) return;
+  if (relay_.pools[backend.pool()].plan->is_off_ring(backend.number())) return;
   if (relay_.primaries.has_other_primary(backend) && backend.available())
     return;  // a switchover: see revive()
   relay_.output.close_subscriber(session.id);

@@ -138,7 +138,8 @@ bool Subscriptions::has_home(const Topic& topic, const Backend& backend) const {
   if (topic.kind == Kind::kChannel && topic.name == "__redis__:invalidate") return false;
   PoolRuntime& pool = relay_.pools[topic.pool];
   if (!comes_from_everywhere(topic)) return &relay_.backends.for_key(pool, topic.name) == &backend;
-  return std::ranges::find(pool.plan->nodes, backend.number()) != pool.plan->nodes.end();
+  return std::ranges::find(pool.plan->nodes, backend.number()) != pool.plan->nodes.end() &&
+         !pool.plan->is_off_ring(backend.number());
 }
 
 bool Subscriptions::is_used(uint32_t pool) const {
@@ -591,11 +592,13 @@ void Subscriptions::on_feed_reply(Feed& feed, Backend& backend, std::string_view
   if (kind != Kind::kShard) {
     const std::string_view channel = kind == Kind::kPattern ? reader.next() : name;
     if (is_broadcast(backend.pool(), channel, backend)) return;
-    if (is_keyspace_channel(channel) &&
-        is_event_of_hidden_key(*relay_.pools[backend.pool()].plan, channel, reader.next())) {
-      return;
+    const PoolPlan& pool = *relay_.pools[backend.pool()].plan;
+    if (is_keyspace_channel(channel)) {
+      const std::string_view text = reader.next();
+      if (is_event_of_hidden_key(pool, channel, text)) return;
+      if (is_event_of_copy(pool, backend.number(), channel, text)) return;
     }
-    if (relay_.pools[backend.pool()].plan->is_ack_channel(channel)) return;
+    if (pool.is_ack_channel(channel)) return;
   }
   if (const Topic* topic = find(backend.pool(), kind, name)) deliver(backend.feed(), *topic, reply);
 }

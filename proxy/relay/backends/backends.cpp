@@ -81,8 +81,9 @@ Backend& Backends::any(PoolRuntime& pool, const Session& session) {
   ASSERT(count > 0);
   for (size_t i = 0; i < count; ++i) {
     Backend& candidate = *table_[nodes[(session.id.place + i) % count]];
-    if (candidate.available()) return candidate;
+    if (candidate.available() && !pool.plan->is_off_ring(candidate.number())) return candidate;
   }
+  if (pool.plan->migration.state) return *table_[*pool.plan->holders.begin()];
   return *table_[nodes[session.id.place % count]];
 }
 
@@ -109,11 +110,18 @@ bool Backends::is_replica(const Backend& backend) const {
   });
 }
 
+bool Backends::is_outdated(const Link& link) const {
+  const Backend& backend = of(link);
+  return backend.is_paused() || link.front_begin() < link.redis.renamed_at ||
+         link.redis.fence != migration_of(backend).fence;
+}
+
 void Backends::open(Link& link) {
   link.open(turn_.now(), ++openings_);
   if (!link.is_lent()) link.limit_queue(queue_bytes_);
   link.redis.follows_redirects = pool_of(link).plan->follows_servers;
   link.redis.awaits_acks = pool_of(link).plan->may_hold_replies();
+  link.redis.first_fence = link.redis.fence = pool_of(link).plan->migration.fence;
   turn_.links_to_open.push_back(&link);
   if (link.kind() == link::LinkKind::kPinned) ++of(link).waiters.pinned_opening;
   turn_.wake_at(turn_.now() + table_[link.backend()]->limits().connect_timeout);

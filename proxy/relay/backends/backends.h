@@ -43,6 +43,9 @@ class Backends {
   }
   link::Backend& of(const link::Link& link) const { return *table_[link.backend()]; }
   PoolRuntime& pool_of(const link::Link& link) { return pools_[of(link).pool()]; }
+  const MigrationPlan& migration_of(const link::Backend& backend) const {
+    return pools_[backend.pool()].plan->migration;
+  }
   /// Returns the backend's entry in the last plan that had the backend.
   const BackendPlan& plan_of(cluster::BackendId id) const { return *plans_[id]; }
   /// Returns true if this plan ejects the backend. Adds the backend, or updates it from the plan.
@@ -76,6 +79,10 @@ class Backends {
   /// Returns the pool's primary or replica at this address, or nullptr.
   link::Backend* at_address(const PoolPlan& plan, std::string_view host, uint16_t port);
   bool is_replica(const link::Backend& backend) const;
+
+  /// Returns true if the link's oldest request may have been routed before the pause of a
+  /// migration, or if the backend is paused. Such a request must not be sent again as it is.
+  bool is_outdated(const link::Link& link) const;
 
   /// Starts to connect a closed link.
   void open(link::Link& link);

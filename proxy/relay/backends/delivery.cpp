@@ -38,8 +38,9 @@ void Delivery::retry_postponed(Session& session) {
   for (uint32_t left = session.pacing.window(); left > 0 && !reads.empty(); --left) {
     session::PostponedReads::Read read = reads.take_first();
     Backend& from = primaries_.primary_of(backends_[read.backend]);
-    if (primaries_.holds_commands(from)) {
-      held_.hold_unexecuted(from, read.pending, read.request);
+    const bool is_outdated = read.fence != backends_.migration_of(from).fence;
+    if (primaries_.holds_commands(from) || from.is_paused() || is_outdated) {
+      held_.hold_unexecuted(from, read.pending, read.request, is_outdated);
       continue;
     }
     Link* link = from.available() ? &from.main_link(read.flavor, session.id.place) : nullptr;
@@ -104,8 +105,12 @@ bool Delivery::postpone(Link& link, const Pending& pending, Session& session) {
   }
   // During an upload, the wait would deadlock: a waiting session does not read the upload's rest.
   if (session.large != nullptr && session.large->link != nullptr) return false;
-  session::PostponedReads::Read read{
-      .pending = pending, .backend = link.backend(), .flavor = link.flavor(), .request = {}};
+  session::PostponedReads::Read read{.pending = pending,
+                                     .backend = link.backend(),
+                                     .flavor = link.flavor(),
+                                     .request = {},
+                                     .fence = {}};
+  if (!backends_.is_outdated(link)) read.fence = link.redis.fence;
   requests_.copy_front(link, pending, read.request);
   if (session.postponed == nullptr) session.postponed = std::make_unique<session::PostponedReads>();
   session.postponed->add(std::move(read));

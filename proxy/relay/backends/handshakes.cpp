@@ -11,15 +11,39 @@ using link::Backend;
 using link::Link;
 using link::ReplyPiece;
 
+namespace {
+
+/// The time between two connections to a server that has fenced this worker out.
+constexpr base::Duration kFencedRetry = std::chrono::milliseconds(500);
+
+}  // namespace
+
+bool Handshakes::has_fence(const Link& link) const {
+  const bool carries_commands =
+      link.kind() == link::LinkKind::kMain || (link.is_lent() && !link.framer.expects_lines());
+  return carries_commands && !backends_.migration_of(backends_.of(link)).fence_name.empty();
+}
+
+std::string Handshakes::name_of(const Link& link, uint64_t fence) const {
+  const cluster::MarkCheck& check = backends_.plan_of(link.backend()).mark_check;
+  if (!check && !has_fence(link)) return {};
+  std::string name = redis::connection_name(worker_id_, check.view);
+  if (!has_fence(link)) return name;
+  return name +
+         redis::migration_suffix(backends_.migration_of(backends_.of(link)).fence_name, fence);
+}
+
 void Handshakes::begin(Link& link) {
   const BackendPlan& server = backends_.plan_of(link.backend());
   const cluster::MarkCheck& check = server.mark_check;
-  const std::string name = check ? redis::connection_name(worker_id_, check.view) : std::string();
-  const link::Credentials credentials{.user = server.user,
-                                      .password = server.password,
-                                      .database = server.database,
-                                      .readonly = server.says_readonly,
-                                      .name = name};
+  const std::string name = name_of(link, link.redis.first_fence);
+  link::Credentials credentials{.user = server.user,
+                                .password = server.password,
+                                .database = server.database,
+                                .readonly = server.says_readonly,
+                                .name = name};
+  if (has_fence(link))
+    credentials.fence_name = backends_.migration_of(backends_.of(link)).fence_name;
   auto greeting = dialects_.of(link.flavor()).greeting(link, credentials);
   if (check && !link.speaks_resp()) {
     const bool is_binary = link.flavor() == link::Flavor::kMemcachedBinary;
@@ -29,7 +53,11 @@ void Handshakes::begin(Link& link) {
     greeting.mark_reply = ++greeting.replies;
   }
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
-  link.expect_mark(greeting.mark_reply != 0 ? greeting.replies + 1 - greeting.mark_reply : 0);
+  const auto left_at = [&greeting](uint32_t reply) {
+    return reply != 0 ? greeting.replies + 1 - reply : 0;
+  };
+  link.expect_mark(left_at(greeting.mark_reply));
+  link.expect_migration_fence(left_at(greeting.fence_reply));
   turn_.wake_at(link.times.opened + backends_.of(link).limits().busy_timeout);
   turn_.attend(link);
 }
@@ -60,21 +88,58 @@ void Handshakes::on_new_view(Backend& backend, uint32_t former_fence) {
     is_connected = is_connected || link.state() != link::LinkState::kClosed;
   });
   Link& link = backend.main_link(link::Flavor::kResp2, 0);
-  if (!is_connected || !backends_.ensure_open(link)) return;
+  if (is_connected && backends_.ensure_open(link)) rename(link);
+}
+
+void Handshakes::rename(Link& link) {
   std::string request;
-  redis::append_rename(request, link.flavor(), redis::connection_name(worker_id_, check.view));
+  redis::append_rename(request, link.flavor(), name_of(link, link.redis.fence));
   requests_.append(link, request);
   requests_.expect(
       link,
       {.detail = link.redis.database, .arrival = turn_.now(), .kind = link::PendingKind::kDiscard});
 }
 
+bool Handshakes::passes_fence(Backend& backend, Link& link, uint64_t fence) {
+  const MigrationPlan& migration = backends_.migration_of(backend);
+  const bool was_behind = backend.newer_fence != 0;
+  const bool is_out = redis::is_fenced_out(link.redis.first_fence, fence);
+  backend.newer_fence = is_out && fence > migration.fence ? fence : 0;
+  primaries_.update_pause(backend, migration);
+  if (!is_out) return true;
+  if (backend.down()) {  // the server is alive, so its commands wait instead of failing
+    backend.on_ready();
+    backends_.report(link.backend(), LinkEvent::Kind::kUp, LinkLoss::kUnwanted);
+  }
+  primaries_.on_fenced_out(backend);
+  if (backend.newer_fence != 0) {
+    link.times.not_before = turn_.now() + kFencedRetry;
+    turn_.wake_at(link.times.not_before);
+    backend.last_refusal = "a migration has fenced this proxy, whose map is too old";
+    if (!was_behind)
+      backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kGreeting);
+    losses_.refuse_waiters(backend);
+  }
+  uploads_.take_back(link);
+  losses_.give_up(link);
+  return false;
+}
+
 void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
   Backend& backend = backends_.of(link);
   if (!piece.whole()) return losses_.drop(link, LinkLoss::kProtocol);
-  const auto verdict = link.awaits_mark()
-                           ? link::GreetingVerdict{judge_mark(backend, link, piece.view())}
-                           : dialects_.of(link.flavor()).judge_greeting(link, piece.view());
+  const std::string_view reply = piece.view();
+  link::GreetingVerdict verdict;
+  if (link.awaits_mark()) {
+    verdict.refusal = judge_mark(backend, link, reply);
+  } else if (!link.awaits_migration_fence()) {
+    verdict = dialects_.of(link.flavor()).judge_greeting(link, reply);
+  } else if (backends_.migration_of(backend).state &&
+             (reply.starts_with("-BUSY ") || reply.starts_with("-LOADING "))) {
+    verdict.refusal = reply.substr(1, reply.find('\r') - 1);  // the server may have a fence
+  } else if (!passes_fence(backend, link, redis::migration_fence_in(reply))) {
+    return;
+  }
   if (!verdict.refusal.empty()) {
     backend.last_refusal = verdict.refusal;
     return losses_.drop(link, LinkLoss::kGreeting);

@@ -2,6 +2,7 @@
 // requests leave only after the handshake, so a failed handshake executes no command.
 //
 // In a cluster, the handshake also checks the server's mark (consensus/cluster/mark_check.h).
+// It reads the fence of migrations too (migration_pause.h).
 #pragma once
 
 #include "consensus/base/byte_chain.h"
@@ -10,6 +11,7 @@
 #include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/requests.h"
 #include "proxy/relay/clients/clients.h"
+#include "proxy/relay/clients/uploads.h"
 #include "proxy/relay/dialect.h"
 #include "proxy/relay/receiver.h"
 #include "proxy/relay/shards/primaries.h"
@@ -21,7 +23,7 @@ class Handshakes {
  public:
   Handshakes(base::ChunkPool& chunks, Dialects& dialects, Receivers& receivers, Turn& turn,
              Backends& backends, Clients& clients, Links& links, Losses& losses,
-             Primaries& primaries, Requests& requests, uint64_t worker_id)
+             Primaries& primaries, Requests& requests, Uploads& uploads, uint64_t worker_id)
       : chunks_(chunks),
         dialects_(dialects),
         receivers_(receivers),
@@ -32,6 +34,7 @@ class Handshakes {
         losses_(losses),
         primaries_(primaries),
         requests_(requests),
+        uploads_(uploads),
         worker_id_(worker_id) {}
 
   /// Sends the greeting on a link whose socket has connected.
@@ -41,8 +44,15 @@ class Handshakes {
   /// Reacts to a new plan of the backend: tries a refused server again, and shows a primary that is
   /// being fenced that this worker knows the change.
   void on_new_view(link::Backend& backend, uint32_t former_fence);
+  /// Queues the request that gives the link its name with the plan's view and link.redis.fence.
+  void rename(link::Link& link);
+  /// Returns true if the link's name has a migration fence, because it may carry clients' commands.
+  bool has_fence(const link::Link& link) const;
 
  private:
+  std::string name_of(const link::Link& link, uint64_t fence) const;
+  /// Returns false if the link is closed, because the server has fenced it out.
+  bool passes_fence(link::Backend& backend, link::Link& link, uint64_t fence);
   /// Returns why the server must not be used, or "".
   std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
   void on_ready(link::Backend& backend, link::Link& link);
@@ -57,6 +67,7 @@ class Handshakes {
   Losses& losses_;
   Primaries& primaries_;
   Requests& requests_;
+  Uploads& uploads_;
   const uint64_t worker_id_;  // random
 };
 

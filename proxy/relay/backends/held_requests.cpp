@@ -41,7 +41,8 @@ HeldRequest HeldRequests::copy_front(Link& link, std::string_view answer) {
                    .bytes = {},
                    .backend = link.backend(),
                    .retry_at = turn_.now() + kPause,
-                   .answer = std::string(answer)};
+                   .answer = std::string(answer),
+                   .is_outdated = backends_.is_outdated(link)};
   link.requests().copy_range(chunks_, link.front_begin(), held.pending.end, held.bytes);
   return held;
 }
@@ -74,28 +75,49 @@ void HeldRequests::hold(Session& session, HeldRequest held) {
 void HeldRequests::hold_for_primary(Link& link, const Pending& pending, uint64_t begin) {
   base::ByteChain bytes;
   link.requests().copy_range(chunks_, begin, pending.end, bytes);
-  hold_unexecuted(backends_.of(link), pending, std::move(bytes));
+  hold_unexecuted(backends_.of(link), pending, std::move(bytes), backends_.is_outdated(link));
 }
 
-void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
-                                   std::string_view text) {
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending, std::string_view text,
+                                   bool is_outdated) {
   base::ByteChain bytes;
   bytes.append(chunks_, text);
-  hold_unexecuted(backend, pending, std::move(bytes));
+  hold_unexecuted(backend, pending, std::move(bytes), is_outdated);
 }
 
-void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending,
-                                   base::ByteChain bytes) {
+void HeldRequests::hold_unexecuted(Backend& backend, const Pending& pending, base::ByteChain bytes,
+                                   bool is_outdated) {
   HeldRequest held{.pending = pending,
                    .bytes = std::move(bytes),
                    .backend = backend.number(),
                    .retry_at = turn_.now(),
                    .answer = {},
-                   .is_lost = true};
+                   .is_lost = true,
+                   .is_outdated = is_outdated};
   Session* session = joins_.session_of(pending);
   if (session == nullptr) return give_up(held);
   dialects_.of(*session).append_end(held.answer, backend, pending, RequestEnd::kNotExecuted);
   hold(*session, std::move(held));
+}
+
+void HeldRequests::dispatch_again(Session& session, const Pending& pending,
+                                  base::ByteChain& command) {
+  auto input = std::make_unique<base::ByteChain>();
+  input->splice(chunks_, command);
+  if (session.backlog != nullptr) input->splice(chunks_, *session.backlog);
+  if (!session.carry.empty()) input->append(chunks_, session.carry.data(), session.carry.size());
+  session.carry.release();
+  session.backlog = std::move(input);
+  session.skip_next_reply = pending.shape == kSilent && !session.replies_off;
+  --pools_[session.listener_pool].counters.commands;  // the next dispatch counts it again
+  output_.answer(session, pending.slot, {}, true);
+  clients_.schedule(session);
+}
+
+void HeldRequests::on_new_fence(cluster::PoolId pool) {
+  for (HeldRequest& held : queue_) {
+    if (backends_[held.backend].pool() == pool) held.is_outdated = true;
+  }
 }
 
 bool HeldRequests::substitute_reply(const Pending& pending) {
@@ -156,7 +178,9 @@ void HeldRequests::retry(bool all) {
   held_bytes_ = 0;
   std::set<uint64_t> behind;  // clients with an earlier request that is still held
   Askers askers;
-  for (HeldRequest& held : waiting) {
+  while (!waiting.empty()) {
+    HeldRequest held = std::move(waiting.front());
+    waiting.pop_front();
     Session* session = joins_.session_of(held.pending);
     if (session == nullptr) {
       give_up(held);
@@ -171,7 +195,15 @@ void HeldRequests::retry(bool all) {
       continue;
     }
     --session->deferred;
-    if (!awaits_primary(*session, held, askers) && retry_now(*session, held)) continue;
+    const size_t count = queue_.size();
+    if (!awaits_primary(*session, held, askers) && retry_now(*session, held)) {
+      // The parts of a request that was split again take its place.
+      for (; queue_.size() > count; queue_.pop_back()) {
+        held_bytes_ -= queue_.back().bytes.size();
+        waiting.push_front(std::move(queue_.back()));
+      }
+      continue;
+    }
     behind.insert(session->client_id);
     held.retry_at = turn_.now() + kPause;
     hold(*session, std::move(held));
@@ -180,6 +212,7 @@ void HeldRequests::retry(bool all) {
 
 bool HeldRequests::awaits_primary(const Session& session, const HeldRequest& held, Askers& askers) {
   Backend& from = backends_[held.backend];
+  if (primaries_.primary_of(from).is_paused()) return true;
   if (!primaries_.is_in_shard(from)) return false;
   if (primaries_.holds_commands(primaries_.primary_of(from))) return true;
   const auto [entry, is_new] = askers.try_emplace(held.backend);
@@ -210,16 +243,39 @@ bool HeldRequests::retry_now(Session& session, HeldRequest& held) {
   }
   // Sentinels name one primary, which also takes the requests without a key.
   const bool has_one_primary = pool.plan->follows_servers && !pool.plan->by_slot;
-  Backend& destination = has_one_primary ? backends_[pool.plan->nodes.front()]
-                         : key           ? backends_.for_key(pool, *key)
-                                         : primaries_.primary_of(from);
-  if (!primaries_.is_in_shard(destination))
+  const MigrationPlan& migration = pool.plan->migration;
+  Backend* owner = migration.fence != 0 ? route_again(session, held, text)
+                   : has_one_primary    ? &backends_[pool.plan->nodes.front()]
+                   : key                ? &backends_.for_key(pool, *key)
+                                        : &primaries_.primary_of(from);
+  if (owner == nullptr) return true;
+  Backend& destination = *owner;
+  if (destination.is_paused()) return false;
+  if (!primaries_.is_in_shard(destination) && migration.fence_name.empty())
     return send_again(session, destination, held.pending, held.bytes, false);
   if (primaries_.holds_commands(destination)) return false;
   if (destination.available())
     return send_again(session, destination, held.pending, held.bytes, false);
   give_up(held);  // no new primary will come
   return true;
+}
+
+Backend* HeldRequests::route_again(Session& session, HeldRequest& held, std::string_view request) {
+  Backend& former = primaries_.primary_of(backends_[held.backend]);
+  const NewRoute route =
+      dialects_.of(session).route_again(session, held.pending, request, former, held.is_outdated);
+  if (route.backend != nullptr) return route.backend;
+  held.bytes.clear(chunks_);
+  if (!route.reply.empty()) answer(held.pending, route.reply);
+  for (const NewRoute::Part& part : route.parts) {
+    joins_.move_fragment(part.pending, former.number());
+    hold_unexecuted(former, part.pending, part.request, false);
+  }
+  if (!route.command.empty()) {
+    held.bytes.append(chunks_, route.command);
+    dispatch_again(session, held.pending, held.bytes);
+  }
+  return nullptr;
 }
 
 void HeldRequests::sort_by_slots() {

@@ -43,6 +43,7 @@ struct HeldRequest {
   std::optional<uint16_t> key_slot{};  ///< set by hold(); UINT16_MAX for a request without a key
   bool is_lost =
       false;  ///< no server has answered, so giving up counts as a failure of the backend
+  bool is_outdated = false;  ///< a migration has paused the pool since the request was routed
 };
 
 class HeldRequests {
@@ -76,8 +77,15 @@ class HeldRequests {
   /// it. `begin` is the offset of the request in the link's queue.
   void hold_for_primary(link::Link& link, const link::Pending& pending, uint64_t begin);
   /// Holds a request that `backend` has not executed, and that is on no link.
-  void hold_unexecuted(link::Backend& backend, const link::Pending& pending, base::ByteChain bytes);
-  void hold_unexecuted(link::Backend& backend, const link::Pending& pending, std::string_view text);
+  void hold_unexecuted(link::Backend& backend, const link::Pending& pending, base::ByteChain bytes,
+                       bool is_outdated = false);
+  void hold_unexecuted(link::Backend& backend, const link::Pending& pending, std::string_view text,
+                       bool is_outdated);
+  /// Ends the slot of the session's last command without a reply, and puts `command` in front of
+  /// the session's input. REQUIRES: no server has executed it, and the session is not being read.
+  void dispatch_again(Session& session, const link::Pending& pending, base::ByteChain& command);
+  /// Notes that the migration fence of the pool has changed.
+  void on_new_fence(cluster::PoolId pool);
   /// Returns true if the request depends on the state of its link, and so cannot be retried.
   static bool is_bound(const link::Link& link, const link::Pending& pending) {
     return link.kind() == link::LinkKind::kPinned && !pending.is_blocking && pending.opcode != 0;
@@ -116,6 +124,9 @@ class HeldRequests {
   bool awaits_primary(const Session& session, const HeldRequest& held, Askers& askers);
   /// Returns false if the request must be held again. Otherwise sends or answers the request.
   bool retry_now(Session& session, HeldRequest& held);
+  /// Returns the backend for a request of a pool whose keys have migrated. Returns nullptr if the
+  /// request was answered or replaced.
+  link::Backend* route_again(Session& session, HeldRequest& held, std::string_view request);
   void answer(const link::Pending& pending, std::string_view reply);
   /// Prepares the retry of a request from a session with CLIENT TRACKING.
   void leave_tracking_link(Session& session, const link::Pending& pending,

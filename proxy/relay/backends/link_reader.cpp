@@ -71,8 +71,8 @@ void LinkReader::read_replies(Link& link, const char* begin, const char* end) {
           link, may_be_broken_by_client(link) ? LinkLoss::kUnwanted : LinkLoss::kProtocol);
     }
     if (link.state() == LinkState::kHandshake) [[unlikely]] {
-      // The user may lack the right to read the mark.
-      if (!link.awaits_mark()) count_handshake_error(link, piece);
+      // The user may lack the right to read the mark or the fence.
+      if (!link.awaits_mark() && !link.awaits_migration_fence()) count_handshake_error(link, piece);
       handshakes_.on_reply(link, piece);
     } else if (link.framer.piece_is_push() || link.pendings().empty()) [[unlikely]] {
       // A RESP3 push that no receiver wants is dropped: it cannot be mistaken for a reply.
@@ -134,7 +134,8 @@ bool LinkReader::intercept_error(Link& link, const ReplyPiece& piece) {
     losses_.give_up(link);
     return true;
   }
-  const bool may_retry = link.redis.follows_redirects || primaries_.is_in_shard(backends_.of(link));
+  const bool may_retry = link.redis.follows_redirects || link.redis.is_interrupted ||
+                         primaries_.is_in_shard(backends_.of(link));
   if (may_retry && dialects_.of(link.flavor()).redirect(link, piece)) return true;
   if (piece.whole() && !link.pendings().front().runs_script)
     recovery_.look_for_readonly(link, piece.view());

@@ -21,8 +21,10 @@ constexpr size_t kOwedReplyBytes = 16 * limits::kMiB;
 }  // namespace
 
 OrWait<PinResult> Links::pin(Session& session, Backend& backend, uint32_t own) {
-  if (primaries_.is_in_shard(backend)) {
+  if (primaries_.is_in_shard(backend) || backend.is_paused() ||
+      backends_.migration_of(backend).fence != 0) {
     if (primaries_.holds_commands(backend)) return Wait::kPrimary;
+    if (backend.is_paused()) return PinResult::kUnavailable;
     if (session.keeps_order && session.slots.in_flight() > own) return Wait::kAnswered;
   }
   if (backend.request_fault()) [[unlikely]] {
@@ -106,7 +108,7 @@ bool Links::retry_on_side(Link& link, const Pending& pending, Session& session) 
       (session.side != nullptr &&
        (session.side->backend() != link.backend() || session.side->flavor() != link.flavor()));
   if (pending.is_write || pending.is_retry || later_write || is_aside_elsewhere ||
-      session.deferred == UINT16_MAX) {
+      session.deferred == UINT16_MAX || backends_.is_outdated(link)) {
     return false;
   }
   // No client's holdings include the copy of the request, so shedding could not free it.
@@ -246,7 +248,7 @@ OrWait<Pick> Links::pick_slow_path(Session& session, Backend& backend, Use use, 
   };
   if (primaries_.holds_commands(backend)) [[unlikely]]
     return Wait::kPrimary;
-  if (!backend.available()) [[unlikely]]
+  if (!backend.available() || backend.is_paused()) [[unlikely]]
     return refuse();
   if (backend.request_fault()) [[unlikely]] {
     const Pick passed = pass_request_fault(session, backend);

@@ -139,7 +139,8 @@ void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& agai
   cancel_partial_reply(link);
 
   const bool is_of_replica = link.redis.follows_redirects && backends_.is_replica(backend);
-  const bool moves = primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend));
+  const bool moves = backends_.is_outdated(link) ||
+                     (primaries_.is_in_shard(backend) && (may_retry || waits_for_primary(backend)));
   uint64_t begin = link.front_begin();
   for (uint32_t i = 0; i < pendings.size(); ++i) {
     const Pending& pending = pendings[i];
@@ -219,7 +220,7 @@ void Losses::refuse_waiters(Backend& backend) {
   backend.waiters.deferred.clear();
   for (link::DeferredAsk& ask : deferred) {
     if (Session* session = clients_.find_live(ask.pending.owner)) --session->deferred;
-    if (waits_for_primary(backend)) {
+    if (waits_for_primary(backend) || backend.available()) {
       held_.hold_unexecuted(backend, ask.pending, std::move(ask.bytes));
       continue;
     }

@@ -6,6 +6,7 @@
 //   a command that blocks         in place of an error, its client is closed
 //
 // In a shard, the requests that may be retried are held for its primary, whoever that will be.
+// They are also held if a migration may have given their keys another owner.
 //
 // tests/conversation/relay/loss.txt shows each case. In a quorum pool, a lost request is one
 // replica's missing vote, and proxy/quorum/coordinator.h decides the client's outcome.
@@ -65,8 +66,8 @@ class Losses {
   /// Handles a reply that has begun and will not end. Its beginning is taken back from the slot; if
   /// the client has already been sent a part, the client is closed.
   void cancel_partial_reply(link::Link& link);
-  /// Fails the reads that wait for a side link, or holds them for the shard's primary. Resumes the
-  /// sessions that wait for a side link.
+  /// Fails the reads that wait for a side link, or holds them if a server may take them. Resumes
+  /// the sessions that wait for a side link.
   void refuse_waiters(link::Backend& backend);
 
  private:

@@ -76,7 +76,8 @@ bool Disconnects::has_work_left(const Session& session) {
     const PoolPlan& plan = *pools_[session.listener_pool].plan;
     const bool is_redis_shard =
         plan.protocol == cluster::Protocol::kRedis && plan.has_shard_replicas();
-    const bool may_be_retried = plan.follows_servers || is_redis_shard || session.routes_keys;
+    const bool may_be_retried = plan.follows_servers || is_redis_shard || session.routes_keys ||
+                                plan.migration.state.has_value();
     if (may_be_retried && session.slots.in_flight() != 0) return true;
   }
   bool has_any = false;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,8 @@
 #include "consensus/base/slab.h"
 
 namespace quorate::relay {
+
+struct ServingPlan;
 
 enum class JoinKind : uint8_t {
   kElements,      ///< MGET: arrays; element i is the next element of fragment order[i]
@@ -89,6 +92,8 @@ struct Join {
   size_t key_bytes = 0;  ///< the part of `memory` that counts for the session: Joins::count_keys()
   base::Reservation reservation;  ///< for rendering a large reply
   JoinMemory memory;
+  /// A list of keys during a migration: the plan whose ring tells the keys from their copies.
+  std::shared_ptr<const ServingPlan> plan;
 
   std::vector<Fragment>& fragments() { return memory.fragments; }
 

@@ -248,4 +248,34 @@ void Joins::move_fragment(const Pending& pending, cluster::BackendId backend) {
   if (Join* join = open_.find(pending.owner)) join->fragments()[pending.slot].backend = backend;
 }
 
+std::vector<Pending> Joins::split(Session& session, Pending whole, JoinKind kind,
+                                  const std::vector<uint16_t>& part_of_key, uint32_t parts) {
+  if (!receives(whole)) {
+    Join& join = open_.emplace();
+    join.session = session.id;
+    join.slot = std::exchange(whole.slot, 0);
+    join.kind = kind;
+    join.is_write = whole.is_write;
+    join.is_silent = std::exchange(whole.shape, kAsIs) == kSilent;
+    join.open_fragments = 1;
+    join.fragments().resize(1);
+    if (kind == JoinKind::kElements) join.memory.order.assign(part_of_key.size(), 0);
+    whole.owner = join.id;
+    whole.kind = PendingKind::kReceiver;
+    whole.receiver = id();
+  }
+  Join& join = *open_.find(whole.owner);
+  std::vector<Pending> requests(parts, whole);
+  for (uint32_t part = 1; part < parts; ++part) {
+    requests[part].slot = static_cast<uint32_t>(join.fragments().size());
+    join.fragments().emplace_back();
+    ++join.open_fragments;
+  }
+  size_t key = 0;
+  for (uint16_t& fragment : join.memory.order) {
+    if (fragment == whole.slot) fragment = static_cast<uint16_t>(requests[part_of_key[key++]].slot);
+  }
+  return requests;
+}
+
 }  // namespace quorate::relay

@@ -53,6 +53,10 @@ class Joins final : public Receiver {
   void end_fragment(const link::Pending& pending, std::string_view reply);
   /// Records that a fragment's request was sent again, to `backend`.
   void move_fragment(const link::Pending& pending, cluster::BackendId backend);
+  /// Returns the requests for `parts` fragments that replace the held request `whole`, whose key i
+  /// goes to part_of_key[i]. Opens a join of `kind` in its slot, unless it is a fragment already.
+  std::vector<link::Pending> split(Session& session, link::Pending whole, JoinKind kind,
+                                   const std::vector<uint16_t>& part_of_key, uint32_t parts);
   /// Frees the keys and replies that the session's joins hold, so that these commands get an error.
   void drop_replies(Session& session);
   /// Frees the spare room of the buffers that open joins have inherited. It counts for no client.

@@ -14,7 +14,8 @@ using link::PendingKind;
 
 namespace {
 
-/// An upload up to this size is kept until its reply, so that it outlasts a switchover.
+/// An upload up to this size is kept until its reply, so that it outlasts a switchover, or the
+/// pause of a migration.
 constexpr size_t kKeptUploadBytes = 16 * limits::kMiB;
 
 }  // namespace
@@ -34,10 +35,13 @@ void Uploads::begin(Session& session, Link& link, std::string_view bytes, Reques
                      .runs_script = traits.runs_script};
     return;
   }
-  session.large->is_kept = primaries_.has_failover_target(backends_.of(link));
+  const link::Backend& backend = backends_.of(link);
+  session.large->is_kept =
+      primaries_.has_failover_target(backend) || backends_.migration_of(backend).state;
   // An upload keeps no sent bytes, so the link's earlier requests cannot be retried either.
   if (!session.large->is_kept) link.requests().release_sent(chunks_);
   requests_.append(link, bytes);
+  session.large->begin = link.requests().end() - bytes.size();
   traits.is_upload = true;
   link.fences.ran_unknown = true;  // the command's options have not arrived yet
   requests_.open(session, link, traits);
@@ -112,6 +116,26 @@ void Uploads::abandon(Session& session) {
     losses_.drop(*session.large->link, LinkLoss::kUnwanted);
   }
   session.large.reset();
+}
+
+void Uploads::take_back(Link& link) {
+  Session* session = clients_.find_live(link.owner);
+  if (session == nullptr || session->large == nullptr || session->large->link != &link) return;
+  const session::LargeInput& large = *session->large;
+  const uint64_t end = link.requests().end();
+  // The bytes will count as the client's unread commands.
+  const uint64_t room = pools_[session->listener_pool].plan->limits.max_client_output / 2;
+  if (!large.is_kept || large.answered || large.begin < link.requests().kept() ||
+      end - large.begin > room || link.pendings().back().kind != PendingKind::kClient) {
+    return losses_.give_up(link);
+  }
+  base::ByteChain bytes;
+  link.requests().copy_range(chunks_, large.begin, end, bytes);
+  const Pending request = link.pendings().back();
+  link.pendings().back().kind = PendingKind::kDiscard;
+  session->large.reset();
+  held_.dispatch_again(*session, request, bytes);
+  losses_.give_up(link);
 }
 
 void Uploads::send(Session& session, const char* bytes, size_t count) {

@@ -8,6 +8,7 @@
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
+#include "proxy/relay/backends/held_requests.h"
 #include "proxy/relay/backends/lent_links.h"
 #include "proxy/relay/backends/losses.h"
 #include "proxy/relay/backends/requests.h"
@@ -25,7 +26,7 @@ class Uploads {
  public:
   Uploads(base::ChunkPool& chunks, Dialects& dialects, Turn& turn, Pools& pools, Backends& backends,
           Clients& clients, Memory& memory, Output& output, Fences& fences, Requests& requests,
-          Links& links, Losses& losses, LentLinks& lent, Primaries& primaries)
+          Links& links, Losses& losses, LentLinks& lent, Primaries& primaries, HeldRequests& held)
       : chunks_(chunks),
         dialects_(dialects),
         turn_(turn),
@@ -39,7 +40,8 @@ class Uploads {
         links_(links),
         losses_(losses),
         lent_(lent),
-        primaries_(primaries) {}
+        primaries_(primaries),
+        held_(held) {}
 
   /// Sends the beginning of a large command on a lent link. consume() sends the rest. A main link
   /// cannot wait for one client, so a memcached command for such a link is gathered first.
@@ -50,6 +52,9 @@ class Uploads {
   Consumed consume(Session& session, const char* begin, const char* end);
   /// Drops an incomplete command. Its link is closed, so the server never executes the command.
   void abandon(Session& session);
+  /// Closes the link if an incomplete command streams to it. That command is dispatched again if
+  /// the link has kept its bytes, and fails otherwise.
+  void take_back(link::Link& link);
   /// Closes a client in the middle of a command of any size, which is not executed. The client gets
   /// `error` as the reply to that command.
   void give_up(Session& session, std::string_view error);
@@ -78,6 +83,7 @@ class Uploads {
   Losses& losses_;
   LentLinks& lent_;
   Primaries& primaries_;
+  HeldRequests& held_;
 };
 
 }  // namespace quorate::relay

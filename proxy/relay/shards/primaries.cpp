@@ -69,6 +69,11 @@ void Primaries::move(const ShardPlan& before, cluster::BackendId new_primary, Ch
 }
 
 bool Primaries::waits_after_failure(const Backend& backend) {
+  if (backend.is_paused()) return wait(backend);
+  if (backend.number() < servers_.size() && servers_[backend.number()].fenced_at == turn_.now()) {
+    resume_soon(turn_.now() + std::chrono::milliseconds(1));
+    return true;
+  }
   if (!is_in_shard(backend) || has_other_primary(backend)) return false;
   // A drill has failed this request alone, so no other primary will come.
   if (backend.request_fault() && backend.available()) return false;
@@ -99,8 +104,20 @@ void Primaries::schedule_soon(const Session& session) {
   resume_soon();
 }
 
+void Primaries::update_pause(Backend& backend, const MigrationPlan& migration) {
+  if (backend.newer_fence != 0 && (backend.newer_fence <= migration.fence || backend.removed())) {
+    backend.newer_fence = 0;
+    backend.last_refusal.clear();
+    backend.end_backoff(turn_.now());
+  }
+  const bool pauses = migration.is_paused() || backend.newer_fence != 0;
+  if (pauses == backend.is_paused()) return;
+  backend.set_paused(pauses);
+  servers_[backend.number()].last_asked = {};
+}
+
 void Primaries::on_ready(const Backend& backend) {
-  if (!is_in_shard(backend) || backend.is_switching_over()) return;
+  if (!is_in_shard(backend) || backend.is_switching_over() || backend.is_paused()) return;
   if (std::exchange(servers_[backend.number()].last_asked, {}) != base::Instant{}) resume_all();
 }
 

@@ -7,6 +7,9 @@
 // The deadline belongs to the shard, not to a command: after the pool's wait limit all commands go
 // on, to the primary or to their error. HeldRequests keeps the requests that had left already, and
 // LinkRecovery closes the links of a former primary.
+//
+// Commands wait in the same way for a backend that a migration has paused, also without a shard.
+// After the deadline they fail.
 #pragma once
 
 #include <optional>
@@ -60,7 +63,7 @@ class Primaries {
 
   /// Returns true if a new command for the backend must return Wait::kPrimary.
   bool holds_commands(const link::Backend& backend) {
-    if (backend.is_switching_over()) return wait(backend);
+    if (backend.is_switching_over() || backend.is_paused()) return wait(backend);
     if (backend.available()) return false;
     const bool is_cache_with_replica =
         backend.number() < servers_.size() && servers_[backend.number()].is_cache_with_replica;
@@ -79,6 +82,13 @@ class Primaries {
     if (!is_in_shard(backend)) return;
     servers_[backend.number()].new_until = turn_.now() + backend.limits().wait_limit();
   }
+  /// Sets Backend::is_paused() from the pool's plan and from Backend::newer_fence.
+  void update_pause(link::Backend& backend, const MigrationPlan& migration);
+  /// The server has fenced a connection out. The commands that this event wakes are tried again.
+  void on_fenced_out(const link::Backend& backend) {
+    servers_[backend.number()].fenced_at = turn_.now();
+  }
+
   /// A link to the backend has finished its handshake.
   void on_ready(const link::Backend& backend);
   void on_time();
@@ -94,6 +104,7 @@ class Primaries {
     base::Instant new_until{};  ///< this worker may still have to connect to a new primary
     base::Instant deadline{};   ///< the end of the current wait
     base::Instant last_asked{};
+    base::Instant fenced_at = base::kNever;
   };
 
   void adopt_cache(const PoolPlan* before, const PoolPlan& plan);

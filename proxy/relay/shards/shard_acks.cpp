@@ -161,7 +161,9 @@ void ShardAcks::on_link_closing(const Link& link, LinkLoss loss) {
   }
   if (&link == other_with_commands_) other_with_commands_ = nullptr;
   if (&link != ack_link_) return;
-  if (loss == LinkLoss::kUnwanted && !tracker_.is_unanswered()) {
+  // The rounds of a link that was never ready have not left, so the next round replaces them.
+  if (loss == LinkLoss::kUnwanted &&
+      (!tracker_.is_unanswered() || link.state() < LinkState::kReady)) {
     ack_link_ = nullptr;
     return;
   }

@@ -12,6 +12,7 @@
 #include <array>
 #include <string_view>
 
+#include "backends/redis/connection_names.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/data_mark.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -50,6 +51,10 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .is_used_in = [](const PoolPlan& pool) { return !pool.shards.empty(); },
      .refused_prefix = cluster::kReservedKeyPrefix,
      .error = kReservedKey},
+    {.name = redis::kMigrationFenceKey,
+     .is_used_in = [](const PoolPlan& pool) { return pool.migration.has_fence_key(); },
+     .refused_prefix = cluster::kReservedKeyPrefix,
+     .error = "ERR keys that begin with \"~q:\" are the proxy's own in a pool that has migrated"},
 });
 
 inline bool has_reserved_keys(const PoolPlan& pool) {

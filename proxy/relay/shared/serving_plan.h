@@ -17,6 +17,7 @@
 #include "backends/link/pool_limits.h"
 #include "backends/tls/choice.h"
 #include "backends/wire/acl.h"
+#include "consensus/base/random.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
@@ -97,8 +98,11 @@ struct MigrationPlan {
   std::string fence_name;  ///< cluster::fence_name_of(); empty if the pool's keys cannot migrate
   uint64_t fence = 0;      ///< Pool::migration_fence
   std::optional<cluster::MigrationState> state;  ///< set while a migration runs
+  bool has_begun_any = false;                    ///< a migration runs or has run
 
   bool is_paused() const { return state == cluster::MigrationState::kPaused; }
+  /// Returns true if the servers may have the key of the fence.
+  bool has_fence_key() const { return has_begun_any || fence != 0; }
 };
 
 /// What a pool is to this proxy. Only the workers' plan has pools that are not kServed.
@@ -199,7 +203,21 @@ struct PoolPlan {
   }
   /// Returns true if a server cannot notice that a command uses a key of another backend. The nodes
   /// of a Redis Cluster notice that.
-  bool hides_sharding() const { return nodes.size() > 1 && !by_slot && !is_quorum(); }
+  bool hides_sharding() const { return !has_one_backend() && !by_slot && !is_quorum(); }
+  /// Returns true if one backend has all keys. A migration may have a second node.
+  bool has_one_backend() const {
+    return nodes.size() == 1 || (migration.state && holders.size() == 1);
+  }
+  /// Returns true for a new node before the cutover of a migration, and a leaving node after it.
+  bool is_off_ring(cluster::BackendId node) const {
+    return migration.state && !holders.contains(node);
+  }
+  /// Returns true if the node's key is a copy that a migration has made, or has not deleted yet.
+  bool is_copy(std::string_view key, cluster::BackendId node) const {
+    if (!migration.state) return false;
+    base::Random unused(0);  // a pool that migrates has no random distribution
+    return nodes[placement.owner(key, unused)] != node;
+  }
   /// Returns the key's slot or backend. One command may name only keys of the same group.
   uint32_t group_of(std::string_view key, cluster::BackendId backend) const {
     return by_slot ? ring::redis_cluster_slot(key) : backend;

@@ -11,7 +11,8 @@ namespace {
 simulation::BackendSpec take_server(std::string_view& word) {
   simulation::BackendSpec server{.letter = word.front()};
   server.run_id = std::string(1, server.letter);
-  for (word.remove_prefix(1); word.find_first_of("!'") == 0; word.remove_prefix(1)) {
+  for (word.remove_prefix(1); word.find_first_of("!'.") == 0; word.remove_prefix(1)) {
+    if (word.front() == '.') server.on_ring = false;
     if (word.front() == '!') server.ejected = true;
     if (word.front() == '\'') server.run_id += '\'';
   }

@@ -5,6 +5,7 @@
 //   A>E       A switches over to E
 //   A-E       E belongs to the shard, and is neither primary nor replica
 //   A!+E      A is ejected
+//   A.+E      a migration has the shard off the ring
 //   A'+E      the shard names a second process of A; A'' names a third
 //
 // A shard's view begins at 1. It grows when another process is promoted, and when a replica becomes

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "backends/redis/connection_names.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/text.h"
 #include "proxy/redis/quorum/quorum_links.h"
@@ -185,6 +186,10 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     rule_words_.read(value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
+  else if (name == "migration")
+    set_migration(value);
+  else if (name == "fence")
+    settings_.migration.fence = number();
   else if (name == "epoch")
     settings_.epoch = number();
   else if (name == "users")
@@ -216,6 +221,17 @@ void Stage::set_reads(std::string_view from) {
   settings_.reads_early = from == "early";
 }
 
+void Stage::set_migration(std::string_view state) {
+  using enum cluster::MigrationState;
+  relay::MigrationPlan& migration = settings_.migration;
+  migration.fence_name = "p";
+  migration.state.reset();
+  if (state != "none")
+    migration.state = state == "copying" ? kCopying : state == "paused" ? kPaused : kCleaning;
+  migration.has_begun_any = migration.has_begun_any || migration.state;
+  ++settings_.epoch;
+}
+
 void Stage::make_pool(std::string_view text) {
   const std::string_view protocol = next_word(text);
   if (loop_ == nullptr) {
@@ -235,8 +251,9 @@ void Stage::make_pool(std::string_view text) {
     }
     words.push_back(word);
     const std::string_view state = word.substr(1);
-    backends.push_back(
-        {.letter = word[0], .ejected = !state.empty(), .on_ring = state != "!rehash"});
+    backends.push_back({.letter = word[0],
+                        .ejected = state.starts_with('!'),
+                        .on_ring = state != "!rehash" && state != "."});
   }
   if (has_shards_) backends = shard_words_.read(words, settings_);
   for (auto& backend : backends) {
@@ -344,6 +361,10 @@ bool Stage::act(std::string_view who, std::string_view what) {
       const std::string_view key = next_word(what);
       const std::string_view meta = next_word(what);
       replicas_->hold(static_cast<uint32_t>(who[0] - 'A'), key, meta, what);
+      return true;
+    }
+    if (verb == "fences") {
+      migration_fences_[who[0]] = what;
       return true;
     }
     if (verb == "restarts") {
@@ -498,12 +519,18 @@ void Stage::answer_greetings() {
     const char letter = static_cast<char>('A' + socket.backend);
     const bool silent = welcomes_.contains(letter) && welcomes_.at(letter) == Welcome::kSilent;
     if (silent || socket.link->state() != link::LinkState::kHandshake) return;
+    const bool asks_fence = socket.from_relay.find("ZSCORE") != std::string::npos;
     const bool asks_run_id = std::exchange(socket.from_relay, {}).ends_with("Server\r\n");
-    const uint32_t replies = socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0);
+    const uint32_t replies =
+        socket.link->greeting_replies_left() - (asks_run_id ? 1 : 0) - (asks_fence ? 2 : 0);
     const bool on_quorum_link = redis::is_quorum_link(loop_->core(), *socket.link);
     socket.to_relay += greeting_replies(socket.link->flavor(), on_quorum_link ? 1 : replies,
                                         100 + socket.number, redis_version_);
     if (on_quorum_link) socket.to_relay += Replicas::greeting_replies();
+    if (asks_fence) {
+      wire::append_bulk(socket.to_relay, "");  // no mark
+      wire::append_bulk(socket.to_relay, migration_fences_[letter]);
+    }
     if (asks_run_id) {
       const std::string run_id = letter + std::string(restarts_[letter], '\'');
       wire::append_bulk(socket.to_relay, "# Server\r\nrun_id:" + run_id + "\r\n");
@@ -536,8 +563,12 @@ void Stage::answer_fences() {
   });
 }
 
-/// Returns `line` without the random part of the name of an ack channel.
+/// Returns `line` without the random part of the name of an ack channel, or of a connection.
 static std::string without_secret(std::string line) {
+  if (const size_t name = line.find(redis::kWorkerName); name != std::string::npos) {
+    const size_t worker = name + redis::kWorkerName.size();
+    return line.replace(worker, line.find(':', worker) - worker, "W");
+  }
   const size_t prefix = line.find(cluster::kAckChannelPrefix);
   const size_t dot = line.find('.', prefix);
   if (dot == std::string::npos) return line;

@@ -4,6 +4,8 @@
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
 //   pool redis A rule=m:>CD       prefix rules (rule_words.h)
+//   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
+//                                 states: copying, paused, cleaning, none
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
 //   1/3> GET a                    client 1 sends three bytes at a time
 //   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
@@ -14,6 +16,7 @@
 //   1 ends · breaks · takes 100 · takes nothing · takes all        A likewise
 //   A refuses · hangs · accepts · is silent    the outcome of the next connections to A
 //   A restarts                    the next connections to A reach another process
+//   A fences 5                    the migration fence that the next connections to A read
 //   news A answers · unreachable · readonly · replaced    from the control thread (BackendNews)
 //   A holds k META VALUE          with quorum=yes: the state that replica A gives to direct reads
 //   reconfigure · no leader       with quorum=yes: a slot changes its replicas; the group is lost
@@ -69,6 +72,7 @@ class Stage {
   bool set_option(std::string_view name, std::string_view value);
   void set_consistency(std::string_view mode);
   void set_reads(std::string_view from);
+  void set_migration(std::string_view state);
   bool speak(std::string_view who, std::string_view text, bool raw);
   bool act(std::string_view who, std::string_view what);
   bool tell_news(std::string_view text);
@@ -100,6 +104,7 @@ class Stage {
   std::map<uint64_t, FenceAnswers> fences_;
   std::map<char, Welcome> welcomes_;
   std::map<char, size_t> restarts_;
+  std::map<char, std::string> migration_fences_;
   std::vector<simulation::Dial> waiting_;
   bool together_ = false;
   bool shows_fences_ = false;

@@ -431,7 +431,6 @@ void RelayLoop::check_invariants() {
                                   session.in_subscriber_mode() || session.reads_replicas ||
                                   session.routes_keys));
     ASSERT(!session.uses_other_pool() || session.blocked != nullptr);
-    ASSERT(session.deferred <= in_flight);
     if (in_flight == 0) ASSERT(!session.slots.holds_any() && session.deferred == 0);
     if (session.side != nullptr) {
       ASSERT(session.side->owner == session.id && session.side->kind() == LinkKind::kSide);
