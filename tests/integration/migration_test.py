@@ -186,7 +186,7 @@ class Plans(MigrationTest):
         self.assertIn(f"migrates {len(keys_on(second))} keys", plan)
 
     def test_a_migration_that_would_not_finish_is_refused(self):
-        (first,), (second,) = self.nodes(2)
+        first, second = self.shard_server("--unixsocket", self.path("first.sock")), self.shard_server()
         a, = self.found_with_nodes([[first]])
         self.fill(a)
         with Resp(second.address) as server:
@@ -194,7 +194,7 @@ class Plans(MigrationTest):
             self.assertIn("refuses CLIENT KILL, RESTORE", self.refusal(a, "add", second.address))
             server.ask_all([("ACL", "SETUSER", "default", "+@all"), ("CONFIG", "SET", "maxmemory", "800kb")])
             self.assertIn("has room for 0 B", self.refusal(a, "add", second.address))
-        self.assertIn("the same server", self.refusal(a, "add", f"localhost:{first.port}"))
+        self.assertIn("the same server", self.refusal(a, "add", "unix:" + self.path("first.sock")))
         self.assertIn("two backends at", self.refusal(a, "add", first.address, "--name", "twin"))
         self.assertEqual(self.missing(a), [])
 
