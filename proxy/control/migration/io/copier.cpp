@@ -78,11 +78,12 @@ CopierResult Copier::connect(const CopierTask& task) {
   CopierResult result;
   for (const auto& entry : task.servers) {
     const size_t index = entry.first;
-    const NodeConnection& node =
+    NodeConnection& node =
         nodes_
             .try_emplace(index, site_, index, endpoint_of(site_.servers[index].server()),
                          retry_policy_)
             .first->second;
+    node.require_own_data();
     for (const auto& earlier : result.run_ids) node.require_other_than(nodes_.at(earlier.first));
     result.run_ids[index] = node.run_id();
   }

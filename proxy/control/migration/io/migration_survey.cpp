@@ -106,7 +106,7 @@ class Surveyor {
   void refuse(const std::string& why) {
     if (!survey_.refusal.empty()) return;
     survey_.refusal = "the keys cannot migrate: " + why +
-                      ". --no-migrate changes the ring without them, and they are then not found";
+                      ". Repair that first; or give the keys up with --no-migrate";
   }
 
   void connect() {
@@ -120,6 +120,7 @@ class Surveyor {
         throw;
       }
       NodeConnection& node = nodes_.at(index);
+      if (!node.node().is_off_ring) node.require_own_data();
       for (const auto& [other, earlier] : nodes_) {
         if (other != index) node.require_other_than(earlier);
       }

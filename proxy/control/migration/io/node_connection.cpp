@@ -68,13 +68,17 @@ NodeConnection::NodeConnection(const MigrationSite& site, size_t node, keys::End
                                keys::RetryPolicy& retry_policy)
     : site_(site), node_(node), endpoint_(std::move(endpoint)), keyspace_(endpoint_, retry_policy) {
   run_id_ = keys::info_field(keyspace_.info("server"), "run_id").substr(0, cluster::kMaxNameBytes);
+  const std::string refusal = run_id_.empty() ? "the server does not report its run_id"
+                                              : site.servers[node].refusal(run_id_);
+  if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);
+}
+
+void NodeConnection::require_own_data() {
   const keys::Reply text = keyspace_.ask(
       0, {"GETRANGE", std::string(cluster::kViewKey), "0", std::to_string(cluster::kMaxMarkBytes)});
   uint32_t known_fence = 0;
   std::string refusal =
       server().mark_check.judge(cluster::parse_mark(text.text), known_fence).refusal;
-  if (refusal.empty()) refusal = site.servers[node].refusal(run_id_);
-  if (refusal.empty() && run_id_.empty()) refusal = "the server does not report its run_id";
   if (refusal.empty() && keys::info_field(keyspace_.info("replication"), "role") != "master")
     refusal = "the server is a replica";
   if (!refusal.empty()) throw keys::Error(endpoint_.name + ": " + refusal);

@@ -41,8 +41,8 @@ void raise_migration_fence(keys::Keyspace& server, const std::string& pool, uint
 
 class NodeConnection {
  public:
-  /// Connects, and throws unless the server is a primary that has only this pool's keys in the
-  /// pool's databases. `site` and `retry_policy` must outlive the object.
+  /// Connects, and throws if another backend has this server. `site` and `retry_policy` must
+  /// outlive the object.
   NodeConnection(const MigrationSite& site, size_t node, keys::Endpoint endpoint,
                  keys::RetryPolicy& retry_policy);
 
@@ -58,6 +58,8 @@ class NodeConnection {
   void scan(const std::function<bool(uint32_t database, keys::Words&)>& visit);
   /// Returns the database at `other` that stands for `database` here. Throws if there is none.
   uint32_t database_at(const NodeConnection& other, uint32_t database) const;
+  /// Throws unless the server is a primary, and its data is that of this node.
+  void require_own_data();
   /// Throws if both connections reach the same keys.
   void require_other_than(const NodeConnection& other) const;
   /// Returns the bytes that the server can still take, or nullopt if it has no maxmemory.
