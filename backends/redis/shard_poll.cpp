@@ -140,8 +140,10 @@ class PollReader {
   PollReader(const Pipeline& commands, std::span<const std::string> replies)
       : commands_(commands), replies_(replies) {}
 
+  std::string_view next_bytes() { return replies_[next_++]; }
+
   wire::RespTree next() {
-    auto reply = wire::parse_resp_tree(replies_[next_++]);
+    auto reply = wire::parse_resp_tree(next_bytes());
     if (reply.ok()) return std::move(reply).value();
     return {.kind = ReplyKind::kError, .text = "the reply is not RESP2"};
   }
@@ -187,6 +189,10 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply) {
   return cluster::parse_mark(value.text);
 }
 
+void ask_for_migration_fence(Pipeline& commands) { commands.add({"eXISTS", kMigrationFenceKey}); }
+
+bool has_migration_fence(std::string_view reply) { return reply == ":1\r\n"; }
+
 Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   Pipeline commands{.renamed = &names};
   // An empty transaction ends the last WATCH. It also shows that the server accepts MULTI: if not,
@@ -195,6 +201,7 @@ Pipeline commands_of(const failover::Poll& poll, const CommandNames& names) {
   commands.add({"eXEC"});
   commands.add({"wATCH", cluster::kViewKey});
   commands.add(mark_question());
+  ask_for_migration_fence(commands);
   if (poll.publishes) commands.add({"pUBLISH", failover::kLeaderChannel, "0"});
   for (const std::string_view section : kSections) commands.add({"iNFO", section});
   commands.add({"pUBSUB", "NUMSUB", "__sentinel__:hello"});
@@ -219,6 +226,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   if (view.kind == ReplyKind::kText) {
     server_state.mark = cluster::parse_mark(view.text).value_or(cluster::DataMark());
   }
+  seen.has_migration_fence = has_migration_fence(reader.next_bytes());
   if (poll.publishes) reader.next_accepted();
 
   Info info;
@@ -230,6 +238,7 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
   // A server whose list of databases is missing must not be taken for an empty one.
   const bool is_complete = info.fields().contains("role") && info.fields().contains("# Keyspace");
   take_info(server_state, info);
+  if (seen.has_migration_fence && server_state.keys != 0) --server_state.keys;
   if (!is_complete || server_state.run_id.empty()) {
     return base::Failure{std::string("INFO lacks the run_id, the role or the databases")};
   }

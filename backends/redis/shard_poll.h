@@ -20,6 +20,7 @@ struct Seen {
   failover::ServerState server_state;
   /// True if the server has accepted MULTI, EXEC and WATCH, so that a ServerCommand is conditional.
   bool is_watched = false;
+  bool has_migration_fence = false;  ///< ServerState::keys does not count that key
 };
 
 /// Returns the commands of a poll, without the prompt.
@@ -33,6 +34,10 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
 void ask_for_mark(std::string& out);
 /// Returns nullopt if the reply is an error, or if the key holds no mark.
 std::optional<cluster::DataMark> mark_in(std::string_view reply);
+
+/// Adds the command whose reply has_migration_fence() reads. It must run in database 0.
+void ask_for_migration_fence(Pipeline& commands);
+bool has_migration_fence(std::string_view reply);
 
 /// Returns the commands that make a replica tell its offset to its primary. Only a refusal and the
 /// last command get a reply, so the commands need a connection of their own.

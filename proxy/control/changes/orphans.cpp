@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/redis/connection_names.h"
 #include "proxy/config/settings.h"
 
 namespace quorate::control {
@@ -135,7 +136,8 @@ bool OrphanFinder::covers(uint32_t database) const {
 
 bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
-  if (now_.pool->shards.empty() ? key == cluster::kViewKey : key.starts_with("~q:")) return false;
+  const bool is_fence = key == cluster::kViewKey || key == redis::kMigrationFenceKey;
+  if (now_.pool->shards.empty() ? is_fence : key.starts_with("~q:")) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);
   if (is_own != after_.has(key)) ++(is_own ? counts.leaving : counts.returning);

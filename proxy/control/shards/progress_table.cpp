@@ -143,12 +143,11 @@ bool ProgressTable::estimate_tail(const cluster::ShardServer& former,
 }
 
 void ProgressTable::estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys,
-                                  cluster::LossFindings& findings) const {
+                                  uint64_t own_keys, cluster::LossFindings& findings) const {
   const Track* track = track_of(former);
   if (track == nullptr) return;
-  // One key of each server is the shard's view.
-  const uint64_t had = std::max<uint64_t>(track->newest.keys, 1) - 1;
-  const uint64_t has = std::max<uint64_t>(successor_keys, 1) - 1;
+  const uint64_t had = std::max(track->newest.keys, own_keys) - own_keys;
+  const uint64_t has = std::max(successor_keys, own_keys) - own_keys;
   // Equal numbers of keys do not show that the values are the same.
   findings.has_size = (had > has || had == 0) && track->has_ended();
   if (had <= has) return;

@@ -42,7 +42,8 @@ class ProgressTable {
   bool estimate_tail(const cluster::ShardServer& former, cluster::LossFindings& findings,
                      bool has_seen_end = false) const;
   /// Estimates by the number of keys, for a successor that has not copied the former primary.
-  void estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys,
+  /// `own_keys` of each server's keys belong to quorate.
+  void estimate_keys(const cluster::ShardServer& former, uint64_t successor_keys, uint64_t own_keys,
                      cluster::LossFindings& findings) const;
 
  private:

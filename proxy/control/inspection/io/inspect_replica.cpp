@@ -63,10 +63,13 @@ std::string inspect_shard_server(client::BlockingClient& connection,
   auto poll =
       redis::read_poll({}, ask_all(connection, redis::commands_of(failover::Poll(), names)));
   if (!poll.ok()) return poll.error();
+  const bool has_migrated = poll.value().has_migration_fence;
   failover::ServerState& seen = facts.seen.emplace(std::move(poll).value().server_state);
   seen.view = seen.mark.view;
   if (seen.software.release < 602) return "is too old: a shard needs Redis 6.2 or newer";
   seen.capabilities = try_commands(connection, cluster::Consistency::kAll, names);
+  // The mark of a server that a migration has emptied protects no keys.
+  if (has_migrated && seen.keys == 0) seen.mark.origin = {};
   return first_of({seen.capabilities.refusal,
                    seen.first_error.empty() ? "" : "refuses " + seen.first_error,
                    refusal_for_role(seen), refusal_for_origin(pool, backend, seen.mark.origin)});
@@ -87,17 +90,19 @@ std::string inspect_quorum_server(client::BlockingClient& connection,
                                   const config::PoolSettings& pool,
                                   const config::BackendSettings& backend) {
   const redis::Identity who = redis::read_identity(connection.ask({"INFO"}));
-  std::string question;
-  redis::ask_for_mark(question);
-  connection.send(question);
-  const cluster::DataMark mark = redis::mark_in(connection.receive()).value_or(cluster::DataMark());
-  const bool has_other_keys =
-      who.keys > (mark.origin ? 1 : 0) && (mark.view != 0 || !has_fence(connection));
+  redis::Pipeline questions;
+  redis::ask_for_migration_fence(questions);
+  redis::ask_for_mark(questions.bytes);
+  const bool has_migrated = redis::has_migration_fence(ask_all(connection, questions).front());
+  cluster::DataMark mark = redis::mark_in(connection.receive()).value_or(cluster::DataMark());
+  const uint64_t own_keys = (mark.origin ? 1 : 0) + (has_migrated ? 1 : 0);
+  if (has_migrated && who.all_keys <= own_keys) mark.origin = {};
+  const bool has_other_keys = who.keys > own_keys && (mark.view != 0 || !has_fence(connection));
   return first_of(
       {refusal_for(who), try_commands(connection, cluster::Consistency::kQuorum, {}).refusal,
        refusal_for_origin(pool, backend, mark.origin),
        has_other_keys ? "has keys, and a quorum pool needs empty servers: use another server, or " +
-                            cluster::advice_to_flush(who.all_keys - (mark.origin ? 1 : 0))
+                            cluster::advice_to_flush(who.all_keys - own_keys)
                       : ""});
 }
 

@@ -56,6 +56,7 @@ void AdmissionClient::take_greeting(Exchange& exchange, uint32_t replies_left,
   redis::Pipeline questions;
   questions.add({"HGET", acceptor::fence_key(exchange.task.pool), "i"});
   questions.add({"HGET", acceptor::fence_key(exchange.task.pool), "w"});
+  redis::ask_for_migration_fence(questions);
   redis::ask_for_mark(questions.bytes);
   async_client_.ask(exchange.visit, questions.bytes, questions.count() + 1,
                     [this, &exchange](const auto& replies) { take_marks(exchange, replies); });
@@ -71,7 +72,8 @@ void AdmissionClient::take_marks(Exchange& exchange, const client::AsyncClient::
     result.marker = reply.substr(line, reply.size() - line - 2);
   }
   result.is_being_emptied = replies[1].starts_with('$');
-  result.mark = redis::mark_in(replies[2]).value_or(cluster::DataMark());
+  result.has_migration_fence = redis::has_migration_fence(replies[2]);
+  result.mark = redis::mark_in(replies[3]).value_or(cluster::DataMark());
   const AdmitTask& task = exchange.task;
   if (task.action == kRead) return end(exchange, {});
   if (task.action == kTry) return try_commands(exchange);

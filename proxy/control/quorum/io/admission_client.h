@@ -52,6 +52,7 @@ struct AdmitResult {
   redis::Identity who;
   std::string marker;  ///< the marker in the server's fence, in hexadecimal, or empty
   bool is_being_emptied = false;
+  bool has_migration_fence = false;
   cluster::DataMark mark;  ///< as it was before the action
   bool admitted = false;
 };

@@ -124,7 +124,7 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
                      result.marker == redis::acceptor::to_text(backend.incarnation);
   seen.held_at = holds ? seen.asked.at : base::Instant{};
   seen.origin = result.mark.origin;
-  const uint64_t marks = result.mark.origin ? 1 : 0;
+  const uint64_t marks = (result.mark.origin ? 1 : 0) + (result.has_migration_fence ? 1 : 0);
   const bool has_data = is_known && !holds && !result.marker.empty() && who.keys > 1 + marks;
   if (!has_data || is_other) {
     seen.returned_as.clear();
@@ -181,7 +181,8 @@ void ReplicaAdmission::on_result(const AdmitResult& result) {
 bool ReplicaAdmission::is_foreign(const cluster::ClusterMap& map, const cluster::Backend& backend,
                                   const AdmitResult& result, const Seen& seen) const {
   const cluster::Origin& found = result.mark.origin;
-  if (!cluster::is_foreign(map, backend, found, result.who.all_keys > 1 ? 1 : 0)) return false;
+  const uint64_t marks = result.has_migration_fence ? 2 : 1;
+  if (!cluster::is_foreign(map, backend, found, result.who.all_keys > marks ? 1 : 0)) return false;
   if (found.cluster != map.cluster || found.serial != backend.pool) return true;
   // The server of a backend that an operator replaces may come back at the new backend's address.
   return !std::ranges::all_of(backends_of(map, found), [&](const cluster::Backend* former) {

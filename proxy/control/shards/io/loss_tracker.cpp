@@ -59,7 +59,7 @@ void LossTracker::on_tick(member::Membership& membership, base::Instant now,
       const bool is_dated = known.unix_seconds != 0;  // the name of a file needs the time
       Findings findings =
           known.stage == LossStage::kNew
-              ? estimate(loss, measurement, !membership.unreached_members().empty(), now)
+              ? estimate(pool, loss, measurement, !membership.unreached_members().empty(), now)
           : known.stage == LossStage::kUnread && is_dated ? count(pool, loss, measurement)
                                                           : known;
       if (!findings) continue;
@@ -106,7 +106,7 @@ void LossTracker::collect_reading(base::Instant now) {
 }
 
 /// Returns nullopt while the new primary has not said how much it has.
-LossTracker::Findings LossTracker::estimate(const cluster::Loss& loss,
+LossTracker::Findings LossTracker::estimate(const cluster::Pool& pool, const cluster::Loss& loss,
                                             const Measurement& measurement, bool is_proxy_away,
                                             base::Instant now) const {
   const redis::ServerProgress* successor = progress_.seen_since(loss.successor, measurement.began);
@@ -122,11 +122,12 @@ LossTracker::Findings LossTracker::estimate(const cluster::Loss& loss,
                           (loss.cause == cluster::LossCause::kTakeover && findings.offset != 0);
   const bool has_restarted = loss.cause == cluster::LossCause::kRestart;
   const uint64_t keys = has_restarted ? successor->loaded_keys : successor->keys;
-  if (!has_copied) progress_.estimate_keys(loss.former, keys, findings);
+  const uint64_t own_keys = pool.migration_fence != 0 ? 2 : 1;  // the view, and that fence
+  if (!has_copied) progress_.estimate_keys(loss.former, keys, own_keys, findings);
   // A cut can reset connections as a crash does, and a proxy beyond it may have gone on writing.
   if (is_proxy_away && !has_restarted && findings.writes == 0) findings.has_size = false;
   if (has_restarted) {
-    return estimate_stands(findings, keys > 1
+    return estimate_stands(findings, keys > own_keys
                                          ? "the primary has restarted with the data of its disk"
                                          : "the primary has restarted without its data");
   }

@@ -52,8 +52,8 @@ class LossTracker {
   using Findings = std::optional<cluster::LossFindings>;
 
   void collect_reading(base::Instant now);
-  Findings estimate(const cluster::Loss& loss, const Measurement& measurement, bool is_proxy_away,
-                    base::Instant now) const;
+  Findings estimate(const cluster::Pool& pool, const cluster::Loss& loss,
+                    const Measurement& measurement, bool is_proxy_away, base::Instant now) const;
   Findings count(const cluster::Pool& pool, const cluster::Loss& loss,
                  const Measurement& measurement);
   cluster::LossFindings conclude(const cluster::Pool& pool, const cluster::Loss& loss,

@@ -23,8 +23,9 @@ const cluster::DataMark kMark{7, 5, {{1, 2}, cluster::PoolSerial{3}, "p", "a"}};
 enum PollReply : uint8_t {
   kOfMulti = 0,
   kOfView = 3,
+  kOfMigrationFence,
   kOfServer,
-  kOfKeyspace = 10,
+  kOfKeyspace = 11,
   kOfSentinels,
   kOfMemory
 };
@@ -35,6 +36,7 @@ std::vector<std::string> replies_of_a_replica() {
       "*0\r\n",
       "+OK\r\n",
       as_bulk(to_text(kMark)),
+      ":0\r\n",
       as_bulk("# Server\r\nredis_version:7.4.7\r\nrun_id:abc1\r\n"),
       as_bulk("# Cluster\r\ncluster_enabled:0\r\n"),
       as_bulk("# Persistence\r\nloading:0\r\naof_enabled:1\r\n"),
@@ -67,6 +69,13 @@ base::Result<Seen, std::string> poll_with(size_t at, std::string reply) {
   auto replies = replies_of_a_replica();
   replies[at] = std::move(reply);
   return read_poll({}, replies);
+}
+
+TEST_CASE("the fence of a migration does not count as a key") {
+  CHECK(poll_with(kOfMigrationFence, ":1\r\n").value().server_state.keys == 2);
+  const auto refused = poll_with(kOfMigrationFence, "-NOPERM no\r\n");
+  CHECK(refused.value().server_state.keys == 3);
+  CHECK(refused.value().server_state.first_error.empty());
 }
 
 TEST_CASE("a poll shows the process, its view, its link and its settings") {

@@ -100,9 +100,9 @@ TEST_CASE("without a common stream only missing keys give a size") {
   const BusyShard shard;
   cluster::LossFindings findings{.stream = "other", .offset = 1};
   shard.table.estimate_tail(shard.primary, findings);
-  shard.table.estimate_keys(shard.primary, 501, findings);
+  shard.table.estimate_keys(shard.primary, 501, 1, findings);
   CHECK_FALSE(findings.has_size);
-  shard.table.estimate_keys(shard.primary, 101, findings);
+  shard.table.estimate_keys(shard.primary, 101, 1, findings);
   CHECK(findings.keys == 400);
   CHECK(findings.bytes == 40'000);
 }
