@@ -113,6 +113,22 @@ groups:
           summary: 'Replica {{ $labels.backend }} of pool {{ $labels.pool }} is {{ $value | humanizeDuration }} behind its primary'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateReplicaLags.md
 
+      - alert: QuorateMigrationStuck
+        expr: count by (job, pool) (quorate_pool_incident{kind="migration"} > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'The migration of pool {{ $labels.pool }} does not advance'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMigrationStuck.md
+
+      - alert: QuorateOrphanedKeys
+        expr: count by (job, pool) (quorate_pool_incident{kind="orphans"} > 0)
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} has orphaned keys, whose old values can come back'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateOrphanedKeys.md
+
       - alert: QuorateDiscoveryFails
         expr: count by (job, pool) (quorate_pool_incident{kind="discovery"} > 0)
         for: 5m

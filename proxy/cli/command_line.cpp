@@ -14,6 +14,7 @@
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/backup_options.h"
 #include "proxy/cli/change/change_command.h"
+#include "proxy/cli/change/migration_command.h"
 #include "proxy/cli/change/orphans_command.h"
 #include "proxy/cli/check/check_command.h"
 #include "proxy/cli/debug/debug_zip_command.h"
@@ -130,7 +131,7 @@ void add_ring_commands(CLI::App& app, RingOptions& options, std::string& form, i
 
 /// Adds a command of the form `quorate NOUN VERB`, with the options that all changes share.
 CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, bool dangerous,
-                     ChangeOptions& options, int& result) {
+                     ChangeOptions& options, int& result, decltype(&run_change) run = run_change) {
   auto* command = noun.add_subcommand(verb, what);
   add_admin_option(*command, options.admin);
   command->add_flag("--dry-run", options.dry_run, "show the plan and change nothing");
@@ -146,14 +147,14 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   for (const CLI::App* above = &noun; above->get_parent() != nullptr; above = above->get_parent()) {
     words.insert(0, above->get_name() + " ");
   }
-  command->callback([&options, &result, command, words, dangerous, json] {
+  command->callback([&options, &result, command, words, dangerous, json, run] {
     options.moves_keys = command->get_option_no_throw("--delete-orphans") != nullptr;
     options.form = output_form(*json);
     options.what = words;
     options.dangerous = dangerous;
     options.interactive = is_terminal(STDIN_FILENO);
     options.terminal = is_terminal(STDERR_FILENO);
-    result = run_change(options, std::cin, std::cout, std::cerr);
+    result = run(options, std::cin, std::cout, std::cerr);
   });
   return command;
 }
@@ -237,13 +238,20 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
   auto* orphans = backend.add_subcommand(
       "orphans", "count orphaned keys: those on servers that do not own them");
   orphans->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
-  orphans->add_flag("--delete,--delete-orphans", change.delete_orphans,
-                    "delete these keys, so that their old values cannot come back");
+  auto* deletes = orphans->add_flag("--delete,--delete-orphans", change.delete_orphans,
+                                    "delete these keys, so that their old values cannot come back");
+  auto* ignores =
+      orphans
+          ->add_flag("--ignore",
+                     "keep these keys, and end their incident until the ring\nchanges again")
+          ->excludes(deletes);
   add_admin_option(*orphans, change.admin);
   add_output_option(*orphans, form);
-  orphans->callback([&] {
+  orphans->callback([&, ignores] {
     change.form = output_form(form);
-    result = run_orphans(change, std::cout, std::cerr);
+    change.what = "backend orphans ignore";
+    result = *ignores ? run_change(change, std::cin, std::cout, std::cerr)
+                      : run_orphans(change, std::cout, std::cerr);
   });
 }
 
@@ -263,7 +271,24 @@ void add_rule_commands(CLI::App& pool, ChangeOptions& change, int& result) {
   add->add_flag("--force", change.force, "accept a pool that the cluster does not have");
 }
 
+void add_migration_command(CLI::App& pool, ChangeOptions& change, int& result) {
+  auto* command = add_change(pool, "migration", "show or cancel the migration of a pool's keys",
+                             false, change, result, run_migration);
+  command->add_option("-p,--pool", change.pool, "the pool (default: those that migrate, or all)");
+  auto* cancel = command->add_flag("--cancel", change.cancels,
+                                   "before the cutover: keep the old ring, and delete the copies");
+  command
+      ->add_flag(
+          "--force", change.force,
+          "end the migration in any state, with the ring that clients\nuse now, and delete nothing")
+      ->needs(cancel);
+  add_time_option(*command, "--max-pause", change.max_pause,
+                  "change how long the cutover may hold commands;\nat most half of busy_timeout")
+      ->excludes(cancel);
+}
+
 void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
+  add_migration_command(pool, change, result);
   add_rule_commands(pool, change, result);
   auto* replicas = add_change(pool, "replicas", "change the number of replicas of a quorum pool",
                               true, change, result);

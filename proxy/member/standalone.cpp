@@ -13,6 +13,24 @@ bool same(const cluster::DefinePool& a, const cluster::DefinePool& b) {
   return a.spec == b.spec && a.backends == b.backends;
 }
 
+/// A pool that the file has changed is made anew, so the map does not notice its other ring.
+void inherit_orphans(const cluster::ClusterMap& before, const std::string& name,
+                     cluster::ClusterMap& map) {
+  const cluster::Pool* old = before.find_pool(name);
+  const cluster::Pool* pool = map.find_pool(name);
+  if (old == nullptr || pool == nullptr) return;
+  const auto addresses_of = [](const cluster::ClusterMap& in, const cluster::Pool& of) {
+    std::vector<std::string> addresses;
+    for (const cluster::BackendView& one : view_of(in, of).nodes)
+      addresses.push_back(in.backends.at(one.server).spec.address);
+    return addresses;
+  };
+  if (old->orphans.since != 0 || ring_of(before, *old) != ring_of(map, *pool) ||
+      addresses_of(before, *old) != addresses_of(map, *pool)) {
+    map.pools.at(pool->serial).orphans = {.since = pool->epoch};
+  }
+}
+
 }  // namespace
 
 Standalone::Standalone(cluster::Nonce cluster, Upcalls upcalls)
@@ -27,6 +45,7 @@ void Standalone::define(const std::vector<cluster::DefinePool>& seeds) {
                             const cluster::DefinePool& seed) {
     return std::ranges::any_of(list, [&](const auto& other) { return same(seed, other); });
   };
+  const cluster::ClusterMap before = map_;
   for (const cluster::DefinePool& old : seeds_) {
     if (unchanged(seeds, old)) continue;
     const cluster::Pool* pool = map_.find_pool(old.spec.name);
@@ -40,6 +59,7 @@ void Standalone::define(const std::vector<cluster::DefinePool>& seeds) {
       decide(cluster::RemovePool{other->serial});
     }
     decide(seed);
+    inherit_orphans(before, seed.spec.name, map_);
   }
   seeds_ = seeds;
   publish();

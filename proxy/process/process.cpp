@@ -10,6 +10,7 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/config/load.h"
+#include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/faults/running_drill.h"
 #include "proxy/control/io/process_usage.h"
@@ -166,6 +167,7 @@ void Process::list_components() {
   components_.add(stats_);
   components_.emplace<control::FilePools>(settings_);
   components_.emplace<control::RemovedBackends>();
+  components_.emplace<control::OrphanCounter>(settings_, topology_);
   components_.add(quorum_controller_);
   components_.add(busy_scripts_);
   components_.add(fault_distributor_);

@@ -196,6 +196,34 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="migration"}', values: 0 1x9}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="migration"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateMigrationStuck, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateMigrationStuck
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'The migration of pool p does not advance'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMigrationStuck.md
+
+  - interval: 1m
+    input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="orphans"}', values: 0 1x64}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="orphans"}', values: 0x65}
+    alert_rule_test:
+      - {alertname: QuorateOrphanedKeys, eval_time: 60m, exp_alerts: []}
+      - alertname: QuorateOrphanedKeys
+        eval_time: 62m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'Pool p has orphaned keys, whose old values can come back'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateOrphanedKeys.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="discovery"}', values: 0 1x9}
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="discovery"}', values: 0x10}
     alert_rule_test:

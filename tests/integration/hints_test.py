@@ -176,6 +176,28 @@ class Servers(HintsTest):
         self.obey(incident)
         self.assert_repaired(proxy)
 
+    @covers("orphans")
+    def test_orphaned_keys_are_deleted(self):
+        proxy, servers = self.redis_pool(2, **QUICK)
+        self.fill(proxy)
+        self.ok(self.cli(proxy, "backend", "weight", servers[0].address, "9", "--yes"))
+        self.answers(proxy, [("SET", key, key) for key in KEYS])
+        self.obey(self.hint(proxy, "orphans:p", "delete them with --delete"), "--delete")
+        self.assert_repaired(proxy)
+
+    @slow
+    @covers("migration")
+    def test_a_migration_whose_target_is_lost_is_cancelled(self):
+        member, target = self.one_member([self.redis()], sweep_rate=100), self.redis()
+        self.answers(member.proxy, [("SET", number, number) for number in range(20000)])
+        self.ok(member.cli("backend", "add", target.address, "--yes", "--no-wait"))
+        wait_until(lambda: ask(target, "DBSIZE") > 1, "some copies")
+        target.kill()
+        self.obey(self.hint(member.proxy, "migration:p", "keep the old ring"), "--no-wait")
+        self.assertEqual(self.cli(member.proxy, "status").returncode, 0)
+        self.obey(self.hint(member.proxy, "migration:p", "if a target is lost for good"))
+        self.assert_repaired(member.proxy)
+
 
 class Copies(HintsTest):
     @slow

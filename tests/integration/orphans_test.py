@@ -210,6 +210,63 @@ class Orphans(cluster.ClusterTest):
         self.backend(proxy, "remove", dead, "--yes", "--delete-orphans")
         self.assertIsNone(proxy.backend_state(dead))
 
+    def incident(self, proxy):
+        """Returns what the incident `orphans` says, or None."""
+        return next((one["what"] for one in proxy.status()["incidents"]["active"] if one["kind"] == "orphans"), None)
+
+    @slow
+    def test_orphans_are_an_incident_from_the_change_until_they_are_deleted(self):
+        for pool, kind in (self.redis_pool, Redis), (self.memcached_pool, Memcached):
+            proxy, servers = pool(2, **LONG_TIMEOUTS)
+            kind.write(proxy.address(), b"old")
+            self.backend(proxy, "weight", servers[0].address, 3, "--yes")
+            self.assertIsNotNone(self.incident(proxy))
+            missing = len(KEYS) - kind.count(proxy.address(), b"old")
+            wait_until(lambda: self.incident(proxy) == f"has {missing} orphaned keys", "the count")
+            self.assertEqual(proxy.metric("quorate_orphaned_keys"), missing)
+            self.backend(proxy, "orphans", "--delete")
+            self.assertIsNone(self.incident(proxy))
+
+    @slow
+    def test_every_member_reports_the_orphans_until_they_have_expired(self):
+        servers = [self.redis(), self.redis()]
+        members = self.found("abc", {"backends": [one.address for one in servers], "on_eject": "rehash"})
+        Redis.write(members[0].proxy.address(), b"old")
+        members[0].end()
+        b, c = (member.proxy for member in members[1:])
+        wait_until(lambda: members[2].cli("backend", "weight", servers[0].address, "3", "--yes").returncode == 0, "a leader")
+        wait_until(lambda: all((self.incident(proxy) or "").startswith("has ") for proxy in (b, c)), "the count")
+        for server in servers:
+            with Resp(server.address) as client:
+                client.ask_all([("PEXPIRE", key, 1) for key in KEYS])
+        wait_until(lambda: not self.incident(b) and not self.incident(c), "the next count")
+
+    def test_a_server_that_cannot_be_searched_is_an_incident_until_it_is_ignored(self):
+        servers = [self.redis("--rename-command", "SCAN", "").address for _ in range(2)]
+        proxy = self.quorate({"p": {"backends": servers, **LONG_TIMEOUTS}})
+        Redis.write(proxy.address(), b"old")
+        self.backend(proxy, "weight", servers[0], 3, "--yes")
+        self.assertIn("SCAN", self.backend(proxy, "orphans", "--delete", code=1))
+        self.assertEqual(self.incident(proxy), "may have orphaned keys")
+        self.backend(proxy, "orphans", "--ignore")
+        self.assertIsNone(self.incident(proxy))
+
+    def test_a_reload_with_another_ring_leaves_orphans_and_the_next_one_does_not_forget_them(self):
+        servers = [self.redis().address, self.redis().address]
+        pool = {"listen": f"{HOST}:{harness.free_port()}", **LONG_TIMEOUTS}
+        config = self.config({"p": {"backends": servers[:1], **pool}})
+        proxy = self.quorate_with(config)
+        Redis.write(proxy.address(), b"old")
+        for more in {}, {"on_eject": "rehash"}:
+            with open(config) as file:
+                head = file.read().split("[pool.p]")[0]
+            settings = {"protocol": "redis", "backends": servers, **pool, **more}
+            self.write("quorate.toml", head + "[pool.p]\n" + "".join(
+                f"{key} = {harness.toml(value)}\n" for key, value in settings.items()))
+            self.assertEqual(proxy.reload().returncode, 0)
+            self.assertIsNotNone(self.incident(proxy))
+            wait_until(lambda: self.incident(proxy).startswith("has "), "the count")
+
 
 if __name__ == "__main__":
     harness.main()

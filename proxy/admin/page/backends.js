@@ -25,6 +25,7 @@ function slownessIn(pool) {
 function conditionOf(backend, slowness, incident) {
   if (backend.state === 'ejected' || backend.state === 'failing') return ['down', backend.state];
   if (backend.drained) return ['idle', 'drained'];
+  if (backend.off_ring && !incident) return ['idle', 'off the ring'];
   if (slowness) return ['degraded', 'slow'];
   if (incident) return [incident.severity, backend.in_use ? 'in use' : 'not in use'];
   if (backend.state !== 'up') return [backend.state === 'joining' ? 'idle' : 'degraded', backend.state];

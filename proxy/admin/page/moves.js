@@ -1,4 +1,4 @@
-// Data on its way: slots that move between servers, and replicas that are being filled.
+// Data on its way: slots and keys that move between servers, and replicas that are being filled.
 import {byId, h, show} from './dom.js';
 import {Limit, bar, note} from './pieces.js';
 import {bytes, count, length} from './words.js';
@@ -49,9 +49,25 @@ function shardMoves(pool) {
       text: `the primary role of shard ${shard.name} moves to ${shard.failover_target}`}] : []]);
 }
 
+function keyMove({name, migration}) {
+  if (!migration) return [];
+  const {state, added = [], leaving = [], weights = [], keys_scanned: scanned, keys_to_scan: total} = migration;
+  const deletes = state === 'cleaning' || state === 'cancelling';
+  const facts = [
+    added.length > 0 && `adds ${added.join(', ')}`,
+    leaving.length > 0 && `removes ${leaving.join(', ')}`,
+    ...weights.map(one => `weight of ${one.name} from ${one.from} to ${one.to}`),
+    deletes ? `${count(migration.keys_deleted)} deleted` : `${count(migration.keys_copied)} copied`,
+    migration.runner ? `run by ${migration.runner}` : 'no runner',
+    migration.problem];
+  return [{key: `${name} migration`, title: [h('b', name), ` migration: ${state}`],
+    share: total > 0 ? scanned / total : 0, amount: `${count(scanned)} of ${count(total)} keys scanned`,
+    text: facts.filter(Boolean).join(' · ')}];
+}
+
 export function showMoves({pools}, heardMs) {
   const moves = pools.flatMap(
-    pool => pool.replication ? slotMove(pool, heardMs) : pool.shards ? shardMoves(pool) : []);
+    pool => pool.replication ? slotMove(pool, heardMs) : [...keyMove(pool), ...pool.shards ? shardMoves(pool) : []]);
   show(byId('moves-view'),
     moves.length === 0 ? note('No data is moving.')
       : h('ul', limit.take(moves).map(move => h('li.move', {key: move.key},

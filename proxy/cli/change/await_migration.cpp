@@ -66,11 +66,14 @@ JobStatus MigrationWait::on_status(const admin::StatusReply* status, base::Durat
   if (id_ == 0) id_ = pool->migration->id;
   if (!pool->migration || pool->migration->id != id_) return on_end(pool->last_migration);
   const admin::MigrationReply& migration = *pool->migration;
-  // While the copies are deleted, `problem` is the reason for the cancellation.
-  const bool has_problem = !migration.problem.empty() && migration.state != "cancelling";
+  // While the copies are deleted, `problem` may only be the reason for the cancellation.
+  const bool has_scanned =
+      std::exchange(keys_scanned_, migration.keys_scanned) != migration.keys_scanned;
+  const bool has_problem =
+      !migration.problem.empty() && !(migration.state == "cancelling" && has_scanned);
   const std::string problem = !status->cluster.has_leader ? "the proxy hears no leader"
-                              : migration.runner.empty()  ? "no proxy runs the migration"
                               : has_problem               ? config::printable(migration.problem)
+                              : migration.runner.empty()  ? "no proxy runs the migration yet"
                                                           : "";
   return unless_stuck(progress_of(migration, waited), problem, waited);
 }
@@ -84,17 +87,16 @@ JobStatus MigrationWait::on_end(const std::optional<admin::MigrationReply>& last
   }
   const bool is_done = last->state == "done";
   const int exit_code = is_done == (goal_ == Goal::kDone) ? kExitOk : kExitFailed;
+  const std::string reason = last->problem.empty() ? "" : ": " + config::printable(last->problem);
   if (is_done) {
     return {.exit_code = exit_code,
-            .message = fmt::format("pool {} uses the new ring: {} copied, and clients waited {}\n",
+            .message = fmt::format("pool {} uses the new ring ({} copied, paused for {}){}\n",
                                    pool_, base::counted(last->keys_copied, "key"),
-                                   base::format_duration_ms(last->pause_ms))};
+                                   base::format_duration_ms(last->pause_ms), reason)};
   }
-  return {
-      .exit_code = exit_code,
-      .message = fmt::format("{}the migration of pool {} was cancelled{}{}\n",
-                             exit_code == kExitOk ? "" : "quorate: ", pool_,
-                             last->problem.empty() ? "" : ": ", config::printable(last->problem))};
+  return {.exit_code = exit_code,
+          .message = fmt::format("{}the migration of pool {} was cancelled{}\n",
+                                 exit_code == kExitOk ? "" : "quorate: ", pool_, reason)};
 }
 
 std::string MigrationWait::progress_of(const admin::MigrationReply& migration,

@@ -42,6 +42,7 @@ struct ChangeOptions {
   bool dry_run = false;
   bool yes = false;
   bool delete_orphans = false;
+  bool cancels = false;  ///< the pool's migration
   bool whole_shard = false;
   bool skips_check = false;
   bool no_migrate = false;  ///< keys may get other owners without their data

@@ -12,6 +12,7 @@
 #include "consensus/base/format.h"
 #include "consensus/base/limits.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/change/migration_command.h"
 #include "proxy/cli/output_form.h"
 #include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/status/incident_text.h"
@@ -176,6 +177,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   if (reply.incidents) {
     write_incidents(*reply.incidents, options.has_colour, out);
     write_expiring(reply, options.has_colour, out);
+    write_migrations(reply, out);
     if (reply.drill) write_running_drill(*reply.drill, options.has_colour, out);
     out << "\n";
   }
@@ -219,6 +221,7 @@ int run_backend_list(const ClusterOptions& options, std::ostream& out, std::ostr
           options.is_wide && options.form == OutputForm::kLines ? OutputForm::kTable : options.form,
           out);
   }
+  write_migrations(admin::read_reply<admin::StatusReply>(answer.body).value(), err);
   for (const Json& pool : answer.body.at("pools")) write_warnings(pool, err);
   write_replica_warnings(answer.body, err);
   return check_leader(answer.body, err);

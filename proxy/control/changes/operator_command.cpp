@@ -17,6 +17,7 @@
 #include "proxy/control/changes/prefix_commands.h"
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/control/changes/shard_commands.h"
+#include "proxy/control/migration/migration_control.h"
 
 namespace quorate::control {
 
@@ -47,6 +48,9 @@ class Planner {
     const size_t space = what.find(' ');
     const std::string noun = what.substr(0, space);
     const std::string verb = space == std::string::npos ? "" : what.substr(space + 1);
+    if (what == "backend orphans ignore") return plan_to_ignore_orphans();
+    if (what == "pool migration cancel") return plan_migration_cancel(request_, map_);
+    if (what == "pool migration set") return plan_max_pause(request_, map_);
     if (what == "backend ramp") return plan_ramp_step(request_, map_);
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
@@ -188,6 +192,18 @@ class Planner {
     command_.text = fmt::format("change the weight of {}/{} from {} to {}", pool.spec.name,
                                 backend.spec.name, backend.spec.weight, spec->weight);
     return problem;
+  }
+
+  OrMessage<OperatorCommand> plan_to_ignore_orphans() {
+    const auto found = pool_named(map_, request_.pool);
+    if (!found.ok()) return Failure{found.error()};
+    const cluster::Pool& pool = *found.value();
+    command_.text =
+        "the orphaned keys of " + pool.spec.name + " are not reported until its ring changes again";
+    if (pool.orphans.since != 0)
+      command_.steps.emplace_back(
+          cluster::Change(cluster::NoteOrphans{pool.serial, pool.orphans.since}));
+    return std::move(command_);
   }
 
   /// Without a pool, allows the script in every pool.

@@ -12,6 +12,7 @@
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/incidents/pool_assessment.h"
+#include "proxy/control/incidents/ring_assessment.h"
 #include "proxy/control/incidents/situation.h"
 
 namespace quorate::control {
@@ -395,6 +396,10 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
     PoolAssessment(situation, *pool, shares, findings).run();
     assess_locks(situation, *pool, findings);
     assess_scripts(situation, *pool, findings);
+    const cluster::Pool* agreed = situation.map.find_pool(pool->name);
+    if (agreed == nullptr) continue;
+    if (auto found = assess_migration(situation, *agreed)) findings.push_back(std::move(*found));
+    if (auto found = assess_orphans(situation, *agreed)) findings.push_back(std::move(*found));
   }
   for (const auto& pool : situation.plan.pools) {
     if (pool != nullptr && pool->routes_keys) assess_prefixes(situation, *pool, findings);

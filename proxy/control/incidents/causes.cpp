@@ -12,6 +12,7 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/control/incidents/phrases.h"
+#include "proxy/control/migration/migration_report.h"
 
 namespace quorate::control {
 
@@ -121,6 +122,14 @@ bool answers_a_voter(const Situation& situation, const BackendCondition& backend
              uint64_t{spec.interval_ms} + spec.deadline_ms;
 }
 
+/// Returns true if a migration keeps the backend from being replaced, or will remove it.
+bool waits_for_migration(const Situation& situation, const BackendCondition& backend) {
+  const auto agreed = situation.map.backends.find(backend.serial);
+  if (agreed == situation.map.backends.end()) return false;
+  const cluster::Pool& pool = situation.map.pools.at(agreed->second.pool);
+  return pool.migration && (pool.shards.empty() || is_off_ring(situation.map, agreed->second));
+}
+
 void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                        const BackendCondition& backend, bool is_one, Incident& incident) {
   const std::string& failure = backend.failure;
@@ -158,6 +167,10 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
     incident.advice = "start the server again, or delete its DNS record";
   } else if (pool.follows_servers) {
     incident.advice = "start the server again, or let Sentinel or the Redis Cluster fail over";
+  } else if (waits_for_migration(situation, backend)) {
+    incident.advice = "start the server again; if it is lost for good, first end the migration";
+    incident.command =
+        fmt::format("quorate pool migration --cancel -p {}{}", pool.name, situation.admin_option);
   } else {
     incident.advice = is_one ? "start the server again; if it is lost for good"
                              : "start the servers again; for each that is lost for good";

@@ -30,6 +30,8 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"script_refused", "script is refused", "scripts are allowed again"},
     {"owner_unreachable", "slot owner is unreachable", "slot owners are reachable again"},
     {"commands_fail", "commands fail", "commands succeed again"},
+    {"migration", "migration is stuck", "migration is no longer stuck"},
+    {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
     {"no_leader", "majority lost", "majority regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},

@@ -34,6 +34,8 @@ enum class IncidentKind : uint8_t {
   kScriptRefused,     ///< scripts have kept servers busy, and are refused
   kOwnerUnreachable,  ///< this proxy has no link to the owners of some slots
   kCommandsFail,      ///< commands keep failing, and no other incident says so
+  kMigration,         ///< a migration does not advance
+  kOrphans,           ///< a change of the ring has left keys on servers that do not own them
   // Of the cluster.
   kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end

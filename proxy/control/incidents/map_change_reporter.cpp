@@ -43,6 +43,25 @@ void tell_primaries(const cluster::ClusterMap& map, const cluster::Pool& before,
   }
 }
 
+void tell_migration(const cluster::Pool& before, const cluster::Pool& pool, EventBatch& batch) {
+  const auto is_cut_over = [](const cluster::Pool& one) {
+    return one.migration && one.migration->state == cluster::MigrationState::kCleaning;
+  };
+  const cluster::EndedMigration& ended = pool.last_migration;
+  if (ended.id != before.last_migration.id) {
+    batch.lines.push_back({ended.progress.problem.empty() ? EventLevel::kInfo : EventLevel::kWarn,
+                           ended.is_done ? "migration done" : "migration cancelled",
+                           {{"pool", pool.spec.name},
+                            {"keys_copied", std::to_string(ended.progress.keys_copied)},
+                            {"pause", length_word(ended.progress.pause_ms)},
+                            {"because", ended.progress.problem}}});
+  }
+  if (pool.migration && (!before.migration || before.migration->id != pool.migration->id))
+    batch.lines.push_back({EventLevel::kInfo, "migration began", {{"pool", pool.spec.name}}});
+  if (is_cut_over(pool) && !is_cut_over(before))
+    batch.lines.push_back({EventLevel::kInfo, "migration cut over", {{"pool", pool.spec.name}}});
+}
+
 }  // namespace
 
 void MapChangeReporter::on_seen_by(cluster::BackendSerial backend,
@@ -63,6 +82,7 @@ void MapChangeReporter::on_plan(std::shared_ptr<const cluster::ClusterMap> map,
       const auto was = before->pools.find(serial);
       if (was == before->pools.end()) continue;
       tell_primaries(*map_, was->second, pool, now_ms, batch);
+      tell_migration(was->second, pool, batch);
       tell_losses(was->second, pool, now_ms, batch);
     }
   }

@@ -233,7 +233,8 @@ void PoolAssessment::assess_shard_copies(const std::set<size_t>& refusing) {
     const auto is_able = [this](cluster::BackendId id) { return !is_unusable(id); };
     const auto copies = std::ranges::count_if(pool_.replicas[node], is_able) +
                         (is_able(pool_.shards[node].primary) ? 1 : 0);
-    if (copies >= 2 || refusing.contains(node)) continue;
+    const bool has_keys = !pool_.migration.state || pool_.holders.contains(pool_.nodes[node]);
+    if (copies >= 2 || refusing.contains(node) || !has_keys) continue;
     lacking.insert(pool_.shards[node].name);
     last = node;
   }
@@ -296,7 +297,8 @@ void PoolAssessment::assess_write_errors() {
   } else {
     std::set<size_t> nodes;
     for (size_t node = 0; node < pool_.nodes.size(); ++node) {
-      if (refusers.contains(pool_.nodes[node])) nodes.insert(node);
+      const cluster::BackendId server = pool_.nodes[node];
+      if (refusers.contains(server) && pool_.holders.contains(server)) nodes.insert(node);
     }
     if (!nodes.empty()) keys = keys_text(nodes);
   }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "consensus/cluster/cluster_map.h"
 #include "proxy/admin/replies.h"
@@ -15,5 +16,7 @@ std::optional<admin::MigrationReply> last_migration(const cluster::Pool& pool);
 
 /// Returns true if a migration adds or removes the backend's node, and the node owns no keys now.
 bool is_off_ring(const cluster::ClusterMap& map, const cluster::Backend& backend);
+
+std::string render_migration_metrics(const cluster::ClusterMap& map);
 
 }  // namespace quorate::control

@@ -11,6 +11,7 @@
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
+#include "proxy/control/migration/migration_report.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/control/plan/where.h"
 #include "proxy/control/shards/shard_report.h"
@@ -155,7 +156,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                control::render_shard_metrics(from_.topology.map(),
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
-               incident_metrics() +
+               control::render_migration_metrics(from_.topology.map()) + incident_metrics() +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
                                            common::calendar_now()) +
                control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));

@@ -7,6 +7,7 @@
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/migration/io/migration_survey.h"
+#include "proxy/control/migration/migration_control.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {
@@ -126,7 +127,7 @@ OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
     return {409, outcome_json({}, "busy", why)};
   }
   return orphan_job_.answer(
-      body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(),
+      body, {settings_, topology_.map(), topology_.builder(), topology_.shared_plan(), *membership_,
              topology_.member_status(*membership_).has_leader});
 }
 
@@ -136,8 +137,11 @@ base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::stri
                                        &settings_);
   if (!parsed.ok()) return parsed;
   const OperatorCommand& command = parsed.value();
+  const uint32_t max_pause_ms =
+      parse_operator_request(body).value_or(OperatorRequest{}).number_or("max_pause_ms", 0);
   for (const std::string& why :
        {resolver_.refusal_for(command), refusal_for_removal(command),
+        max_pause_refusal(settings_, command.pool, max_pause_ms),
         refusal_for_voters(command, topology_.map(), *membership_->connectivity()),
         refusal_for_logins(command, settings_, topology_.map())}) {
     if (!why.empty()) return base::Failure{why};

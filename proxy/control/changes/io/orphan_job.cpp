@@ -47,7 +47,7 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
       return orphan_refusal("gone", "this sweep no longer exists");
     }
     if (body["cancel"] == true) job_.cancel();
-    return progress();
+    return progress(context);
   }
   std::string name = body["pool"].is_string() ? body["pool"].get<std::string>() : "";
   OperatorCommand command;
@@ -68,6 +68,12 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
         "pool " + pool->name +
             " has no orphaned keys: it has replicas or discovery, or places keys at random");
   }
+  if (context.map.find_pool(pool->name)->migration) {
+    return orphan_refusal("invalid",
+                          "the keys of pool " + pool->name +
+                              " are migrating, and their copies look like orphaned "
+                              "keys: wait for the end, which quorate pool migration shows");
+  }
   if (job_.is_running()) return orphan_refusal("busy", "another sweep for orphans is under way");
   deletes_ = body["delete"] == true;
   if (deletes_ && !context.has_leader) {
@@ -81,7 +87,8 @@ OrphanJob::Answer OrphanJob::answer(const std::string& text, const Context& cont
   begin(*pool, OrphanFinder::of_pool(pool->id, context.plan, after, context.map, deletes_),
         servers_in_use(pool->id, *context.plan, *after, context.map),
         body.contains("change") && !deletes_);
-  return progress();
+  must_record_ = !body.contains("change");
+  return progress(context);
 }
 
 void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
@@ -114,10 +121,28 @@ void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> fin
   });
 }
 
-OrphanJob::Answer OrphanJob::progress() {
+bool OrphanJob::is_recording(const Context& context) {
+  const cluster::Pool* pool = context.map.find_pool(pool_name_);
+  const uint64_t index = context.map.index;  // a proxy that is alone has a new map after a request
+  const auto note = std::exchange(must_record_, false) && pool != nullptr && pool->epoch == epoch_
+                        ? note_of_sweep(*pool, servers_, deletes_)
+                        : std::nullopt;
+  if (note) {
+    recorded_at_ = UINT64_MAX;
+    context.membership.request(cluster::Change(*note), [this](const group::Outcome& outcome) {
+      const auto* done = std::get_if<group::Done>(&outcome);
+      recorded_at_ = done != nullptr ? done->index : 0;
+    });
+  }
+  return context.has_leader && index < recorded_at_;
+}
+
+OrphanJob::Answer OrphanJob::progress(const Context& context) {
   job_.on_poll();
-  admin::SweepReply reply{
-      .ok = true, .id = job_.id(), .pool = pool_name_, .done = !job_.is_running()};
+  admin::SweepReply reply{.ok = true,
+                          .id = job_.id(),
+                          .pool = pool_name_,
+                          .done = !job_.is_running() && !is_recording(context)};
   if (reply.done) {
     auto& servers = reply.servers.emplace();
     for (const SweptServer& server : servers_) {

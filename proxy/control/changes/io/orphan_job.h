@@ -6,7 +6,8 @@
 //   {"id":7}                          polls: returns "done", and then the counts of the "servers"
 //   {"id":7,"cancel":true}            also asks the sweep to end
 //
-// A sweep ends early if its pool's ring changes, or if no poll arrives for 10 s.
+// A sweep ends early if its pool's ring changes, or if no poll arrives for 10 s. A sweep of
+// the present ring is done when the map has its count, so that the next status agrees with it.
 // Called on the control thread only.
 #pragma once
 
@@ -19,6 +20,7 @@
 #include "proxy/control/changes/io/orphan_sweep.h"
 #include "proxy/control/io/job.h"
 #include "proxy/control/plan/plan_builder.h"
+#include "proxy/member/membership.h"
 
 namespace quorate::control {
 
@@ -30,6 +32,7 @@ class OrphanJob {
     const cluster::ClusterMap& map;
     const PlanBuilder& builder;
     OrphanFinder::Plan plan;
+    member::Membership& membership;
     bool has_leader;  ///< false if the group is unreachable, so that the ring may be outdated
   };
   using Answer = std::pair<int, std::string>;  ///< HTTP status and JSON
@@ -42,12 +45,16 @@ class OrphanJob {
  private:
   void begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> finders,
              std::vector<ServerInUse> others, bool is_for_plan);
-  Answer progress();
+  /// Returns true while the count of a sweep that has ended is on its way into the map.
+  bool is_recording(const Context& context);
+  Answer progress(const Context& context);
 
   cluster::PoolId pool_ = 0;
   std::string pool_name_;
   uint64_t epoch_ = 0;
   bool deletes_ = false;
+  bool must_record_ = false;
+  uint64_t recorded_at_ = 0;  ///< the log index of the count; UINT64_MAX until the group answers
   std::vector<SweptServer> servers_;   // belongs to the job while it runs
   Job job_{std::chrono::seconds(10)};  // declared last, so that its thread ends first
 };

@@ -17,6 +17,7 @@
 #include "proxy/client/blocking_client.h"
 #include "proxy/client/endpoints.h"
 #include "proxy/client/keys/listing.h"
+#include "proxy/common/clock.h"
 #include "proxy/member/random.h"
 
 namespace quorate::control {
@@ -123,7 +124,7 @@ class ServerSweep {
 
   bool goes_on() {
     if (result_.problem.empty()) result_.problem = order_.interruption();
-    result_.is_partial = listed_ >= order_.max_keys;
+    result_.is_partial = listed_ >= order_.max_keys || result_.counts.orphans >= order_.max_orphans;
     return result_.problem.empty() && !result_.is_partial;
   }
 
@@ -147,9 +148,18 @@ class ServerSweep {
     }
   }
 
+  /// Keeps to `keys_per_second`, but lists the keys of the first second at once.
+  void pace() {
+    if (order_.keys_per_second == 0) return;
+    const std::chrono::milliseconds due(listed_ * 1000 / order_.keys_per_second);
+    while (common::monotonic_now() + std::chrono::seconds(1) < began_ + due && goes_on())
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+
   void scan(BlockingClient& server) {
     std::string cursor = "0";
     do {
+      pace();
       keys::ask_for_page(server, cursor);
       const auto page = keys::receive_page(server, cursor);
       if (!page) return fail(server, "SCAN", page.error());
@@ -225,6 +235,7 @@ class ServerSweep {
   const SweepOptions& order_;
   SweptServer result_;
   uint64_t listed_ = 0;
+  const base::Instant began_ = common::monotonic_now();
 };
 
 }  // namespace
@@ -288,6 +299,20 @@ SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order)
                    " keys belongs to the server, so it may have the data of another address";
   }
   return seen.problem.empty() ? ServerSweep(finder, order).run() : seen;
+}
+
+std::optional<cluster::NoteOrphans> note_of_sweep(const cluster::Pool& pool,
+                                                  const std::vector<SweptServer>& servers,
+                                                  bool has_deleted) {
+  uint64_t count = 0;
+  bool is_complete = true;
+  for (const SweptServer& server : servers) {
+    is_complete = is_complete && server.problem.empty();
+    if (!has_deleted) count += server.counts.orphans;
+  }
+  const bool is_news = count == 0 ? is_complete : count != pool.orphans.count;
+  if (pool.orphans.since == 0 || !is_news) return std::nullopt;
+  return cluster::NoteOrphans{pool.serial, pool.orphans.since, count};
 }
 
 }  // namespace quorate::control

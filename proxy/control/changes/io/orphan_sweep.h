@@ -6,9 +6,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "consensus/base/time.h"
+#include "consensus/cluster/cluster_change.h"
 #include "proxy/control/changes/orphans.h"
 
 namespace quorate::control {
@@ -16,8 +19,11 @@ namespace quorate::control {
 struct SweepOptions {
   cluster::Protocol protocol{};
   bool deletes = false;
-  uint64_t max_keys = UINT64_MAX;  ///< the sweep ends after about this many keys
-  base::Duration timeout{};        ///< time limit of each reply
+  uint64_t max_keys = UINT64_MAX;     ///< the sweep ends after about this many keys
+  uint64_t max_orphans = UINT64_MAX;  ///< or when it has found this many orphans
+  /// 0 for no limit. Only for Redis: a memcached holds locks while its listing waits.
+  uint64_t keys_per_second = 0;
+  base::Duration timeout{};  ///< time limit of each reply
   /// Returns why the sweep must end now, or an empty text. Called before each deletion, too.
   std::function<std::string()> interruption;
 };
@@ -25,7 +31,7 @@ struct SweepOptions {
 struct SweptServer {
   std::string label;
   OrphanCount counts;
-  bool is_partial = false;  ///< true if the server has more keys than `max_keys`
+  bool is_partial = false;  ///< true if the sweep has ended at one of its limits
   std::string problem;      ///< why the sweep failed; `counts` is then incomplete
 };
 
@@ -39,5 +45,11 @@ std::vector<std::string> find_aliases(const std::vector<OrphanFinder>& finders,
 
 /// Deletes nothing on a server that has, by its mark or its keys, the data of another server.
 SweptServer sweep_orphans(const OrphanFinder& finder, const SweepOptions& order);
+
+/// Returns the change that records a sweep of all servers of the pool. Returns nullopt if the map
+/// awaits no count, has this count already, or if a server that was not searched may have orphans.
+std::optional<cluster::NoteOrphans> note_of_sweep(const cluster::Pool& pool,
+                                                  const std::vector<SweptServer>& servers,
+                                                  bool has_deleted);
 
 }  // namespace quorate::control

@@ -230,6 +230,14 @@ void IncidentTracker::on_tick(const Tick& tick) {
   publish();
 }
 
+void IncidentTracker::note_migrations() {
+  auto before = std::exchange(migration_seen_ms_, {});
+  for (const auto& [serial, pool] : from_.topology.map().pools) {
+    if (pool.migration)
+      migration_seen_ms_.insert(*before.try_emplace(pool.migration->epoch, now_ms()).first);
+  }
+}
+
 void IncidentTracker::note_refusals() {
   const cluster::ClusterMap& map = from_.topology.map();
   for (const auto& backend : from_.topology.plan().backends) {
@@ -289,6 +297,7 @@ std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
 const IncidentList& IncidentTracker::fresh_incidents() {
   const member::MemberStatus member_status = membership_->member_status();
   note_drill();
+  note_migrations();
   note_refusals();
   Situation situation{
       .map = from_.topology.map(),
@@ -301,6 +310,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
+      .migration_seen_ms = migration_seen_ms_,
       .is_overloaded =
           local_health_.is_overloaded(common::monotonic_now()) || host_load_.is_overloaded(),
       .lacks_descriptors = common::monotonic_now() < lacks_descriptors_until_,

@@ -5,6 +5,21 @@
 
 namespace quorate::control {
 
+namespace {
+
+/// Returns true if two entries of ClusterMap::pools differ only in numbers that no plan has.
+constexpr auto kGiveTheSamePlan = [](const auto& old_entry, const auto& new_entry) {
+  const cluster::Pool& old = old_entry.second;
+  if (old == new_entry.second) return true;
+  if (old.epoch != new_entry.second.epoch || old.spec.is_quorum()) return false;
+  cluster::Pool pool = new_entry.second;
+  pool.orphans = old.orphans;
+  if (pool.migration && old.migration) pool.migration->progress = old.migration->progress;
+  return pool == old;
+};
+
+}  // namespace
+
 bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   const auto before = std::exchange(map_, std::move(next));
   const auto is_the_same = [this](const auto& old_entry, const auto& new_entry) {
@@ -19,7 +34,7 @@ bool Topology::set_map(std::shared_ptr<const cluster::ClusterMap> next) {
   // Members matter only for their advertised addresses, and sessions only as owners of slots.
   const bool shows_owners = std::ranges::any_of(
       map_->pools, [](const auto& entry) { return entry.second.spec.has_redis_cluster_slots(); });
-  return before->pools != map_->pools ||
+  return !std::ranges::equal(before->pools, map_->pools, kGiveTheSamePlan) ||
          !std::ranges::equal(before->backends, map_->backends, is_the_same) ||
          before->cluster_version != map_->cluster_version || before->cluster != map_->cluster ||
          (before->sessions != map_->sessions && has_replicas()) ||

@@ -17,5 +17,17 @@ TEST_CASE("the plan is rebuilt if only the cluster version has risen, but not fo
   CHECK(topology.plan().cluster_version == map.cluster_version);
 }
 
+TEST_CASE("the plan is not rebuilt for the progress of a migration, or for a count of orphans") {
+  Topology topology;
+  cluster::ClusterMap map;
+  cluster::Pool& pool = map.pools[cluster::PoolSerial{1}];
+  pool.migration = cluster::Migration{};
+  CHECK(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
+  pool.migration->progress.keys_copied = pool.orphans.count = 5;
+  CHECK_FALSE(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
+  pool.migration->state = cluster::MigrationState::kPaused;
+  CHECK(topology.set_map(std::make_shared<cluster::ClusterMap>(map)));
+}
+
 }  // namespace
 }  // namespace quorate::control

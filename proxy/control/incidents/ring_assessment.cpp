@@ -1,0 +1,113 @@
+#include "proxy/control/incidents/ring_assessment.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "consensus/base/format.h"
+#include "proxy/config/utf8.h"
+#include "proxy/control/changes/orphan_schedule.h"
+#include "proxy/control/incidents/causes.h"
+#include "proxy/control/incidents/phrases.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// The cluster needs this long to end the pause of a dead runner.
+constexpr uint64_t kRunnerChangeMs = 2000;
+/// A voter that cannot take the migration over reports its problem within this time.
+constexpr uint64_t kMaxMsWithoutRunner = 5000;
+constexpr uint32_t kMaxMigrationAttempts = 3;
+
+std::string command_for_pool(const Situation& situation, const cluster::Pool& pool,
+                             std::string_view words) {
+  return fmt::format("quorate {} -p {}{}", words, pool.spec.name, situation.admin_option);
+}
+
+/// Returns why the migration does not advance, or "". Its epoch is `age_ms` old.
+std::string why_stuck(const cluster::Migration& migration, uint64_t age_ms) {
+  const cluster::MigrationProgress& progress = migration.progress;
+  if (!progress.problem.empty()) return config::printable(progress.problem);
+  if (migration.is_before_cutover() && progress.attempts > kMaxMigrationAttempts) {
+    return fmt::format("it has begun its copy {} times, after failures of servers or runners",
+                       progress.attempts);
+  }
+  const bool lacks_runner =
+      migration.runner == cluster::SessionId{} && age_ms > kMaxMsWithoutRunner;
+  return lacks_runner ? "no proxy runs it; that needs a voter whose file has the pool" : "";
+}
+
+void advise_of_migration(const Situation& situation, const cluster::Pool& pool,
+                         Incident& incident) {
+  if (!situation.cluster.has_leader) {
+    incident.advice = kRestoreLeader;
+  } else if (pool.migration->is_before_cutover()) {
+    incident.advice = "remove the reason, and it goes on; or keep the old ring, which loses no key";
+    incident.command = command_for_pool(situation, pool, "pool migration --cancel");
+  } else if (pool.migration->state == cluster::MigrationState::kCancelling) {
+    incident.advice = "wait until the copies are deleted; if a target is lost for good, leave them";
+    incident.command = command_for_pool(situation, pool, "pool migration --cancel --force");
+  } else {
+    incident.advice =
+        "remove the reason, and it goes on; if a server or its data is lost, read the runbook page "
+        "QuorateMigrationStuck, and see the plan of";
+    incident.command =
+        command_for_pool(situation, pool, "pool migration --cancel --force --dry-run");
+  }
+}
+
+}  // namespace
+
+std::optional<Finding> assess_migration(const Situation& situation, const cluster::Pool& pool) {
+  using enum cluster::MigrationState;
+  if (!pool.migration) return std::nullopt;
+  const cluster::Migration& migration = *pool.migration;
+  const auto seen = situation.migration_seen_ms.find(migration.epoch);
+  const uint64_t age_ms =
+      seen != situation.migration_seen_ms.end() ? elapsed_ms(seen->second, situation.now_ms) : 0;
+  Incident incident{.kind = IncidentKind::kMigration, .pool = pool.spec.name};
+  if (migration.state == kPaused && age_ms > migration.max_pause_ms + kRunnerChangeMs) {
+    incident.severity = Severity::kDown;
+    incident.what = "holds all commands";
+    incident.why = "the pause of its migration has not ended after " +
+                   base::format_duration_ms(migration.max_pause_ms);
+    incident.hits_all_proxies = situation.cluster.has_leader;
+  } else {
+    incident.what = migration.state == kCancelling ? "has not finished cancelling its migration"
+                    : migration.state == kCleaning
+                        ? "uses its new ring, but has not deleted the keys at their old servers"
+                        : "cannot finish its migration yet";
+    incident.why = why_stuck(migration, age_ms);
+  }
+  if (incident.why.empty()) return std::nullopt;
+  advise_of_migration(situation, pool, incident);
+  return Finding{std::move(incident)};
+}
+
+std::optional<Finding> assess_orphans(const Situation& situation, const cluster::Pool& pool) {
+  if (pool.orphans.since == 0) return std::nullopt;
+  const uint64_t count = pool.orphans.count;
+  Incident incident{
+      .kind = IncidentKind::kOrphans,
+      .pool = pool.spec.name,
+      .what = count == 0 ? "may have orphaned keys"
+                         : (count >= kEnoughOrphans ? "has at least " : "has ") +
+                               base::counted(count, "orphaned key"),
+      .why = "its ring has changed, and the keys have not moved",
+      .advice = "if the pool can do without these keys, delete them with --delete; to count them",
+      .command = command_for_pool(situation, pool, "backend orphans"),
+      .details = {"clients do not find such keys, which may be the only copies",
+                  "their old values come back if the ring changes back"}};
+  if (count == 0) {
+    incident.details.emplace_back(
+        "not every server has been searched; if one cannot be, --ignore ends this incident");
+  }
+  if (pool.migration) {
+    incident.advice = "deal with them after the pool's migration; to see its progress";
+    incident.command = command_for_pool(situation, pool, "pool migration");
+  }
+  return Finding{std::move(incident), count == 0 ? Certainty::kPassing : Certainty::kAgreed};
+}
+
+}  // namespace quorate::control
