@@ -21,6 +21,7 @@ enum class MigrationMutation : uint16_t {
   kFeedAfterScan,
   kForgetReplicas,
   kCleanAfterRestart,
+  kEndWithoutView,
   kEnd,
 };
 

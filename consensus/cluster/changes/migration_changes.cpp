@@ -115,7 +115,7 @@ Verdict check_none_joins(const ClusterMap& map, const Pool& pool) {
   return std::nullopt;
 }
 
-/// Refuses a cutover if a source or a target is no longer the one that the runner has copied.
+/// Refuses if a source or a target is no longer the one that the runner has worked on.
 Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigrationState& change) {
   if (change.servers.size() > kMaxBackends) return refuse(RefusalKind::kLimit, "too many servers");
   for (const MigrationServer& seen : change.servers) {
@@ -133,7 +133,7 @@ Verdict check_servers(const ClusterMap& map, const Pool& pool, const SetMigratio
       return refuse(RefusalKind::kConflict, "shard " + shard->name + " has changed its servers");
     }
   }
-  return check_none_joins(map, pool);
+  return std::nullopt;
 }
 
 /// Returns true if the definition leaves each key at its server, with its consistency.
@@ -283,6 +283,13 @@ Verdict check(const ClusterMap& map, const BeginMigration& change) {
   }
   if (Verdict refusal = check_none_joins(map, pool)) return refusal;
   if (change.from.nodes.empty()) return refuse(RefusalKind::kInvalid, "no backend is on the ring");
+  for (const MigrationNode& node : change.ring.nodes) {
+    if (node.holder == node.name) continue;
+    if (server_of_node(map, pool, node.holder) != nullptr ||
+        std::ranges::count(change.from.nodes, node.name, &MigrationNode::name) == 0) {
+      return refuse(RefusalKind::kInvalid, "only a new server can replace a node of the ring");
+    }
+  }
   ClusterMap after = map;
   for (const BackendSpec& spec : change.added) {
     if (Verdict refusal = check(after, AddBackend{change.pool, spec})) return refusal;
@@ -324,8 +331,8 @@ Verdict check(const ClusterMap& map, const SetMigrationState& change) {
                                    : !map.sessions.contains(change.runner)) {
     return no_such("session");
   }
-  if (migration.state == kPaused && change.state == kCleaning)
-    return check_servers(map, pool, change);
+  if (Verdict refusal = check_servers(map, pool, change)) return refusal;
+  if (migration.state == kPaused && change.state == kCleaning) return check_none_joins(map, pool);
   const bool is_allowed = migration.is_before_cutover()
                               ? change.state == kCopying || change.state == kPaused
                               : change.state == migration.state;

@@ -310,7 +310,9 @@ uint64_t settle_ring(ClusterMap& map, PoolSerial serial, const PoolView& before)
   if (moves_keys(before, after)) raise_fences(pool);
   pool.epoch = mutated(Mutation::kEpochOfPoolOnly) ? pool.epoch + 1 : map.epoch + 1;
   map.epoch = std::max(map.epoch, pool.epoch);
-  if (map.cluster_version >= 3 && !pool.spec.is_quorum() && moves_keys(before, after, true))
+  // In other pools, an ejected node that is off the ring belongs to a migration, and owns no key.
+  const bool rehashes = pool.spec.on_eject == OnEject::kRehash;
+  if (map.cluster_version >= 3 && !pool.spec.is_quorum() && moves_keys(before, after, rehashes))
     pool.orphans = {.since = pool.epoch};
   return pool.epoch;
 }

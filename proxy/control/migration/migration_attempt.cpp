@@ -65,7 +65,8 @@ MigrationAttempt::MigrationAttempt(const cluster::ClusterMap& map, const cluster
                              (shard == nullptr || !cluster::has_failover_target(map, *shard));
     if (is_given_up) remark_ = server.spec.address + " was down, and may have kept its copies";
     if (is_given_up || (state_ == MigrationState::kCancelling && !node.gets_copies)) continue;
-    servers_[i] = {.server = {.backend = server.serial}};
+    servers_[i] = {.server = {.backend = server.serial},
+                   .view = shard == nullptr ? 0 : shard->view};
   }
   // The claim follows the connections. So each later runner finds these connections, and ends them.
   steps_ = {CopierStep::kConnect, Proposal::kClaim};
@@ -93,7 +94,11 @@ void MigrationAttempt::plan_cleanup(const cluster::Pool& pool) {
                                            kProbesBeforeCleanup};
     steps_.emplace_back(Wait{std::min(probes, kLongestCleanupDelay)});
   }
-  steps_.insert(steps_.end(), {CopierStep::kCleanUp, CopierStep::kAwaitReplicas, Proposal::kEnd});
+  steps_.insert(steps_.end(), {CopierStep::kCleanUp, CopierStep::kAwaitReplicas});
+  // The map may have a primary or a replica that this runner does not know, and that has copies.
+  if (!pool.shards.empty() && !mutated(MigrationMutation::kEndWithoutView))
+    steps_.emplace_back(Proposal::kConfirm);
+  steps_.emplace_back(Proposal::kEnd);
 }
 
 void MigrationAttempt::plan_pause() {
@@ -165,6 +170,8 @@ std::string MigrationAttempt::change_of_servers(const cluster::ClusterMap& map,
     if (used.server.run_id.empty()) continue;
     if (has_replicas && !used.server.run_id.starts_with(shard->primary.run_id))
       return address + " has restarted";
+    // The same process may have been a replica meanwhile, and lost its copies in a resync.
+    if (has_replicas && shard->since > used.view) return address + " has been promoted again";
     if (state_ == MigrationState::kCleaning && node.is_owner &&
         !has_migrated_keys(*pool.migration, shard, used.server) &&
         !mutated(MigrationMutation::kCleanAfterRestart)) {
@@ -209,8 +216,8 @@ cluster::Change MigrationAttempt::change_for(Proposal proposal, base::Instant no
       change.state = MigrationState::kPaused;
       break;
     case Proposal::kResume: change.state = MigrationState::kCopying; break;
-    case Proposal::kCutOver:
-      change.state = MigrationState::kCleaning;
+    case Proposal::kCutOver: change.state = MigrationState::kCleaning; [[fallthrough]];
+    case Proposal::kConfirm:
       for (const auto& [node, used] : servers_) change.servers.push_back(used);
       break;
     case Proposal::kCancel: return cluster::CancelMigration{pool_, id_, false, failure_};
@@ -288,7 +295,8 @@ void MigrationAttempt::on_outcome(const group::Outcome& outcome, base::Instant n
       progress_.problem.clear();
       if (state_ == MigrationState::kCopying) ++progress_.attempts;
       break;
-    case Proposal::kNoteCopies: break;
+    case Proposal::kNoteCopies:
+    case Proposal::kConfirm: break;
     case Proposal::kPause:
       state_ = MigrationState::kPaused;
       ++progress_.pauses;

@@ -4,7 +4,7 @@
 //
 //   copying   connect · claim · fence runners · empty the targets · feed · copy all · rounds …
 //   paused    raise the fence · await or kill proxies · last round · await replicas · cut over
-//   cleaning  connect · claim · fence runners · wait · delete · await replicas · end
+//   cleaning  connect · claim · fence runners · wait · delete · await replicas · confirm · end
 //
 // One task and one proposal may be under way together, because a pause ends at its limit even if a
 // server hangs.
@@ -54,7 +54,16 @@ class MigrationAttempt {
   uint64_t epoch() const { return epoch_; }
 
  private:
-  enum class Proposal : uint8_t { kClaim, kNoteCopies, kPause, kResume, kCutOver, kCancel, kEnd };
+  enum class Proposal : uint8_t {
+    kClaim,
+    kNoteCopies,
+    kPause,
+    kResume,
+    kCutOver,
+    kCancel,
+    kConfirm,
+    kEnd
+  };
   struct Wait {
     base::Duration length;
   };
