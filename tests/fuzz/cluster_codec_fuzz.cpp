@@ -34,6 +34,14 @@ const ClusterMap& one_of_everything() {
     must(BeginDrill{.nonce = {4, 4}, .ttl_ms = 1});
     must(BeginFault{.nonce = {5, 5}, .drill = 1, .ttl_ms = 1});
     must(EjectBackend{BackendSerial{1}, Cause::kEvidence, false, {MemberId{1}}});
+    must(DefinePool{.spec = {.name = "idle"}, .backends = {{.name = "a", .address = "a:3"}}});
+    must(DefinePool{.spec = {.name = "busy"}, .backends = {{.name = "a", .address = "a:4"}}});
+    const PoolSerial busy = made.find_pool("busy")->serial;
+    must(BeginMigration{
+        busy, {{}, {{"a", 1, "a"}}}, {{}, {{"a", 1, "b"}}}, {{.name = "b", .address = "b:4"}}});
+    must(ReadyBackend{made.find_backend(busy, "b")->serial, Cause::kOperator, {}});
+    must(SetMigrationState{busy, made.pools.at(busy).migration->epoch, MigrationState::kPaused,
+                           SessionId{1}, true});
     return made;
   }();
   return map;
