@@ -132,8 +132,8 @@ class Fencing(LossesTest):
         shards = self.shard_servers(2, copies=1)
         member, = self.found_with_shards(shards, "async")
         for words in (("pool", "set", "--consistency", "none"),
-                      ("backend", "remove", shards[1][0].address, "--whole-shard", "--moves-keys-away"),
-                      ("backend", "add", shards[1][0].address, "--moves-keys-away")):
+                      ("backend", "remove", shards[1][0].address, "--whole-shard", "--no-migrate"),
+                      ("backend", "add", shards[1][0].address, "--no-migrate")):
             self.ok(member.cli(*words, "--yes"))
         wait_until(lambda: self.fill(member) or ask(shards[1][0], "KEYS", "k*"), "keys at the server")
 

@@ -101,7 +101,7 @@ class Operating(ShardsTest):
         self.assertIn(f'shard = "{old[0].address}" }}', b.cli("status").stderr)
 
     @slow
-    def test_a_pool_with_keys_gets_or_loses_a_shard_only_with_consent(self):
+    def test_the_plan_of_a_change_without_migration_counts_the_keys_that_it_hides(self):
         first, second, third = self.shard_servers(3)
         a, = self.found_with_shards([first], "async")
         self.ok(a.cli("backend", "add", "--yes", *(server.address for server in second)))
@@ -109,22 +109,17 @@ class Operating(ShardsTest):
         self.fill(a)
 
         adding = ("backend", "add", *(server.address for server in third))
-        refused = a.cli(*adding)
-        self.assertEqual(refused.returncode, 1)
-        self.assertIn("--moves-keys-away", refused.stderr)
-        status, reply = a.change(do="backend add", address=third[0].address)
-        self.assertEqual((status, "--moves-keys-away" in reply["text"]), (409, True))
-        self.assertEqual(a.cli("backend", "weight", first[1].address, "2", "--yes").returncode, 1)
-        self.assertEqual(len(self.shards(a)), 2)
-        self.ok(a.cli(*adding, "--moves-keys-away", "--yes"))
+        refused = a.cli(*adding, "--no-migrate")
+        self.assertEqual((refused.returncode, len(self.shards(a))), (2, 2))
+        self.ok(a.cli(*adding, "--no-migrate", "--yes"))
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
         self.ok(a.cli("backend", "orphans", "--delete"))
         self.fill(a)
         removing = ("backend", "remove", second[1].address, "--whole-shard", "--yes")
-        refused = a.cli(*removing)
-        self.assertEqual(refused.returncode, 1)
-        self.ok(a.cli(*removing, "--moves-keys-away"))
+        refused = a.cli(*removing[:-1], "--no-migrate")
+        self.assertEqual(refused.returncode, 2)
+        self.ok(a.cli(*removing, "--no-migrate"))
         wait_until(lambda: self.found_keys(a) < len(KEYS), "the new ring")
         self.assertIn(f"- {len(KEYS) - self.found_keys(a)} keys would not be found", refused.stderr)
 
