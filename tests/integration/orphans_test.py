@@ -127,7 +127,7 @@ class Orphans(cluster.ClusterTest):
 
     @slow
     def test_old_values_do_not_come_back_in_a_cluster(self):
-        member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s"})
+        member, = self.found("a", {"backends": [self.redis().address], "request_timeout": "60s", "on_eject": "rehash"})
         self.add_and_remove(member.proxy, self.redis().address, Redis)
 
     def test_a_weight_leaves_orphans_in_every_database_but_that_of_another_pool(self):

@@ -195,7 +195,7 @@ class Passwords(QuorumTest):
         voter.pools["p"]["password_hosts"] = ["127.0.0.0/8"]
         voter.write_config()
         self.ok(voter.proxy.reload())
-        self.ok(voter.cli("backend", "add", new.address, "--yes"))
+        self.ok(voter.cli("backend", "add", new.address, "--yes", "--no-migrate"))
         wait_until(lambda: b"hush" in new.words, "the password")
 
 
