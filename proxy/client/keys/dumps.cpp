@@ -7,11 +7,12 @@
 
 namespace quorate::keys {
 
-std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys) {
+std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys,
+                                    bool is_exact) {
   std::string requests;
   for (const std::string& key : keys) {
     wire::append_command(requests, {"TYPE", key});
-    wire::append_command(requests, {"MEMORY", "USAGE", key});
+    wire::append_command(requests, {"MEMORY", "USAGE", key, "SAMPLES", is_exact ? "0" : "5"});
   }
   const std::vector<Reply> replies = server.ask_all(database, requests, 2 * keys.size());
   std::vector<KeyFacts> facts;

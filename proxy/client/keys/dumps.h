@@ -15,11 +15,12 @@ struct KeyFacts {
   std::string key;
   bool exists = false;
   bool is_stream = false;
-  uint64_t bytes = 0;  ///< in the server's memory; an estimate
+  uint64_t bytes = 0;  ///< in the server's memory
 };
 
-/// Returns the facts of each key, in their order.
-std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys);
+/// Returns the facts of each key, in their order. With `is_exact`, the server measures each element
+/// of a collection, and not only a sample.
+std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words keys, bool is_exact);
 
 /// Returns a record for each key. A key that changes meanwhile may get its old value with its new
 /// expiry. `has_exact_expiry`: the server has PEXPIRETIME.

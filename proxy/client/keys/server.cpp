@@ -100,7 +100,7 @@ bool Server::has_input() const {
 }
 
 void Server::disconnect() {
-  if (client_ && endpoint_.interrupter) endpoint_.interrupter->remove(client_->descriptor());
+  if (client_ && endpoint_.canceller) endpoint_.canceller->remove(client_->descriptor());
   client_.reset();
   is_ready_ = false;
 }
@@ -110,7 +110,7 @@ void Server::connect() {
   if (std::exchange(has_connected_, true) && endpoint_.connects_once) lose();
   auto& opened = client_.emplace(endpoint_.address, protocol_at(endpoint_), endpoint_.timeout);
   if (!opened.ok()) lose();
-  if (endpoint_.interrupter) endpoint_.interrupter->add(opened.descriptor());
+  if (endpoint_.canceller) endpoint_.canceller->add(opened.descriptor());
   opened.set_max_reply_bytes(endpoint_.max_value_bytes);
   const auto read = [this](std::string& bytes) {
     if (client_) bytes += client_->receive_bytes(SIZE_MAX);

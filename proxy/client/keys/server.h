@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "proxy/client/blocking_client.h"
+#include "proxy/client/keys/canceller.h"
 #include "proxy/client/keys/input.h"
-#include "proxy/client/keys/interrupter.h"
 #include "proxy/client/keys/record.h"
 #include "proxy/config/settings.h"
 
@@ -40,7 +40,7 @@ struct Endpoint {
   /// If set, a lost connection stays lost. Whoever ends it can then be sure that nothing follows.
   bool connects_once = false;
   std::string connection_name{};
-  std::shared_ptr<Interrupter> interrupter{};
+  std::shared_ptr<Canceller> canceller{};
 };
 
 class Server {

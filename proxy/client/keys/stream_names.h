@@ -18,6 +18,7 @@ class StreamNames {
   explicit StreamNames(size_t max_bytes) : max_bytes_(max_bytes) {}
 
   void add(uint32_t database, const std::string& key);
+  void remove(uint32_t database, const std::string& key);
   bool contains(uint32_t database, const std::string& key) const {
     return names_.contains({database, key});
   }

@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "backends/redis/connection_names.h"
 #include "proxy/admin/replies.h"
 #include "proxy/common/log.h"
 #include "proxy/common/untrusted_json.h"
@@ -101,6 +102,10 @@ void OrphanJob::begin(const relay::PoolPlan& pool, std::vector<OrphanFinder> fin
   if (is_for_plan) {  // an operator waits, perhaps to remove a server that has failed
     order.max_keys = kKeysForPlan / std::max<size_t>(finders.size(), 1);
     order.timeout = std::max<base::Duration>(pool.limits.connect_timeout, std::chrono::seconds(2));
+  }
+  if (deletes_ && !pool.migration.fence_name.empty()) {
+    order.connection_name = redis::copier_name(pool.epoch, UINT32_MAX) +
+                            redis::migration_suffix(pool.migration.fence_name, pool.epoch);
   }
   order.interruption = [this] { return job_.interruption(); };
   job_.start([this, order, all = std::move(finders), in_use = std::move(others)] {

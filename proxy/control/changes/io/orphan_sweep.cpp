@@ -136,6 +136,8 @@ class ServerSweep {
 
   void sweep_redis() {
     BlockingClient server = connect();
+    if (!order_.connection_name.empty())
+      server.ask({"HELLO", "2", "SETNAME", order_.connection_name});
     const std::string who = server.ask({"INFO", "server"});
     const std::string keyspace = server.ask({"INFO", "keyspace"});
     if (!keyspace.starts_with('$')) return fail(server, "INFO", keyspace);

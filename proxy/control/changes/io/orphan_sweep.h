@@ -26,6 +26,9 @@ struct SweepOptions {
   base::Duration timeout{};  ///< time limit of each reply
   /// Returns why the sweep must end now, or an empty text. Called before each deletion, too.
   std::function<std::string()> interruption;
+  /// Redis: a later migration ends a connection of this name, so a frozen sweep cannot delete the
+  /// keys that it brings. May be empty.
+  std::string connection_name{};
 };
 
 struct SweptServer {

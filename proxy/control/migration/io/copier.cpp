@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "backends/redis/connection_names.h"
+#include "consensus/base/assert.h"
 #include "proxy/client/keys/error.h"
 
 namespace quorate::control {
@@ -15,7 +16,7 @@ Copier::Copier(MigrationSite site, std::function<void(CopierResult)> on_result)
       on_result_(std::move(on_result)),
       retry_policy_(
           std::nullopt,
-          {.interruption = [this] { return interrupter_->is_interrupted() ? "stopped" : ""; }}),
+          {.interruption = [this] { return canceller_->is_cancelled() ? "stopped" : ""; }}),
       thread_([this] { run(); }) {}
 
 void Copier::start(CopierTask task, OrphanFinder::Plan plan) {
@@ -25,7 +26,7 @@ void Copier::start(CopierTask task, OrphanFinder::Plan plan) {
 }
 
 void Copier::stop() {
-  interrupter_->interrupt();
+  canceller_->cancel();
   const std::lock_guard lock(mutex_);
   has_order_.notify_one();
 }
@@ -38,7 +39,7 @@ void Copier::run() {
   using enum CopierResult::End;
   while (true) {
     std::unique_lock lock(mutex_);
-    has_order_.wait(lock, [this] { return order_ || interrupter_->is_interrupted(); });
+    has_order_.wait(lock, [this] { return order_ || canceller_->is_cancelled(); });
     if (!order_) break;
     const Order order = *std::exchange(order_, std::nullopt);
     lock.unlock();
@@ -68,7 +69,7 @@ keys::Endpoint Copier::endpoint_of(const relay::BackendPlan& server) const {
   endpoint.max_value_bytes = site_.max_key_bytes();
   endpoint.connection_name = redis::copier_name(epoch_, server.mark_check.view) +
                              redis::migration_suffix(site_.pool->migration.fence_name, epoch_);
-  endpoint.interrupter = interrupter_;
+  endpoint.canceller = canceller_;
   return endpoint;
 }
 
@@ -95,7 +96,8 @@ CopierResult Copier::connect(const CopierTask& task) {
 
 CopierResult Copier::carry_out(const Order& order) {
   const CopierTask& task = order.task;
-  if (!keys_ || !fence_) return connect(task);
+  if (task.step == CopierStep::kConnect) return connect(task);
+  ASSERT(keys_ && fence_);
   const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
     const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
       return one != nullptr && one->serial == serial;
@@ -104,7 +106,6 @@ CopierResult Copier::carry_out(const Order& order) {
     return endpoint_of(**found);
   };
   switch (task.step) {
-    case CopierStep::kConnect: break;
     case CopierStep::kFenceRunners: fence_->kill(redis::kCopierName, epoch_); break;
     case CopierStep::kCheckTargets: keys_->check_targets(); break;
     case CopierStep::kKeepOrphans: keys_->keep_orphans(); break;
@@ -118,6 +119,7 @@ CopierResult Copier::carry_out(const Order& order) {
     case CopierStep::kAwaitReplicas: return fence_->await_replicas(task, endpoint_of_replica);
     case CopierStep::kKillAtReplicas: fence_->kill_at_replicas(task.epoch); break;
     case CopierStep::kCleanUp: keys_->delete_copies(true); break;
+    case CopierStep::kConnect: ASSERT(false);
   }
   return {};
 }

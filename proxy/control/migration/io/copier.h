@@ -43,7 +43,7 @@ class Copier {
 
   const MigrationSite site_;
   const std::function<void(CopierResult)> on_result_;
-  const std::shared_ptr<keys::Interrupter> interrupter_ = std::make_shared<keys::Interrupter>();
+  const std::shared_ptr<keys::Canceller> canceller_ = std::make_shared<keys::Canceller>();
   SharedCopierCounts counts_;
   std::atomic<bool> has_stopped_{false};
   std::mutex mutex_;

@@ -71,11 +71,16 @@ ServerActivity::Changes KeyCopier::look_at(size_t node) {
   ServerActivity::Changes changes = facts_.at(node).activity.look(info);
   if (!changes.reset.empty())
     throw keys::TransientError(server.server().label + " " + changes.reset);
-  if (changes.has_evicted && server.node().gets_copies && !sources_.empty()) {
-    throw keys::Error(server.server().label +
-                      " has evicted keys, so it has no room for the copies");
-  }
   return changes;
+}
+
+void KeyCopier::require_no_evictions(size_t node) {
+  NodeConnection& target = nodes_.at(node);
+  std::optional<ServerActivity>& activity = facts_.at(node).since_first_copy;
+  if (!activity) activity.emplace();
+  const std::string stats = target.keyspace().info("stats");
+  if (!activity->look(redis::Info(stats)).has_evicted) return;
+  throw keys::Error(target.server().label + " has evicted keys, so it has no room for the copies");
 }
 
 void KeyCopier::listen() {
@@ -168,8 +173,6 @@ void KeyCopier::delete_copies(bool is_cleanup) {
 }
 
 void KeyCopier::start_feed() {
-  // Evictions before the first copy do no harm.
-  for (const auto& entry : nodes_) look_at(entry.first);
   const auto owners =
       std::ranges::count(site_.routes->nodes(), true, &MigrationRoutes::Node::is_owner);
   const size_t backlog = site_.max_memory / 16 / static_cast<size_t>(std::max<int64_t>(owners, 1));
@@ -213,6 +216,9 @@ std::string KeyCopier::copy_changes() {
       copy(node, database, std::move(page));
   }
   if (has_new_functions) copy_functions();
+  for (const auto& [index, facts] : facts_) {
+    if (facts.since_first_copy) require_no_evictions(index);
+  }
   const std::string count = base::counted(counts_.copied - before, "key");
   if (!largest_.exists) return count;
   return fmt::format("{}; the largest is {} with {} bytes", count, keys::named_key(largest_.key),
@@ -239,7 +245,8 @@ void KeyCopier::copy_changed_keys(size_t node) {
 
 void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
                           const std::function<void(std::span<const keys::KeyFacts>)>& visit) {
-  const auto facts = keys::describe_keys(nodes_.at(node).keyspace(), database, std::move(keys));
+  const auto facts =
+      keys::describe_keys(nodes_.at(node).keyspace(), database, std::move(keys), true);
   for (std::span<const keys::KeyFacts> rest = facts; !rest.empty();) {
     if (rest.front().bytes > site_.max_key_bytes()) {
       throw keys::Error(fmt::format("{} has {} bytes, more than a quarter of a proxy's max_memory",
@@ -260,7 +267,8 @@ void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys) {
   source.databases.insert(database);
   in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
     for (const keys::KeyFacts& one : group) {
-      if (one.is_stream) source.streams.add(database, one.key);
+      one.is_stream ? source.streams.add(database, one.key)
+                    : source.streams.remove(database, one.key);
       if (one.bytes > largest_.bytes) largest_ = one;
     }
     if (!source.streams.is_complete()) {
@@ -312,6 +320,7 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
   }
   for (const auto& [index, some] : by_target) {
     NodeConnection& target = nodes_.at(index);
+    if (!facts_.at(index).since_first_copy) require_no_evictions(index);
     target.keyspace().write(nodes_.at(node).database_at(target, database), some);
     counts_.copied += static_cast<uint64_t>(std::ranges::count_if(some, &keys::Record::exists));
   }
@@ -319,9 +328,11 @@ void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>&
 
 void KeyCopier::copy_functions() {
   if (sources_.empty()) return;
-  // A server before Redis 7.0, or a user without the right, has no functions to copy.
+  keys::Keyspace& source = nodes_.at(sources_.begin()->first).keyspace();
+  const std::string memory = source.info("memory");
+  if (redis::Info(memory).number("number_of_libraries") == 0) return;
   keys::Reply libraries =
-      nodes_.at(sources_.begin()->first).keyspace().ask(0, {"FUNCTION", "LIST", "WITHCODE"});
+      source.ask_all(0, client::redis_command({"FUNCTION", "LIST", "WITHCODE"}), 1).front();
   for (auto& [index, node] : nodes_) {
     if (!node.node().is_off_ring) continue;
     for (keys::Reply& library : libraries.elements) {

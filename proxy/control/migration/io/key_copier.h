@@ -51,6 +51,7 @@ class KeyCopier {
  private:
   struct ServerFacts {
     ServerActivity activity{};
+    std::optional<ServerActivity> since_first_copy{};
     bool has_exact_expiry = true;
     bool has_max_memory = false;
     int64_t clock_ms = 0;  ///< how far the server's clock is ahead of this proxy's
@@ -76,6 +77,8 @@ class KeyCopier {
   void in_groups(size_t node, uint32_t database, keys::Words keys,
                  const std::function<void(std::span<const keys::KeyFacts>)>& visit);
   void copy(size_t node, uint32_t database, keys::Words keys);
+  /// Throws if the target has evicted keys since its first copy.
+  void require_no_evictions(size_t node);
   void require_room(std::span<const keys::KeyFacts> keys);
   void copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
   void write(size_t node, uint32_t database, std::vector<keys::Record>& records);

@@ -147,7 +147,8 @@ class Surveyor {
         if (route && route->copy == index) ++returning;
         return !route || route->owner != index;
       });
-      for (keys::KeyFacts& one : keys::describe_keys(node.keyspace(), database, std::move(page))) {
+      for (keys::KeyFacts& one :
+           keys::describe_keys(node.keyspace(), database, std::move(page), false)) {
         leaving[site_.routes->route_of(one.key)->copy].add({1, one.bytes});
         if (one.bytes > largest_.bytes) largest_ = std::move(one);
       }

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "proxy/client/keys/interrupter.h"
+#include "proxy/client/keys/canceller.h"
 #include "proxy/client/keys/keyspace.h"
 #include "proxy/control/changes/orphans.h"
 #include "proxy/control/migration/migration_routes.h"

@@ -1,4 +1,4 @@
-// Interrupter: lets one thread end the blocking calls that another thread makes on its Servers.
+// Canceller: lets one thread end the blocking calls that another thread makes on its Servers.
 #pragma once
 
 #include <sys/socket.h>
@@ -8,23 +8,23 @@
 
 namespace quorate::keys {
 
-class Interrupter {
+class Canceller {
  public:
   /// Shuts down every socket that is added now or later. Any thread may call it.
-  void interrupt() {
+  void cancel() {
     const std::lock_guard lock(mutex_);
-    is_interrupted_ = true;
+    is_cancelled_ = true;
     for (const int descriptor : descriptors_) ::shutdown(descriptor, SHUT_RDWR);
   }
-  bool is_interrupted() const {
+  bool is_cancelled() const {
     const std::lock_guard lock(mutex_);
-    return is_interrupted_;
+    return is_cancelled_;
   }
 
   void add(int descriptor) {
     const std::lock_guard lock(mutex_);
     descriptors_.insert(descriptor);
-    if (is_interrupted_) ::shutdown(descriptor, SHUT_RDWR);
+    if (is_cancelled_) ::shutdown(descriptor, SHUT_RDWR);
   }
   /// Must precede the close of the socket, because its number may then go to another one.
   void remove(int descriptor) {
@@ -34,7 +34,7 @@ class Interrupter {
 
  private:
   mutable std::mutex mutex_;
-  bool is_interrupted_ = false;
+  bool is_cancelled_ = false;
   std::set<int> descriptors_;
 };
 
