@@ -193,9 +193,9 @@ class Servers(HintsTest):
         self.ok(member.cli("backend", "add", target.address, "--yes", "--no-wait"))
         wait_until(lambda: ask(target, "DBSIZE") > 1, "some copies")
         target.kill()
-        self.obey(self.hint(member.proxy, "migration:p", "keep the old ring"), "--no-wait")
+        incident = self.hint(member.proxy, "migration:p", "keep the old ring")
         self.assertEqual(self.cli(member.proxy, "status").returncode, 0)
-        self.obey(self.hint(member.proxy, "migration:p", "if a target is lost for good"))
+        self.obey(incident)
         self.assert_repaired(member.proxy)
 
 

@@ -6,7 +6,7 @@ import json
 import harness
 from harness import QUORATE, slow, wait_until
 from migrations import MigrationTest, keys_on
-from shard_faults import restart_empty
+from shard_faults import ask, restart_empty
 
 MANY = 20000  # with SLOW, their migration outlasts a case
 
@@ -102,6 +102,21 @@ class Operator(MigrationTest):
         self.assertIn("the sources keep", a.cli("pool", "migration", "--cancel", "--force").stderr)
         self.begin(a, "remove", target.address, "--keep-orphans")
         self.wait_for_state(a, "cleaning")
+        self.assertEqual(self.missing(a), [])
+
+    @slow
+    def test_servers_that_a_migration_has_emptied_serve_again_in_any_role(self):
+        first, second = self.nodes(2, "async")
+        quorum = [self.redis() for _ in range(3)]
+        self.other_pools = {"q": {"consistency": "quorum", "backends": [one.address for one in quorum]}}
+        a, = self.found_with_nodes([first, second], "async")
+        self.fill(a)
+        self.ok(a.cli("backend", "remove", second[0].address, "--whole-shard", "--yes"))
+        for server in second:
+            wait_until(lambda: not keys_on(server) and ask(server, "ROLE")[0] == b"master", "the release")
+            self.assertEqual(ask(server, "EXISTS", "~q:fence"), 1)
+        self.ok(a.cli("backend", "add", second[0].address, "-p", "q", "--yes"))
+        self.ok(a.cli("backend", "add", second[1].address, "--shard", first[0].address, "-p", "p", "--yes"))
         self.assertEqual(self.missing(a), [])
 
 

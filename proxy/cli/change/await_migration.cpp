@@ -66,15 +66,10 @@ JobStatus MigrationWait::on_status(const admin::StatusReply* status, base::Durat
   if (id_ == 0) id_ = pool->migration->id;
   if (!pool->migration || pool->migration->id != id_) return on_end(pool->last_migration);
   const admin::MigrationReply& migration = *pool->migration;
-  // While the copies are deleted, `problem` may only be the reason for the cancellation.
-  const bool has_scanned =
-      std::exchange(keys_scanned_, migration.keys_scanned) != migration.keys_scanned;
-  const bool has_problem =
-      !migration.problem.empty() && !(migration.state == "cancelling" && has_scanned);
-  const std::string problem = !status->cluster.has_leader ? "the proxy hears no leader"
-                              : has_problem               ? config::printable(migration.problem)
-                              : migration.runner.empty()  ? "no proxy runs the migration yet"
-                                                          : "";
+  const std::string problem = !status->cluster.has_leader  ? "the proxy hears no leader"
+                              : !migration.problem.empty() ? config::printable(migration.problem)
+                              : migration.runner.empty()   ? "no proxy runs the migration yet"
+                                                           : "";
   return unless_stuck(progress_of(migration, waited), problem, waited);
 }
 

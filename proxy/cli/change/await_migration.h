@@ -39,7 +39,6 @@ class MigrationWait {
   Goal goal_;
   MoveProgress bar_{"keys scanned"};
   bool bar_deletes_ = false;
-  uint64_t keys_scanned_ = 0;
   base::Duration advanced_at_{};  ///< the last status without a problem
   base::Duration answered_at_{};
 };

@@ -46,7 +46,7 @@ void advise_of_migration(const Situation& situation, const cluster::Pool& pool,
     incident.advice = "remove the reason, and it goes on; or keep the old ring, which loses no key";
     incident.command = command_for_pool(situation, pool, "pool migration --cancel");
   } else if (pool.migration->state == cluster::MigrationState::kCancelling) {
-    incident.advice = "wait until the copies are deleted; if a target is lost for good, leave them";
+    incident.advice = "remove the reason, and the copies are deleted; or leave them at the targets";
     incident.command = command_for_pool(situation, pool, "pool migration --cancel --force");
   } else {
     incident.advice =

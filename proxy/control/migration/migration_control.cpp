@@ -48,11 +48,6 @@ OrMessage<OperatorCommand> plan_migration_cancel(const OperatorRequest& request,
   OperatorCommand command;
   command.dry_run = request.dry_run;
   command.pool = pool.spec.name;
-  // A second cancellation would overwrite the reason of the first.
-  if (!request.force && migration.state == cluster::MigrationState::kCancelling) {
-    command.text = "the migration of " + pool.spec.name + " is being cancelled";
-    return command;
-  }
   const cluster::CancelMigration change{
       pool.serial, migration.id, request.force,
       request.force ? "it was ended by force, and nothing was deleted" : ""};

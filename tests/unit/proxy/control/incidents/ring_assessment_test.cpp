@@ -67,6 +67,15 @@ TEST_CASE("after the cutover, a source that fails refuses no keys, and no hint d
   CHECK(scene.incident().severity == Severity::kDegraded);
 }
 
+TEST_CASE("a node that is ejected off the ring, and then leaves, orphans no keys") {
+  MigrationScene scene;
+  scene.set_state(cluster::MigrationState::kPaused);
+  scene.set_state(cluster::MigrationState::kCleaning);
+  scene.eject(2);
+  scene.change(cluster::EndMigration{scene.pool().serial, scene.pool().migration->epoch});
+  CHECK(scene.incidents().active.empty());
+}
+
 TEST_CASE("orphaned keys are an incident from the change of the ring until their count is 0") {
   testing::IncidentScene scene(2);
   const cluster::Pool& pool = scene.map.pools.begin()->second;
