@@ -32,8 +32,8 @@
 #include "proxy/control/incidents/io/incident_tracker.h"
 #include "proxy/control/io/component.h"
 #include "proxy/control/metrics/io/stats_collector.h"
-#include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/migration/io/migration_driver.h"
+#include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/quorum/io/forwarding.h"
 #include "proxy/control/quorum/io/quorum_controller.h"
 #include "proxy/control/shards/io/shard_service.h"
@@ -138,7 +138,8 @@ class Process {
   control::ShardService shards_;
   drill::DrillService drills_;
   control::ChangeApi changes_;
-  control::MigrationDriver migrations_{&loop_, phase_, topology_, facts_.memory, mailbox_};
+  control::MigrationDriver migrations_{&loop_,    phase_,        settings_,
+                                       topology_, facts_.memory, mailbox_};
   AdminPages pages_;
   AdminCommands commands_;
   AdminPort admin_port_;

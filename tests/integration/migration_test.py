@@ -1,6 +1,9 @@
 """Keys migrate when the ring changes: every type, database and expiry, in each mode, and on servers that
 are full, older, newer, or set up differently."""
 
+import os
+from unittest import mock
+
 import harness
 from harness import newer_redis, slow, valkey, wait_until
 from migrations import CheckedLoad, MigrationTest, keys_on
@@ -143,6 +146,31 @@ class Changes(MigrationTest):
                              [b"%d" % n for n in range(20)])
 
     @slow
+    def test_keys_migrate_between_servers_with_strict_limits_and_a_renamed_command(self):
+        options = ("--timeout", "1", "--client-output-buffer-limit", "normal 1mb 0 0", "--rename-command", "CLIENT", "c-1")
+        first, second, third = self.nodes(3, options=options)
+        a, = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=30)
+        self.fill(a, 2000)
+        with Resp(a.proxy.address()) as client:
+            client.ask_all([("SET", "~q:mine", "kept"), *(("SET", f"large:{n}", os.urandom(100_000)) for n in range(100))])
+            self.ok(a.cli("backend", "add", third[0].address, "--yes"))
+            self.assertEqual((self.missing(a, 2000), client.ask("GET", "~q:mine")), ([], b"kept"))
+        self.assertEqual(self.wait_for_end(a)["attempts"], 1)
+
+    @slow
+    def test_keys_and_fields_keep_their_time_to_live_at_a_target_with_another_clock(self):
+        first = self.shard_server(program=newer_redis("7.4"))
+        a, = self.found_with_nodes([[first]])
+        with Resp(a.proxy.address()) as client:
+            for n in range(20):
+                client.ask_all([("HSET", f"h:{n}", "f", 1), ("HEXPIRE", f"h:{n}", 300, "FIELDS", 1, "f"), ("SET", f"s:{n}", 1, "EX", 300)])
+            with mock.patch.dict(os.environ, self.set_clock("target", 600)):
+                second = self.shard_server(program=newer_redis("7.4"))
+            self.ok(a.cli("backend", "replace", first.address, second.address, "--yes"))
+            left = [client.ask("TTL", f"s:{n}") for n in range(20)] + [client.ask("HTTL", f"h:{n}", "FIELDS", 1, "f")[0] for n in range(20)]
+        self.assertEqual([one for one in left if not 200 < one <= 300], [])
+
+    @slow
     def test_a_full_server_gets_relief(self):
         (first,), (second,) = self.nodes(2)
         a, = self.found_with_nodes([[first]])
@@ -194,6 +222,8 @@ class Plans(MigrationTest):
             self.assertIn("refuses CLIENT KILL, RESTORE", self.refusal(a, "add", second.address))
             server.ask_all([("ACL", "SETUSER", "default", "+@all"), ("CONFIG", "SET", "maxmemory", "800kb")])
             self.assertIn("has room for 0 B", self.refusal(a, "add", second.address))
+            server.ask_all([("CONFIG", "SET", "maxmemory", 0), ("ACL", "SETUSER", "default", "-@scripting")])
+            self.assertIn("refuses EVAL", self.refusal(a, "add", second.address))
         self.assertIn("the same server", self.refusal(a, "add", "unix:" + self.path("first.sock")))
         self.assertIn("two backends at", self.refusal(a, "add", first.address, "--name", "twin"))
         self.assertEqual(self.missing(a), [])
@@ -224,6 +254,9 @@ class Plans(MigrationTest):
         (first,), (second,), (third,) = self.nodes(3)
         a, = self.found_with_nodes([[first], [second]])
         self.fill(a)
+        self.ok(a.cli("backend", "drain", second.address, "--yes"))
+        self.assertIn("is drained", self.refusal(a, "add", third.address))
+        self.ok(a.cli("backend", "ready", second.address))
         third.kill()
         self.assertIn("when the new server answers", a.cli("backend", "add", third.address, "--yes").stderr)
         self.assertIn("are migrating", a.cli("backend", "weight", first.address, "2", "--yes").stderr)

@@ -312,6 +312,13 @@ Verdict advise(const ClusterMap& map, const BeginMigration& change) {
   for (const BackendSpec& spec : change.added) {
     if (Verdict refusal = advise(map, AddBackend{change.pool, spec})) return refusal;
   }
+  for (const BackendView& one : view_of(map, map.pools.at(change.pool)).nodes) {
+    if (one.node.on_ring) continue;
+    return refuse(
+        RefusalKind::kConflict,
+        one.node.name +
+            " is drained, so its keys would stay behind: make it ready first, or remove it");
+  }
   return std::nullopt;
 }
 

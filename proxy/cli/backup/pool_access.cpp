@@ -105,6 +105,9 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
       static_cast<uint32_t>(pool.settings.probe_interval_ms.value_or(usual_ms));
   access.process_id = static_cast<int64_t>(status.pid);
   access.epoch = pool.epoch;
+  access.ended_migration = pool.last_migration ? pool.last_migration->id : 0;
+  access.is_migrating = pool.migration.has_value();
+  access.has_migration_problem = pool.migration && !pool.migration->problem.empty();
   std::set<std::string> versions;
   for (const admin::BackendReply& backend : pool.backends) {
     const std::string& address = backend.address;

@@ -25,6 +25,9 @@ struct PoolAccess {
   bool reads_replicas = false;
   int64_t process_id = 0;  ///< of the proxy
   uint64_t epoch = 0;
+  uint64_t ended_migration = 0;  ///< the id of the last one
+  bool is_migrating = false;
+  bool has_migration_problem = false;
   uint32_t probe_interval_ms = 0;
   std::string absent_backend;                  ///< a backend that has failed, or ""
   std::map<std::string, std::string> run_ids;  ///< by address, as far as they are known

@@ -58,7 +58,9 @@ void require_same_backends(const PoolAccess& before, const Options& options,
     std::this_thread::sleep_for(2 * std::chrono::milliseconds(before.probe_interval_ms));
   }
   const PoolAccess after = find_pool(options);
-  bool is_same = before.epoch == after.epoch;
+  // Each step of a migration raises the epoch, but hides no key.
+  const bool has_migrated = after.is_migrating || after.ended_migration != before.ended_migration;
+  bool is_same = before.epoch == after.epoch || (has_migrated && !after.has_migration_problem);
   for (const auto& [address, run_id] : after.run_ids) {
     is_same =
         is_same && (!before.run_ids.contains(address) || before.run_ids.at(address) == run_id);

@@ -45,7 +45,8 @@ void ChangeFeed::add(std::string key) {
   if (!gap_.empty() || (is_wanted_ && !is_wanted_(key))) return;
   const size_t size = key.size() + kBytesPerKey;
   if (keys_.insert(std::move(key)).second) bytes_ += size;
-  if (bytes_ > max_bytes_) open_gap(std::string("more keys have changed than ") + bound_ + " holds");
+  if (bytes_ > max_bytes_)
+    open_gap(std::string("more keys have changed than ") + bound_ + " holds");
 }
 
 Words ChangeFeed::take_keys() {
@@ -65,9 +66,11 @@ void ChangeFeed::subscribe() {
     is_subscribed_ = true;  // by the requests of catch_up()
     return;
   }
-  const std::string id = server_.require(server_.ask({"CLIENT", "ID"}), "CLIENT ID").text;
-  server_.require(server_.ask({"CLIENT", "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
-                  "CLIENT TRACKING (Redis 6.0 or newer)");
+  const std::string id =
+      server_.require(server_.ask({server_.client_command(), "ID"}), "CLIENT ID").text;
+  server_.require(
+      server_.ask({server_.client_command(), "TRACKING", "ON", "REDIRECT", id, "BCAST"}),
+      "CLIENT TRACKING (Redis 6.0 or newer)");
   server_.require(server_.ask({"SUBSCRIBE", "__redis__:invalidate"}), "SUBSCRIBE");
   is_subscribed_ = true;
 }

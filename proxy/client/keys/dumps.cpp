@@ -22,6 +22,7 @@ std::vector<KeyFacts> describe_keys(Keyspace& server, uint32_t database, Words k
     const Reply& usage = replies[2 * i + 1];
     const int64_t bytes = usage.kind == Reply::Kind::kText ? usage.number() : 0;
     facts.push_back({std::move(keys[i]), type.text != "none", type.text == "stream",
+                     type.text == "hash",
                      static_cast<uint64_t>(std::clamp<int64_t>(bytes, 0, int64_t{1} << 48))});
   }
   return facts;

@@ -15,6 +15,7 @@ struct KeyFacts {
   std::string key;
   bool exists = false;
   bool is_stream = false;
+  bool is_hash = false;
   uint64_t bytes = 0;  ///< in the server's memory
 };
 

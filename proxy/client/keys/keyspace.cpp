@@ -19,7 +19,8 @@ Reply Keyspace::ask(uint32_t database, const Words& command) {
   return reply;
 }
 
-std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view requests, size_t count) {
+std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view requests, size_t count,
+                                     bool allows_errors) {
   std::vector<Reply> replies;
   if (count == 0) return replies;
   replies.reserve(count);
@@ -30,7 +31,7 @@ std::vector<Reply> Keyspace::ask_all(uint32_t database, std::string_view request
     while (replies.size() < count) replies.push_back(server_.receive());
   });
   const auto error = std::ranges::find_if(replies, &Reply::is_error);
-  if (error != replies.end()) server_.refuse(error->text, "");
+  if (error != replies.end() && !allows_errors) server_.refuse(error->text, "");
   return replies;
 }
 

@@ -22,10 +22,13 @@ class Keyspace {
       : server_(endpoint), retry_policy_(retry_policy) {}
 
   const std::string& name() const { return server_.name(); }
+  const std::string& client_command() const { return server_.client_command(); }
   /// Returns the reply to one command, which may be an error.
   Reply ask(uint32_t database, const Words& command);
-  /// Sends `count` requests at once, and returns their replies. Throws if one is an error.
-  std::vector<Reply> ask_all(uint32_t database, std::string_view requests, size_t count);
+  /// Sends `count` requests at once, and returns their replies. Throws if one is an error, unless
+  /// `allows_errors`.
+  std::vector<Reply> ask_all(uint32_t database, std::string_view requests, size_t count,
+                             bool allows_errors = false);
   /// Returns a section of INFO.
   std::string info(const std::string& section);
   /// Returns the number of databases that a client can select.

@@ -234,7 +234,8 @@ void shift_expiry(Record& record, int64_t by_ms) {
   if (by_ms == 0) return;
   for (Words& words : record.commands) {
     const std::string& verb = words.front();
-    const bool is_third = verb == "PEXPIREAT" || (verb == "RESTORE" && words[4] == "ABSTTL");
+    const bool is_third =
+        verb.ends_with("PEXPIREAT") || (verb == "RESTORE" && words[4] == "ABSTTL");
     if (!is_third && (verb != "SET" || words.size() != 5)) continue;
     std::string& time = is_third ? words[2] : words[4];
     const int64_t was = base::parse_integer<int64_t>(time).value_or(0);

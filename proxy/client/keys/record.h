@@ -39,7 +39,8 @@ Record record_of(std::string_view type, const std::string& key, Reply value, int
 bool are_alike(const Record& one, const Record& other, int64_t slack_ms);
 bool expire_alike(int64_t one_ms, int64_t other_ms, int64_t slack_ms);
 
-/// Moves the time at which the record's key expires, for a server with another clock.
+/// Moves the times at which the record's key and its fields expire, for a server with another
+/// clock.
 void shift_expiry(Record& record, int64_t by_ms);
 
 void append_words(std::string& out, const Words& words);

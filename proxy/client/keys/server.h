@@ -40,6 +40,7 @@ struct Endpoint {
   /// If set, a lost connection stays lost. Whoever ends it can then be sure that nothing follows.
   bool connects_once = false;
   std::string connection_name{};
+  std::string client_command = "CLIENT";  ///< differs after `rename-command`
   std::shared_ptr<Canceller> canceller{};
 };
 
@@ -51,6 +52,7 @@ class Server {
   Server& operator=(const Server&) = delete;
 
   const std::string& name() const { return endpoint_.name; }
+  const std::string& client_command() const { return endpoint_.client_command; }
   /// Chooses the database of the following commands.
   void use(uint32_t database) { wanted_database_ = database; }
 

@@ -93,6 +93,8 @@ OrMessage<OperatorCommand> with_migration(OperatorCommand command, const Operato
                          " would get other owners without their data, because " + *why +
                          "; --no-migrate does it anyway"};
   }
+  if (request.default_pauses_ms.contains(command.pool))
+    begin.max_pause_ms = request.default_pauses_ms.at(command.pool);
   begin.max_pause_ms = request.number_or("max_pause_ms", begin.max_pause_ms);
   if (request.keeps_orphans) begin.orphans = cluster::OrphanPolicy::kKeep;
   if (const auto refusal = cluster::refusal_for(map, begin)) return base::Failure{refusal->text};

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <set>
 #include <utility>
 
@@ -515,6 +516,10 @@ base::Result<OperatorCommand, std::string> parse_operator_command(
     request->is_alone = !settings->cluster.grouped();
     for (const config::PoolSettings& pool : settings->pools) {
       if (pool.resolve == config::Resolve::kAll) request->dns_pools.insert(pool.name);
+      // A command that waits for the pool's timeout fails.
+      request->default_pauses_ms[pool.name] = static_cast<uint32_t>(
+          std::clamp<int64_t>(pool.limits.wait_limit() / 2 / std::chrono::milliseconds(1), 1,
+                              cluster::kDefaultMaxPauseMs));
     }
   }
   return plan_operator_command(*request, map, returned);

@@ -42,8 +42,9 @@ struct OperatorRequest {
   bool dry_run = false;
 
   // From the file of the proxy that plans, not from the body.
-  bool is_alone = false;            ///< it has no [cluster]
-  std::set<std::string> dns_pools;  ///< those with `resolve = "all"`
+  bool is_alone = false;                              ///< it has no [cluster]
+  std::set<std::string> dns_pools;                    ///< those with `resolve = "all"`
+  std::map<std::string, uint32_t> default_pauses_ms;  ///< by pool: of a migration
 
   uint32_t number_or(const std::string& key, uint32_t fallback) const;
 };

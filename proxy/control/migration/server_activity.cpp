@@ -16,6 +16,9 @@ ServerActivity::Changes ServerActivity::look(const redis::Info& info) {
   // Any other command of streams counts, because each release of Redis brings new ones.
   constexpr auto kKnownOfStreams = std::to_array<std::string_view>(
       {"xadd", "xdel", "xtrim", "xlen", "xrange", "xrevrange", "xread", "xinfo", "xpending"});
+  constexpr auto kOfGroups = std::to_array<std::string_view>(
+      {"xreadgroup", "xack", "xclaim", "xautoclaim", "xgroup|createconsumer", "xgroup|delconsumer",
+       "xgroup|setid"});
   constexpr auto kFunctionReads = std::to_array<std::string_view>({"list", "dump", "stats"});
   Counters now{.commands = info.number("total_commands_processed"),
                .evictions = info.number("evicted_keys")};
@@ -28,16 +31,17 @@ ServerActivity::Changes ServerActivity::look(const redis::Info& info) {
     std::string* counter = nullptr;
     if (std::ranges::count(kResets, name) != 0) counter = &now.resets;
     if (command.starts_with('x') && std::ranges::count(kKnownOfStreams, command) == 0)
-      counter = &now.streams;
+      counter = std::ranges::count(kOfGroups, name) != 0 ? &now.groups : &now.streams;
     if (command == "function" && std::ranges::count(kFunctionReads, subcommand) == 0)
       counter = &now.functions;
     if (counter != nullptr && calls != "0") counter->append(name).append(calls);
   }
   const std::optional<Counters> last = std::exchange(last_, now);
-  if (!last) return {.streams = true, .functions = true};
+  if (!last) return {};
   const bool is_reset = now.resets != last->resets || now.commands < last->commands;
   return {.reset = is_reset ? "has run FLUSHALL, FLUSHDB, SWAPDB or CONFIG RESETSTAT" : "",
           .has_evicted = now.evictions > last->evictions,
+          .groups = now.groups != last->groups,
           .streams = now.streams != last->streams,
           .functions = now.functions != last->functions};
 }

@@ -16,17 +16,19 @@ class ServerActivity {
     /// What has made all earlier copies useless, as words that continue the server's name, or "".
     std::string reset{};
     bool has_evicted = false;
-    bool streams = false;    ///< the consumer groups or the last id of some stream
+    bool groups = false;     ///< the state of existing consumer groups
+    bool streams = false;    ///< anything about any stream
     bool functions = false;  ///< the function libraries
   };
 
   /// Returns what has happened since the last call. `info` has the sections stats and commandstats.
-  /// The first call only reports streams and functions.
+  /// The first call reports nothing.
   Changes look(const redis::Info& info);
 
  private:
   struct Counters {
     std::string resets;
+    std::string groups;
     std::string streams;
     std::string functions;
     uint64_t commands = 0;

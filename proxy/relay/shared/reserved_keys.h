@@ -53,8 +53,9 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .error = kReservedKey},
     {.name = redis::kMigrationFenceKey,
      .is_used_in = [](const PoolPlan& pool) { return pool.migration.has_fence_key(); },
-     .refused_prefix = cluster::kReservedKeyPrefix,
-     .error = "ERR keys that begin with \"~q:\" are the proxy's own in a pool that has migrated"},
+     .refused_prefix = redis::kMigrationFenceKey,
+     .error =
+         "ERR keys that begin with \"~q:fence\" are the proxy's own in a pool that has migrated"},
 });
 
 inline bool has_reserved_keys(const PoolPlan& pool) {

@@ -111,7 +111,8 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
   const cluster::Pool& pool = *map.find_pool(command.pool);
   if (!pool.migration) return {};
   const MigrationSite site(map, pool, PlanBuilder(topology_.builder()).build(settings_, map),
-                           std::make_shared<const MigrationRoutes>(map, pool), facts_.memory.limit);
+                           std::make_shared<const MigrationRoutes>(map, pool), settings_,
+                           facts_.memory.limit);
   return [site, accepts_orphans = request.keeps_orphans || request.deletes_orphans] {
     MigrationSurvey survey = survey_migration(site, accepts_orphans);
     std::vector<ServerCheck::Failure> findings = {

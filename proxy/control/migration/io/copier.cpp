@@ -37,10 +37,16 @@ CopierCounts Copier::counts() const {
 
 void Copier::run() {
   using enum CopierResult::End;
+  constexpr std::chrono::milliseconds kIdleSlice{50};
   while (true) {
     std::unique_lock lock(mutex_);
-    has_order_.wait(lock, [this] { return order_ || canceller_->is_cancelled(); });
-    if (!order_) break;
+    has_order_.wait_for(lock, kIdleSlice, [this] { return order_ || canceller_->is_cancelled(); });
+    if (canceller_->is_cancelled()) break;
+    if (!order_) {
+      lock.unlock();
+      idle();
+      continue;
+    }
     const Order order = *std::exchange(order_, std::nullopt);
     lock.unlock();
     try {
@@ -61,6 +67,14 @@ void Copier::run() {
   has_stopped_ = true;
 }
 
+void Copier::idle() {
+  try {
+    if (keys_ && idle_failure_.empty()) keys_->listen();
+  } catch (const keys::Error& error) {
+    idle_failure_ = error.what();
+  }
+}
+
 keys::Endpoint Copier::endpoint_of(const relay::BackendPlan& server) const {
   // The dump of a large key keeps a server silent for long.
   constexpr std::chrono::seconds kShortestTimeout{10};
@@ -69,6 +83,7 @@ keys::Endpoint Copier::endpoint_of(const relay::BackendPlan& server) const {
   endpoint.max_value_bytes = site_.max_key_bytes();
   endpoint.connection_name = redis::copier_name(epoch_, server.mark_check.view) +
                              redis::migration_suffix(site_.pool->migration.fence_name, epoch_);
+  endpoint.client_command = site_.client_command;
   endpoint.canceller = canceller_;
   return endpoint;
 }
@@ -98,6 +113,7 @@ CopierResult Copier::carry_out(const Order& order) {
   const CopierTask& task = order.task;
   if (task.step == CopierStep::kConnect) return connect(task);
   ASSERT(keys_ && fence_);
+  if (!idle_failure_.empty()) throw keys::TransientError(idle_failure_);
   const auto endpoint_of_replica = [&](cluster::BackendSerial serial) {
     const auto found = std::ranges::find_if(order.plan->backends, [&](const auto& one) {
       return one != nullptr && one->serial == serial;

@@ -37,6 +37,7 @@ class Copier {
   };
 
   void run();
+  void idle();
   CopierResult carry_out(const Order& order);
   CopierResult connect(const CopierTask& task);
   keys::Endpoint endpoint_of(const relay::BackendPlan& server) const;
@@ -53,6 +54,7 @@ class Copier {
   // These belong to the thread.
   uint64_t epoch_ = 0;  // in the names of the connections
   keys::RetryPolicy retry_policy_;
+  std::string idle_failure_;  // the result of the next task
   NodeConnections nodes_;
   std::optional<KeyCopier> keys_;
   std::optional<ProxyFence> fence_;

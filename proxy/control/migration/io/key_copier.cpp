@@ -19,7 +19,8 @@ namespace {
 using Route = MigrationRoutes::Route;
 
 constexpr size_t kKeysInBatch = 500;
-constexpr uint64_t kBytesInBatch = uint64_t{4} << 20;
+/// A server may limit the replies that wait for a client.
+constexpr uint64_t kBytesInBatch = uint64_t{512} << 10;
 /// sweep_rate is meant for quorum pools, where the copy of a key costs several times as much.
 constexpr uint64_t kCopiesPerSweptKey = 5;
 
@@ -86,6 +87,11 @@ void KeyCopier::require_no_evictions(size_t node) {
 void KeyCopier::listen() {
   retry_policy_.check();
   for (auto& [index, source] : sources_) source.feed.listen();
+  constexpr std::chrono::milliseconds kPingInterval{300};  // the shortest `timeout` is a second
+  const base::Instant now = common::monotonic_now();
+  if (now < next_ping_) return;
+  next_ping_ = now + kPingInterval;
+  for (auto& [index, node] : nodes_) node.keyspace().ask(0, {"PING"});
 }
 
 void KeyCopier::pace(size_t keys) {
@@ -203,6 +209,7 @@ std::string KeyCopier::copy_changes() {
   const uint64_t before = counts_.copied;
   largest_ = {};
   bool has_new_functions = false;
+  uint64_t unchanged = 0;
   for (const auto& entry : nodes_) {
     const size_t node = entry.first;
     const ServerActivity::Changes changes = look_at(node);
@@ -211,15 +218,23 @@ std::string KeyCopier::copy_changes() {
     has_new_functions = has_new_functions || changes.functions;
     source->second.feed.catch_up();
     copy_changed_keys(node);
-    if (!changes.streams) continue;
-    for (auto& [database, page] : source->second.streams.pages())
+    if (!changes.streams && !changes.groups) continue;
+    const keys::StreamNames& streams =
+        changes.streams ? source->second.streams : source->second.streams_with_groups;
+    for (auto& [database, page] : streams.pages()) {
+      unchanged += page.size();
       copy(node, database, std::move(page));
+    }
   }
   if (has_new_functions) copy_functions();
   for (const auto& [index, facts] : facts_) {
     if (facts.since_first_copy) require_no_evictions(index);
   }
-  const std::string count = base::counted(counts_.copied - before, "key");
+  std::string count = base::counted(counts_.copied - before, "key");
+  if (unchanged != 0) {
+    count += ", of which " + base::counted(unchanged, "stream") +
+             " are copied in each round, because consumer groups are in use";
+  }
   if (!largest_.exists) return count;
   return fmt::format("{}; the largest is {} with {} bytes", count, keys::named_key(largest_.key),
                      base::format_count(largest_.bytes));
@@ -263,20 +278,43 @@ void KeyCopier::in_groups(size_t node, uint32_t database, keys::Words keys,
 }
 
 void KeyCopier::copy(size_t node, uint32_t database, keys::Words keys) {
-  Source& source = sources_.at(node);
-  source.databases.insert(database);
+  sources_.at(node).databases.insert(database);
   in_groups(node, database, std::move(keys), [&](std::span<const keys::KeyFacts> group) {
-    for (const keys::KeyFacts& one : group) {
-      one.is_stream ? source.streams.add(database, one.key)
-                    : source.streams.remove(database, one.key);
-      if (one.bytes > largest_.bytes) largest_ = one;
-    }
-    if (!source.streams.is_complete()) {
-      throw keys::Error("the names of the streams need more than a sixteenth of max_memory");
-    }
+    const keys::KeyFacts& largest = *std::ranges::max_element(group, {}, &keys::KeyFacts::bytes);
+    if (largest.bytes > largest_.bytes) largest_ = largest;
+    note_streams(node, database, group);
     require_room(group);
-    copy_group(node, database, group);
+    try {
+      copy_group(node, database, group);
+    } catch (const keys::TransientError& error) {
+      if (largest.bytes <= kBytesInBatch) throw;
+      throw keys::TransientError(fmt::format(
+          "{}, during the copy of {} with {} bytes. That may exceed the server's "
+          "client-query-buffer-limit, proto-max-bulk-len or client-output-buffer-limit",
+          error.what(), keys::named_key(largest.key), base::format_count(largest.bytes)));
+    }
   });
+}
+
+void KeyCopier::note_streams(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
+  Source& source = sources_.at(node);
+  std::vector<const std::string*> streams;
+  std::string requests;
+  for (const keys::KeyFacts& one : keys) {
+    source.streams.remove(database, one.key);
+    source.streams_with_groups.remove(database, one.key);
+    if (!one.is_stream) continue;
+    streams.push_back(&one.key);
+    keys::append_words(requests, {"XINFO", "GROUPS", one.key});
+  }
+  const auto groups = nodes_.at(node).keyspace().ask_all(database, requests, streams.size(), true);
+  for (size_t i = 0; i < streams.size(); ++i) {
+    source.streams.add(database, *streams[i]);
+    if (groups[i].is_error() || !groups[i].elements.empty())
+      source.streams_with_groups.add(database, *streams[i]);
+  }
+  if (source.streams.is_complete()) return;
+  throw keys::Error("the names of the streams need more than a sixteenth of max_memory");
 }
 
 void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
@@ -292,23 +330,39 @@ void KeyCopier::require_room(std::span<const keys::KeyFacts> keys) {
 }
 
 void KeyCopier::copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys) {
-  Source& source = sources_.at(node);
-  if (!source.reader) {
-    auto records = keys::dump_records(nodes_.at(node).keyspace(), database, keys,
-                                      facts_.at(node).has_exact_expiry);
-    try {
-      return write(node, database, records);
-    } catch (const keys::Error& error) {
-      if (!keys::is_refusal_of_dump(error.what())) throw;
-    }
+  const keys::Words names = copy_dumps(node, database, keys);
+  if (names.empty()) return;
+  std::optional<keys::KeyReader>& reader = sources_.at(node).reader;
+  if (!reader) {
     keys::Endpoint endpoint = nodes_.at(node).endpoint();
     endpoint.connects_once = false;  // it only reads, and the feed notices a restart
-    source.reader.emplace(endpoint, reader_policy_);
+    reader.emplace(endpoint, reader_policy_);
   }
-  keys::Words names;
-  for (const keys::KeyFacts& one : keys) names.push_back(one.key);
-  source.reader->read(database, names,
-                      [&](std::vector<keys::Record>& records) { write(node, database, records); });
+  reader->read(database, names,
+               [&](std::vector<keys::Record>& records) { write(node, database, records); });
+}
+
+keys::Words KeyCopier::copy_dumps(size_t node, uint32_t database,
+                                  std::span<const keys::KeyFacts> keys) {
+  Source& source = sources_.at(node);
+  keys::Words left;
+  std::vector<keys::KeyFacts> dumped;
+  for (const keys::KeyFacts& one : keys) {
+    // The expiries of a hash's fields are inside its dump, where they cannot be shifted.
+    const bool needs_shift =
+        one.is_hash && clock_shift_ms(node, site_.routes->route_of(one.key)->copy) != 0;
+    source.has_refused_dumps || needs_shift ? left.push_back(one.key) : dumped.push_back(one);
+  }
+  auto records = keys::dump_records(nodes_.at(node).keyspace(), database, dumped,
+                                    facts_.at(node).has_exact_expiry);
+  try {
+    write(node, database, records);
+  } catch (const keys::Error& error) {
+    if (!keys::is_refusal_of_dump(error.what())) throw;
+    source.has_refused_dumps = true;
+    for (keys::KeyFacts& one : dumped) left.push_back(std::move(one.key));
+  }
+  return left;
 }
 
 void KeyCopier::write(size_t node, uint32_t database, std::vector<keys::Record>& records) {

@@ -45,7 +45,8 @@ class KeyCopier {
   /// Returns what the round has copied.
   std::string copy_changes();
 
-  /// Takes the names that the feeds have received, so that the servers need not hold them.
+  /// Takes the names that the feeds have received, so that the servers need not hold them. Also
+  /// keeps the connections in use, because a server may close idle ones.
   void listen();
 
  private:
@@ -60,12 +61,15 @@ class KeyCopier {
     Source(const keys::Endpoint& endpoint, size_t backlog, keys::RetryPolicy& retry_policy)
         : feed(endpoint, keys::ChangeFeed::Side::kSource, backlog, "a sixteenth of max_memory",
                retry_policy),
-          streams(backlog) {}
+          streams(backlog),
+          streams_with_groups(backlog) {}
 
     keys::ChangeFeed feed;
     keys::StreamNames streams;
-    std::set<uint32_t> databases{};         ///< those that have had keys
-    std::optional<keys::KeyReader> reader;  ///< set once a target has refused a dump
+    keys::StreamNames streams_with_groups;
+    std::set<uint32_t> databases{};  ///< those that have had keys
+    bool has_refused_dumps = false;  ///< some target cannot read them
+    std::optional<keys::KeyReader> reader{};
   };
   using Visit = std::function<void(size_t node, uint32_t database, keys::Words&)>;
 
@@ -77,10 +81,13 @@ class KeyCopier {
   void in_groups(size_t node, uint32_t database, keys::Words keys,
                  const std::function<void(std::span<const keys::KeyFacts>)>& visit);
   void copy(size_t node, uint32_t database, keys::Words keys);
+  void note_streams(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
   /// Throws if the target has evicted keys since its first copy.
   void require_no_evictions(size_t node);
   void require_room(std::span<const keys::KeyFacts> keys);
   void copy_group(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
+  /// Returns the keys that must be copied by commands instead.
+  keys::Words copy_dumps(size_t node, uint32_t database, std::span<const keys::KeyFacts> keys);
   void write(size_t node, uint32_t database, std::vector<keys::Record>& records);
   void copy_changed_keys(size_t node);
   void copy_functions();
@@ -98,6 +105,7 @@ class KeyCopier {
   std::map<size_t, Source> sources_;
   keys::KeyFacts largest_;  // of this round
   base::Instant paced_until_{};
+  base::Instant next_ping_{};
 };
 
 }  // namespace quorate::control

@@ -20,9 +20,15 @@ struct MigrationDriver::Run {
   uint64_t copiers = 0;  // a result of an earlier copier is dropped
 };
 
-MigrationDriver::MigrationDriver(uv_loop_t* loop, const Phase& phase, const Topology& topology,
+MigrationDriver::MigrationDriver(uv_loop_t* loop, const Phase& phase,
+                                 const config::Settings& settings, const Topology& topology,
                                  const relay::MemoryBudget& memory, common::Mailbox& mailbox)
-    : phase_(phase), topology_(topology), memory_(memory), mailbox_(mailbox), timer_(loop) {}
+    : phase_(phase),
+      settings_(settings),
+      topology_(topology),
+      memory_(memory),
+      mailbox_(mailbox),
+      timer_(loop) {}
 
 MigrationDriver::~MigrationDriver() = default;
 
@@ -123,9 +129,10 @@ void MigrationDriver::advance(const std::shared_ptr<Run>& run, const cluster::Po
         advance();
       });
     };
-    run->copier = std::make_shared<Copier>(
-        MigrationSite(map, pool, topology_.shared_plan(), output.new_copier, memory_.limit),
-        deliver);
+    run->copier =
+        std::make_shared<Copier>(MigrationSite(map, pool, topology_.shared_plan(),
+                                               output.new_copier, settings_, memory_.limit),
+                                 deliver);
   }
   if (output.task) run->copier->start(std::move(*output.task), topology_.shared_plan());
   if (output.report) membership_->request_all({*output.report});

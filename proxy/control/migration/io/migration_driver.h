@@ -24,8 +24,9 @@ class Copier;
 class MigrationDriver final : public Component {
  public:
   /// The references must outlive this object.
-  MigrationDriver(uv_loop_t* loop, const Phase& phase, const Topology& topology,
-                  const relay::MemoryBudget& memory, common::Mailbox& mailbox);
+  MigrationDriver(uv_loop_t* loop, const Phase& phase, const config::Settings& settings,
+                  const Topology& topology, const relay::MemoryBudget& memory,
+                  common::Mailbox& mailbox);
   ~MigrationDriver() override;
 
   void set_membership(member::Membership& membership) override { membership_ = &membership; }
@@ -49,6 +50,7 @@ class MigrationDriver final : public Component {
   void restore_fences();
 
   const Phase& phase_;
+  const config::Settings& settings_;
   const Topology& topology_;
   const relay::MemoryBudget& memory_;
   common::Mailbox& mailbox_;

@@ -6,6 +6,7 @@
 #include <array>
 #include <chrono>
 #include <map>
+#include <set>
 #include <utility>
 
 #include "backends/wire/redis_commands.h"
@@ -28,7 +29,7 @@ constexpr auto kCommandsOfMigration = std::to_array<std::string_view>(
     {"CLIENT LIST", "CLIENT KILL id 0", "CLIENT ID", "CLIENT TRACKING off",
      "SUBSCRIBE __redis__:invalidate", "SCAN 0", "TYPE ~q:0", "MEMORY USAGE ~q:0", "DUMP ~q:0",
      "PTTL ~q:0", "RESTORE ~q:0 0 0", "DEL ~q:0", "UNLINK ~q:0", "ZADD ~q:fence no-score 0",
-     "ZSCORE ~q:fence 0", "TIME"});
+     "ZSCORE ~q:fence 0", "TIME", "EVAL return 0"});
 
 struct Amount {
   uint64_t keys = 0;
@@ -57,7 +58,9 @@ std::string missing_rights(keys::Keyspace& server) {
   for (const std::string_view line : kCommandsOfMigration) {
     keys::Words words;
     for (std::string_view rest = line; !rest.empty();) words.emplace_back(base::cut_at(rest, ' '));
-    const std::string error = server.ask(0, words).text;
+    keys::Words sent = words;
+    if (sent[0] == "CLIENT") sent[0] = server.client_command();
+    const std::string error = server.ask(0, sent).text;
     if (!error.starts_with("NOPERM") && !error.starts_with("ERR unknown")) continue;
     missing.append(missing.empty() ? "" : ", ").append(words[0]);
     if (words[0] == "CLIENT" || words[0] == "MEMORY") missing.append(" ").append(words[1]);
@@ -69,7 +72,7 @@ std::string missing_rights(keys::Keyspace& server) {
 
 /// Returns how many connections of other programs have last written a key.
 uint64_t direct_writers(keys::Keyspace& server) {
-  const std::string text = server.ask(0, {"CLIENT", "LIST", "TYPE", "normal"}).text;
+  const std::string text = server.ask(0, {server.client_command(), "LIST", "TYPE", "normal"}).text;
   uint64_t count = 0;
   for (std::string_view clients = text; !clients.empty();) {
     const std::string_view line = base::cut_at(clients, '\n');
@@ -112,21 +115,25 @@ class Surveyor {
   void connect() {
     for (size_t index = 0; index < site_.servers.size(); ++index) {
       try {
-        nodes_.try_emplace(index, site_, index,
-                           endpoint_of_node(site_.servers[index].server(), kSurveyTime), once_);
+        connect(index);
       } catch (const keys::TransientError&) {
-        // The inspection of a new server tells that it is missing.
-        if (site_.routes->nodes()[index].is_off_ring) continue;
-        throw;
+        // A new server may be absent, or still leave another shard. The runner waits for it.
+        if (!site_.routes->nodes()[index].is_off_ring) throw;
+        nodes_.erase(index);
       }
-      NodeConnection& node = nodes_.at(index);
-      if (!node.node().is_off_ring) node.require_own_data();
-      for (const auto& [other, earlier] : nodes_) {
-        if (other != index) node.require_other_than(earlier);
-      }
-      const std::string missing = missing_rights(node.keyspace());
-      if (!missing.empty()) throw keys::Error(node.server().label + " refuses " + missing);
     }
+  }
+
+  void connect(size_t index) {
+    keys::Endpoint endpoint = endpoint_of_node(site_.servers[index].server(), kSurveyTime);
+    endpoint.client_command = site_.client_command;
+    NodeConnection& node = nodes_.try_emplace(index, site_, index, endpoint, once_).first->second;
+    if (!node.node().is_off_ring) node.require_own_data();
+    for (const auto& [other, earlier] : nodes_) {
+      if (other != index) node.require_other_than(earlier);
+    }
+    const std::string missing = missing_rights(node.keyspace());
+    if (!missing.empty()) throw keys::Error(node.server().label + " refuses " + missing);
   }
 
   void sample(size_t index, NodeConnection& node) {
@@ -138,6 +145,7 @@ class Surveyor {
     uint64_t returning = 0;
     bool is_cut = false;
     std::map<size_t, Amount> leaving;
+    std::set<std::pair<size_t, uint32_t>> tried;  // a target may lack a database
     node.scan([&](uint32_t database, keys::Words& page) {
       is_cut = seen >= kKeysInSurvey / nodes_.size() || common::monotonic_now() >= deadline;
       if (is_cut) return false;
@@ -149,7 +157,11 @@ class Surveyor {
       });
       for (keys::KeyFacts& one :
            keys::describe_keys(node.keyspace(), database, std::move(page), false)) {
-        leaving[site_.routes->route_of(one.key)->copy].add({1, one.bytes});
+        const size_t target = site_.routes->route_of(one.key)->copy;
+        leaving[target].add({1, one.bytes});
+        if (nodes_.contains(target) && tried.emplace(target, database).second) {
+          nodes_.at(target).keyspace().ask(node.database_at(nodes_.at(target), database), {"PING"});
+        }
         if (one.bytes > largest_.bytes) largest_ = std::move(one);
       }
       return true;

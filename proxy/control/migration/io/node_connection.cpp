@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backends/redis/command_names.h"
 #include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
 #include "proxy/client/endpoints.h"
@@ -14,10 +15,14 @@ namespace quorate::control {
 
 MigrationSite::MigrationSite(const cluster::ClusterMap& map, const cluster::Pool& agreed,
                              const OrphanFinder::Plan& serving,
-                             std::shared_ptr<const MigrationRoutes> all_routes, uint64_t memory)
+                             std::shared_ptr<const MigrationRoutes> all_routes,
+                             const config::Settings& settings, uint64_t memory)
     : routes(std::move(all_routes)),
       pool(serving->pools[serving->pool_named(agreed.spec.name)->id]),
       max_memory(memory) {
+  const auto own = std::ranges::find(settings.pools, pool->name, &config::PoolSettings::name);
+  if (own != settings.pools.end())
+    client_command = redis::CommandNames{own->rename_commands}("CLIENT");
   const std::vector<OrphanFinder> finders = OrphanFinder::of_pool(pool->id, serving, serving, map);
   const auto finder_of = [&](const std::string& node) {
     return std::ranges::find(finders, cluster::server_of_node(map, agreed, node)->serial,

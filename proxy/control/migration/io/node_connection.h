@@ -21,13 +21,15 @@ struct MigrationSite {
   /// REQUIRES: `serving` was made from `map`, and has the pool.
   MigrationSite(const cluster::ClusterMap& map, const cluster::Pool& agreed,
                 const OrphanFinder::Plan& serving,
-                std::shared_ptr<const MigrationRoutes> all_routes, uint64_t memory);
+                std::shared_ptr<const MigrationRoutes> all_routes, const config::Settings& settings,
+                uint64_t memory);
 
   std::shared_ptr<const MigrationRoutes> routes;
   std::shared_ptr<const relay::PoolPlan> pool;
   /// For each node of the routes: its server, and the databases that the pool has there.
   std::vector<OrphanFinder> servers;
   std::string refusal;  ///< why no key may be copied or deleted; `servers` is then incomplete
+  std::string client_command = "CLIENT";
   uint64_t max_memory;  ///< of this proxy, in bytes
 
   uint64_t max_key_bytes() const { return max_memory / 4; }

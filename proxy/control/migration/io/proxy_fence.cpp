@@ -20,7 +20,7 @@ void ProxyFence::raise(uint64_t epoch) {
 std::vector<uint64_t> ProxyFence::older_at(keys::Keyspace& server, std::string_view kind,
                                            uint64_t epoch) const {
   // A connection that has subscribed can run commands too, in RESP3. So no type is left out.
-  const auto list = server.ask_all(0, client::redis_command({"CLIENT", "LIST"}), 1);
+  const auto list = server.ask_all(0, client::redis_command({server.client_command(), "LIST"}), 1);
   return redis::connections_before(list.front().text, kind, pool_, epoch);
 }
 
@@ -28,7 +28,7 @@ void ProxyFence::kill_at(keys::Keyspace& server, std::string_view kind, uint64_t
   const std::vector<uint64_t> ids = older_at(server, kind, epoch);
   std::string requests;
   for (const uint64_t id : ids) {
-    wire::append_command(requests, {"CLIENT", "KILL", "ID", std::to_string(id)});
+    wire::append_command(requests, {server.client_command(), "KILL", "ID", std::to_string(id)});
   }
   server.ask_all(0, requests, ids.size());
 }

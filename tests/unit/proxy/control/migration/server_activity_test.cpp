@@ -10,7 +10,7 @@ namespace {
 ServerActivity::Changes activity_between(const std::string& before, const std::string& after) {
   ServerActivity activity;
   const ServerActivity::Changes first = activity.look(redis::Info(before));
-  CHECK((first.streams && first.functions && first.reset.empty() && !first.has_evicted));
+  CHECK((!first.streams && !first.functions && first.reset.empty() && !first.has_evicted));
   return activity.look(redis::Info(after));
 }
 
@@ -23,15 +23,17 @@ TEST_CASE("commands that tracking reports, and reads, are no activity") {
   for (const char* command :
        {"set", "xadd", "xinfo|groups", "xpending", "function|list", "config|get"}) {
     const ServerActivity::Changes changes = activity_of(command);
-    CHECK_FALSE((changes.streams || changes.functions || !changes.reset.empty()));
+    CHECK_FALSE((changes.groups || changes.streams || changes.functions || !changes.reset.empty()));
   }
 }
 
 TEST_CASE("consumer groups, unknown commands of streams, and libraries are noticed") {
-  for (const char* command : {"xreadgroup", "xack", "xgroup|create", "xsetid", "xnew"})
+  for (const char* command : {"xreadgroup", "xack", "xgroup|setid"})
+    CHECK((activity_of(command).groups && !activity_of(command).streams));
+  for (const char* command : {"xgroup|create", "xsetid", "xnew"})
     CHECK(activity_of(command).streams);
   CHECK(activity_of("function|load").functions);
-  CHECK_FALSE(activity_between("", "cmdstat_xack:calls=0,rejected_calls=1\r\n").streams);
+  CHECK_FALSE(activity_between("", "cmdstat_xack:calls=0,rejected_calls=1\r\n").groups);
 }
 
 TEST_CASE("a flush, a swap and a reset of the counters make the copies useless") {
