@@ -168,6 +168,14 @@ groups:
           summary: 'The host of proxy {{ $labels.instance }} is overloaded'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateHostOverloaded.md
 
+      - alert: QuorateDrift
+        expr: count by (job) (quorate_cluster_incidents{kind="drift"} > 0)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: 'Configuration files differ from the running pools (proxies: {{ $value }})'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDrift.md
+
       - alert: QuorateClientsRefused
         expr: |
           sum by (job, pool) (increase(quorate_clients_refused_total[5m]))

@@ -132,8 +132,9 @@ void orphans(const Call& call) {
 }
 
 void reload(const Call& call) {
-  const bool is_dry_run = call.request.path.ends_with("/check");
-  call.commands.reload(is_dry_run, [respond = call.respond](const ReloadOutcome& outcome) {
+  const ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
+                              .allows_hidden_keys = call.request.body == kAllowHiddenKeys};
+  call.commands.reload(request, [respond = call.respond](const ReloadOutcome& outcome) {
     const auto body = json_of(ReloadReply{
         .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics});
     respond(json(outcome.ok ? 200 : 409,
@@ -210,6 +211,10 @@ constexpr Route kRoutes[] = {
     {.method = "GET",
      .path = "/api/v1/limits",
      .handle = for_token_only<&Pages::limits>,
+     .takes_token = true},
+    {.method = "GET",
+     .path = "/api/v1/map",
+     .handle = for_token_only<&Pages::encoded_map>,
      .takes_token = true},
     {"GET", "/api/v1/drills", about_drills<kept_drills>},
     {.method = "GET", .path = "/api/v1/drills/*", .handle = report_as_json, .takes_token = true},

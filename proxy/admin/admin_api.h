@@ -16,6 +16,7 @@
 //   GET  /api/v1/top       stats by backend and command; with the token also hot and large keys
 //   GET  /api/v1/export    the agreed pools as TOML; ?pool= selects one
 //   GET  /api/v1/config    the running configuration as TOML, without secrets; needs the token
+//   GET  /api/v1/map       the encoded cluster map, for `quorate apply`; needs the token
 //   GET  /api/v1/limits    the limits of the process and its machine, as text; needs the token
 //   POST /api/v1/change    runs an operator's command (control/changes/operator_request.h);
 //                          503 means no leader, 504 an unknown outcome
@@ -46,6 +47,14 @@ struct Readiness {
   std::vector<std::string> lines;  ///< "[+]pool cache: 3 of 3 backends answer"
 };
 
+/// The body of a reload that starts new pools even if they hide keys.
+inline constexpr const char* kAllowHiddenKeys = "allow-hidden-keys";
+
+struct ReloadRequest {
+  bool is_dry_run = false;
+  bool allows_hidden_keys = false;
+};
+
 struct ReloadOutcome {
   bool ok = false;
   std::vector<std::string> changes;  ///< one line for each change
@@ -70,6 +79,7 @@ class Pages {
   /// Returns nullopt if the pool is unknown. An empty `pool` means all pools.
   virtual std::optional<std::string> agreed_pools(std::string_view pool) = 0;
   virtual std::string configuration() = 0;
+  virtual std::string encoded_map() = 0;
   virtual std::string limits() = 0;
 };
 
@@ -85,7 +95,7 @@ class Commands {
                            std::function<void(int status, std::string json)> answer) = 0;
   virtual Drills& drills() = 0;
   /// Answers when all workers use the new configuration.
-  virtual void reload(bool is_dry_run, std::function<void(ReloadOutcome)> answer) = 0;
+  virtual void reload(ReloadRequest request, std::function<void(ReloadOutcome)> answer) = 0;
   virtual void begin_upgrade(const std::string& body,
                              std::function<void(int status, std::string json)> answer) = 0;
   /// Returns false if the pool is unknown. Ends CLIENT PAUSE; an empty `name` means all pools.

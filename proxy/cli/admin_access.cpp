@@ -75,13 +75,11 @@ void use_config_file(CLI::Option& admin) {
   }
   const config::Settings& settings = loaded.value().settings;
   if (admin.count() == 0) {
-    if (!settings.admin.listen || settings.admin.listen->port == 0) {
+    const auto address = admin_address_in(settings);
+    if (!address) {
       throw CLI::ValidationError(access.config_file, "admin.listen has no fixed port; use --admin");
     }
-    config::Address address = *settings.admin.listen;
-    if (address.host == "0.0.0.0") address.host = "127.0.0.1";
-    if (address.host == "::") address.host = "::1";
-    admin.default_val(address.text());
+    admin.default_val(*address);
   }
   if (!settings.admin.listen || !settings.admin.tls) return;
   access.profile = admin::tls_of_admin(settings, access.config_file);
@@ -148,6 +146,14 @@ void add_admin_access(CLI::App& app) {
         access.flags.tls || (access.flags != TlsFlags{} && !also_connects_to_pools(app));
     if (!access.config_file.empty()) use_config_file(*command->get_option("--admin"));
   });
+}
+
+std::optional<std::string> admin_address_in(const config::Settings& settings) {
+  if (!settings.admin.listen || settings.admin.listen->port == 0) return std::nullopt;
+  config::Address address = *settings.admin.listen;
+  if (address.host == "0.0.0.0") address.host = "127.0.0.1";
+  if (address.host == "::") address.host = "::1";
+  return address.text();
 }
 
 base::Result<config::Address, std::string> parse_admin(std::string_view admin) {

@@ -11,6 +11,7 @@
 // TLS on.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -28,6 +29,9 @@ namespace quorate::cli {
 /// parse_complete_callback() of `app`.
 void add_admin_access(CLI::App& app);
 
+/// Returns the address at which a command on the proxy's host reaches its admin port, if it is
+/// fixed.
+std::optional<std::string> admin_address_in(const config::Settings& settings);
 /// Returns the address in a value of --admin, without a Choice, or an error message.
 base::Result<config::Address, std::string> parse_admin(std::string_view admin);
 /// Like parse_admin(), with the Choice for a connection. Any thread may call it.

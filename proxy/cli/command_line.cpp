@@ -12,6 +12,7 @@
 
 #include "proxy/cli/admin_access.h"
 #include "proxy/cli/admin_client.h"
+#include "proxy/cli/apply/apply_command.h"
 #include "proxy/cli/backup/backup_options.h"
 #include "proxy/cli/change/change_command.h"
 #include "proxy/cli/change/migration_command.h"
@@ -159,6 +160,27 @@ CLI::App* add_change(CLI::App& noun, const std::string& verb, const char* what, 
   return command;
 }
 
+/// Adds an option whose value goes into ChangeOptions::texts.
+CLI::Option* add_text_setting(CLI::App& command, const char* option, const char* key,
+                              const char* what, ChangeOptions& change) {
+  return command.add_option_function<std::string>(
+      option, [&change, key](const std::string& text) { change.texts[key] = text; }, what);
+}
+
+void add_migration_flags(CLI::App& command, ChangeOptions& change) {
+  command.add_flag("--no-migrate", change.no_migrate,
+                   "change the ring at once: keys that get another server\n"
+                   "are not found. Needed to remove a dead server");
+  add_time_option(command, "--max-pause", change.max_pause,
+                  "how long commands may wait at the end of the migration\n(default: 500ms)")
+      ->excludes("--no-migrate");
+  command
+      .add_flag("--keep-orphans", change.keep_orphans,
+                "serve the keys that a server would receive and has already,\n"
+                "except where the pool has a key of that name")
+      ->excludes("--no-migrate");
+}
+
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
   auto* add =
       add_change(backend, "add", "add a backend, and migrate its keys to it", true, change, result);
@@ -204,6 +226,13 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
   named("weight", "change a backend's share of the keys", true, false)
       ->add_option("weight", change.weight, "relative to the other backends, 1 to 1000")
       ->required();
+  auto* set = named("set", "change a backend's zone or its other settings", true, false);
+  add_text_setting(*set, "--zone", "zone", "failure zone, such as a rack or a data centre", change);
+  add_text_setting(*set, "--spare", "spare", "use the backend only in place of an ejected backend",
+                   change)
+      ->check(CLI::IsMember({"true", "false"}));
+  add_text_setting(*set, "--replicate-from", "replicate_from",
+                   "host:port at which the other servers of the shard reach it", change);
   for (const char* verb : {"add", "replace"}) {
     backend.get_subcommand(verb)->add_option(
         "--replicate-from", change.replicate_from,
@@ -212,20 +241,8 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
     backend.get_subcommand(verb)->add_flag("--skip-check", change.skips_check,
                                            "do not inspect the new server first");
   }
-  for (const char* verb : {"add", "remove", "replace", "weight"}) {
-    CLI::App& command = *backend.get_subcommand(verb);
-    command.add_flag("--no-migrate", change.no_migrate,
-                     "change the ring at once: keys that get another server\n"
-                     "are not found. Needed to remove a dead server");
-    add_time_option(command, "--max-pause", change.max_pause,
-                    "how long commands may wait at the end of the migration\n(default: 500ms)")
-        ->excludes("--no-migrate");
-    command
-        .add_flag("--keep-orphans", change.keep_orphans,
-                  "serve the keys that a server would receive and has already,\n"
-                  "except where the pool has a key of that name")
-        ->excludes("--no-migrate");
-  }
+  for (const char* verb : {"add", "remove", "replace", "weight"})
+    add_migration_flags(*backend.get_subcommand(verb), change);
 }
 
 void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& form, int& result) {
@@ -309,8 +326,8 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
              change, result)
       ->add_option("-p,--pool", change.pool, "the pool")
       ->required();
-  auto* set = add_change(pool, "set", "change a pool's consistency, health checks and failover",
-                         true, change, result);
+  auto* set = add_change(pool, "set", "change a pool's consistency, health checks or ring", true,
+                         change, result);
   set->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
   set->add_option("--consistency", change.consistency, "the consistency mode; the data stays")
       ->check(CLI::IsMember({"none", "async", "all"}));
@@ -346,6 +363,11 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
                   "the keys of an ejected backend get errors (keep), move along\n"
                   "the ring (rehash), or move to a spare backend (spare)")
       ->check(CLI::IsMember({"keep", "rehash", "spare"}));
+  add_text_setting(*set, "--hash", "hash", "the hash function of the ring", change);
+  add_text_setting(*set, "--distribution", "distribution", "the kind of the ring", change);
+  add_text_setting(*set, "--hash-tag", "hash_tag", "the two characters around a hash tag", change);
+  add_number("--points", "points", "points on the ring for each unit of weight");
+  add_migration_flags(*set, change);
 }
 
 void add_member_commands(CLI::App& member, ChangeOptions& change, int& result) {
@@ -395,8 +417,8 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
   auto* pool = app.add_subcommand("pool", "list, change and recover pools");
   pool->require_subcommand(1);
   add_list(*pool, "list", "list the pools and their settings", run_pool_list);
-  auto* exporting = pool->add_subcommand(
-      "export", "print the cluster's pools as TOML, for the configuration file");
+  auto* exporting =
+      pool->add_subcommand("export", "print the cluster's pools as TOML, as `apply` takes them");
   exporting->add_option("-p,--pool", options.pool, "only this pool");
   add_admin_option(*exporting, options.admin);
   exporting->callback([&] { result = run_pool_export(options, std::cout, std::cerr); });
@@ -408,6 +430,46 @@ void add_cluster_commands(CLI::App& app, ClusterOptions& options, ChangeOptions&
                            change, result);
   allow->add_option("name", change.name, "the script's SHA-1, or the function's name")->required();
   allow->add_option("-p,--pool", change.pool, "only in this pool");
+}
+
+void add_hidden_keys_flag(CLI::App& command, bool& is_set) {
+  command.add_flag("--allow-hidden-keys", is_set,
+                   "go on even if clients would not find keys that the servers have");
+}
+
+void add_apply_commands(CLI::App& app, ApplyOptions& options, std::string& form, int& result) {
+  ChangeOptions& change = options.change;
+  const auto add = [&](const char* name, const char* what, auto run) {
+    auto* command = app.add_subcommand(name, what);
+    command->add_option("file", options.file,
+                        "a configuration, or its pools (default: the proxy's own file)");
+    command->add_option("-p,--pool", change.pool, "only this pool, and no reload");
+    add_admin_option(*command, change.admin);
+    add_output_option(*command, form);
+    add_hidden_keys_flag(*command, options.allows_hidden_keys);
+    command->callback([&, command, run] {
+      options.takes_admin_from_file = command->count("--admin") + command->count("--config") == 0 &&
+                                      std::getenv("QUORATE_ADMIN") == nullptr;
+      change.form = output_form(form);
+      change.interactive = is_terminal(STDIN_FILENO);
+      change.terminal = is_terminal(STDERR_FILENO);
+      result = run();
+    });
+    return command;
+  };
+  add("diff", "show how the running pools differ from a file", [&options] {
+    return run_diff(options, std::cout, std::cerr);
+  })->footer("Exit codes: 0 no differences, 1 differences; any other is an error.");
+  auto* apply = add("apply", "change the running pools until they are as a file says",
+                    [&options] { return run_apply(options, std::cin, std::cout, std::cerr); });
+  apply->add_flag("--dry-run", change.dry_run, "show the plan and change nothing");
+  apply->add_flag("-y,--yes", change.yes, "do not ask for confirmation");
+  apply->add_option("--plan", options.plan, "refuse unless the plan has this id of a dry run");
+  apply->add_flag("--prune", options.prunes, "remove the pools that the file lacks");
+  add_migration_flags(*apply, change);
+  apply->add_flag("--skip-check", change.skips_check, "do not inspect new servers first");
+  apply->add_flag("--delete-orphans", change.delete_orphans,
+                  "delete keys from servers that do not own them");
 }
 
 void add_recover_command(CLI::App& member, RecoverOptions& options, int& result) {
@@ -551,6 +613,7 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   add_config_option(*run, run_options.config_file, "the configuration file (TOML)");
   run->add_option("--ready-file", run_options.ready_file,
                   "write the pid and addresses here as JSON once clients are accepted");
+  add_hidden_keys_flag(*run, run_options.allows_hidden_keys);
   run->add_option(std::string(process::upgrade::kTakeOverOption), run_options.take_over)->group("");
   run->callback([&]() noexcept {
     run_options.command = process::upgrade::own_command({argv, argv + argc});
@@ -589,7 +652,11 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
       ->capture_default_str();
   reload->add_flag("--dry-run", reload_options.dry_run,
                    "show the changes and try the new addresses, but change nothing");
+  add_hidden_keys_flag(*reload, reload_options.allows_hidden_keys);
   reload->callback([&] { result = run_reload(reload_options, std::cout, std::cerr); });
+
+  ApplyOptions apply_options;
+  add_apply_commands(app, apply_options, form, result);
 
   UpgradeOptions upgrade_options;
   add_upgrade_command(app, upgrade_options, form, result);

@@ -292,7 +292,8 @@ std::vector<Change> diff(const Settings& before, const Settings& after) {
 std::string render(const Change& change) {
   std::string consequences;
   if (change.reload == Reload::kRestart) {
-    consequences = "needs quorate upgrade, or a restart: " + std::string(change.fixed_because);
+    consequences =
+        "not applied: needs quorate upgrade, or a restart: " + std::string(change.fixed_because);
   }
   if (change.reload == Reload::kAgreed)
     consequences = "for pools that the cluster has yet to create";

@@ -31,7 +31,7 @@ struct Change {
 
 std::vector<Change> diff(const Settings& before, const Settings& after);
 
-/// Returns the line with its consequences: "…  (needs quorate upgrade …)", "…  (moves keys)".
+/// Returns the line with its consequences: "…  (not applied: …)", "…  (moves keys)".
 std::string render(const Change& change);
 
 }  // namespace quorate::config

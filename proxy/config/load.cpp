@@ -10,7 +10,8 @@
 
 namespace quorate::config {
 
-LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment) {
+LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment,
+                Scope scope) {
   Findings findings(text, file_name);
   const auto document = parse_document(text);
   for (const SyntaxError& error : document ? document.value().repetitions : document.error()) {
@@ -21,14 +22,14 @@ LoadResult load(std::string_view text, std::string_view file_name, const Environ
   Settings settings = read_settings(document.value().table, environment, findings, locations);
   make_profiles(settings, file_name, environment, locations, findings);
   assign_profiles(settings);
-  run_cross_checks(settings, locations, findings);
+  run_cross_checks(settings, scope, locations, findings);
   if (findings.has_errors()) return base::Failure{findings.take()};
   return Loaded{std::move(settings), findings.take()};
 }
 
-LoadResult load_file(const std::string& path, const Environment& environment) {
+LoadResult load_file(const std::string& path, const Environment& environment, Scope scope) {
   const auto text = read_file(path, kLargestDocument);
-  if (text) return load(text.value(), path, environment);
+  if (text) return load(text.value(), path, environment, scope);
   Findings findings({}, path);
   findings.error({}, "cannot read this file: " + text.error());
   return base::Failure{findings.take()};

@@ -25,9 +25,11 @@ struct Loaded {
 using LoadResult = base::Result<Loaded, std::vector<Diagnostic>>;
 
 /// `file_name` names the text in messages. The paths of certificates start from its folder.
-LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment);
+LoadResult load(std::string_view text, std::string_view file_name, const Environment& environment,
+                Scope scope = Scope::kProxy);
 
 /// Loads a file. An unreadable file yields one diagnostic without a line.
-LoadResult load_file(const std::string& path, const Environment& environment);
+LoadResult load_file(const std::string& path, const Environment& environment,
+                     Scope scope = Scope::kProxy);
 
 }  // namespace quorate::config

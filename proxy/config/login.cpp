@@ -13,11 +13,13 @@ namespace {
 const BackendSettings* entry_at(const PoolSettings& pool, const Address& address,
                                 std::string_view name) {
   const BackendSettings* listed = nullptr;
-  for (const BackendSettings& backend : pool.backends) {
-    const Address& own = backend.address;
-    const bool is_there =
-        own.port == address.port && own.host == address.host && own.path == address.path;
-    if (is_there && (listed == nullptr || backend.name == name)) listed = &backend;
+  for (const auto* entries : {&pool.backends, &pool.leaving_backends}) {
+    for (const BackendSettings& backend : *entries) {
+      const Address& own = backend.address;
+      const bool is_there =
+          own.port == address.port && own.host == address.host && own.path == address.path;
+      if (is_there && (listed == nullptr || backend.name == name)) listed = &backend;
+    }
   }
   return listed;
 }
@@ -33,6 +35,13 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
     address.tls = pool.backend_tls;
   }
   return address;
+}
+
+uint32_t database_for(const PoolSettings& pool, const Address& address, std::string_view name) {
+  if (const BackendSettings* listed = entry_at(pool, address, name)) return listed->db;
+  const auto named = std::ranges::find(pool.backends, name, &BackendSettings::name);
+  const BackendSettings* own = named != pool.backends.end() ? &*named : origin_of(pool, name);
+  return own != nullptr ? own->db : pool.backends.front().db;
 }
 
 bool has_backend_tls(const PoolSettings& pool) {

@@ -30,4 +30,7 @@ Address with_tls(const PoolSettings& pool, Address address, std::string_view nam
 /// Returns true if any server of the pool gets TLS.
 bool has_backend_tls(const PoolSettings& pool);
 
+/// Returns the `db` of the backend `name` at `address`. An unlisted one gets the first backend's.
+uint32_t database_for(const PoolSettings& pool, const Address& address, std::string_view name);
+
 }  // namespace quorate::config

@@ -126,6 +126,8 @@ struct PoolSettings {
   std::vector<ListenAddress> listen{};  ///< may be empty if a rule names this pool
   /// At least one. The first server of each shard is its first primary.
   std::vector<BackendSettings> backends{};
+  /// No key: the entries of an earlier file for servers that the cluster still uses.
+  std::vector<BackendSettings> leaving_backends{};
   /// For the servers without a `tls` of their own, also those that the file does not list.
   tls::Choice backend_tls{};
   /// Patterns (host_pattern.h) of unlisted servers that get the first backend's user and password.
@@ -276,6 +278,12 @@ struct Settings {
 
   SecretKeys secrets{};
   bool operator==(const Settings&) const = default;
+};
+
+/// What a file must have.
+enum class Scope : uint8_t {
+  kProxy,  ///< all that a proxy needs to run
+  kPools,  ///< only some pools, for `quorate apply`: no `listen` and no [cluster] is needed
 };
 
 /// Returns a pool with the defaults that depend on the protocol and the distribution.

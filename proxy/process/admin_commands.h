@@ -37,8 +37,8 @@ class AdminCommands final : public admin::Commands {
   }
   void order_drill(const std::string& body, Answer answer) override;
   admin::Drills& drills() override { return drills_.reports(); }
-  void reload(bool is_dry_run, Reloader::Answer answer) override {
-    reloader_.reload(is_dry_run, std::move(answer));
+  void reload(admin::ReloadRequest request, Reloader::Answer answer) override {
+    reloader_.reload(request, std::move(answer));
   }
   void begin_upgrade(const std::string& body, Answer answer) override {
     upgrader_.begin(body, std::move(answer));

@@ -12,12 +12,12 @@ namespace quorate::process {
 
 namespace {
 
-std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings) {
+std::vector<cluster::DefinePool> pool_seeds(const config::Settings& settings,
+                                            const control::Topology& topology) {
   std::vector<cluster::DefinePool> seeds;
   for (const config::PoolSettings& pool : settings.pools) {
-    if (pool.discovery != config::Discovery::kNone) continue;  // each proxy runs its own discovery
-    if (pool.resolve == config::Resolve::kAll) continue;       // the Resolver defines it
-    seeds.push_back(control::seed_of(pool, settings.cluster));
+    if (control::has_seed(pool) && !topology.refused_pools().contains(pool.name))
+      seeds.push_back(control::seed_of(pool, settings.cluster));
   }
   return seeds;
 }
@@ -46,6 +46,7 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
     last_map_.emplace(loop_, cluster.data_dir);
     if (auto map = last_map_->read()) upcalls_.on_map(std::move(map));
   }
+  upcalls_.check_new_pools();
   if (!cluster.grouped()) {
     auto standalone = std::make_unique<member::Standalone>(member::random_nonce(), upcalls);
     standalone_ = standalone.get();
@@ -55,7 +56,7 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
   } else {
     auto local_member = std::make_unique<member::LocalMember>(
         loop_, buffer_, mailbox_, cluster, [this] { return peer_socket_->copy(); }, upcalls);
-    local_member->define(pool_seeds(settings_));
+    local_member->define(pool_seeds(settings_, topology_));
     if (std::string why = local_member->start(succeeds); !why.empty()) return why;
     membership_ = std::move(local_member);
   }
@@ -64,7 +65,7 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
   return {};
 }
 
-void MembershipDriver::define_pools() { membership_->define(pool_seeds(settings_)); }
+void MembershipDriver::define_pools() { membership_->define(pool_seeds(settings_, topology_)); }
 
 void MembershipDriver::on_agreed(std::shared_ptr<const cluster::ClusterMap> map) {
   if (last_map_ && !last_map_->is_news(*map)) return;

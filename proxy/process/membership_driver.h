@@ -27,6 +27,8 @@ class MembershipDriver final : public control::Component {
     /// Gets each map that the process must serve, from the membership or from the disk.
     std::function<void(std::shared_ptr<const cluster::ClusterMap>)> on_map;
     std::function<void()> publish_plan;
+    /// Called when the map from the disk is known, and before any pool is defined.
+    std::function<void()> check_new_pools;
   };
 
   /// The references must outlive this object.

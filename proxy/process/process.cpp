@@ -13,6 +13,7 @@
 #include "proxy/control/changes/io/orphan_counter.h"
 #include "proxy/control/descriptors.h"
 #include "proxy/control/faults/running_drill.h"
+#include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/plan/io/file_pools.h"
 #include "proxy/control/plan/io/removed_backends.h"
@@ -74,7 +75,8 @@ Process::Process(RunOptions options)
           &loop_, buffer_, mailbox_, settings_, facts_, topology_, workers_, incident_tracker_,
           {.on_map =
                [this](std::shared_ptr<const cluster::ClusterMap> map) { on_map(std::move(map)); },
-           .publish_plan = [this] { publish_plan(); }}),
+           .publish_plan = [this] { publish_plan(); },
+           .check_new_pools = [this] { check_new_pools(); }}),
       worker_driver_(&loop_, workers_, facts_, topology_, listeners_,
                      [this](std::string_view why) { stop(why); }),
       memory_monitor_(facts_, workers_),
@@ -384,6 +386,21 @@ bool Process::open_admin_port() {
   return why.empty() || cannot_start("cannot listen on the admin port", {{"why", why}});
 }
 
+void Process::check_new_pools() {
+  std::set<std::string> started = topology_.started_pools();
+  for (const auto& backend : takeover_.predecessor().offer().backends)
+    started.insert(backend.name.substr(0, backend.name.find('\n')));
+  std::map<std::string, std::string> refused;
+  for (const auto& [pool, verdict] : control::check_first_starts(settings_, started)) {
+    if (verdict.refuses && !options_.allows_hidden_keys) {
+      refused[pool] = verdict.text;
+    } else {
+      common::log_warn("pool hides keys", {{"pool", pool}, {"why", verdict.text}});
+    }
+  }
+  topology_.set_refused_pools(std::move(refused));
+}
+
 bool Process::start_membership() {
   const upgrade::Offer& offer = takeover_.predecessor().offer();
   discoverer_.set_pools(settings_);
@@ -486,6 +503,7 @@ void Process::apply_settings(config::Settings next) {
   }
   memory_monitor_.set_limit(max_memory_of(settings_));
   discoverer_.set_pools(settings_);
+  topology_.set_refused_pools({});  // the reload has checked them again
   membership_.define_pools();
   membership_.get().renew_tls(settings_.cluster.tls);
   publish_plan();

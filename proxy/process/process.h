@@ -82,6 +82,7 @@ class Process {
   bool load_configuration();
   bool inherit_sockets();
   bool bind_ports();
+  void check_new_pools();
   bool start_membership();
   void start_workers();
   bool open_admin_port();

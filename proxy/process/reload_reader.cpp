@@ -43,10 +43,11 @@ std::string problem_with_log_file(const std::string& file) {
 
 void ReloadReader::read(std::string config_file, config::LogSettings log, bool reopens_log,
                         std::vector<common::ListeningSockets::Entry> sockets,
+                        std::set<std::string> started_pools,
                         std::function<void(const ReloadFiles&)> done) {
   std::packaged_task<void()> task([this, shared = shared_, config_file = std::move(config_file),
                                    log = std::move(log), reopens_log, sockets = std::move(sockets),
-                                   done = std::move(done)] {
+                                   started = std::move(started_pools), done = std::move(done)] {
     if (reopens_log) common::open_log(log);
     const auto files = std::make_shared<ReloadFiles>(
         ReloadFiles{config::load_file(config_file, config::process_environment()), {}});
@@ -54,6 +55,7 @@ void ReloadReader::read(std::string config_file, config::LogSettings log, bool r
       const config::Settings& wanted = files->loaded.value().settings;
       if (!(wanted.log == log)) files->log_problem = problem_with_log_file(wanted.log.file);
       files->listen_hosts = resolve_new_sockets(wanted, sockets);
+      files->first_starts = control::check_first_starts(wanted, started);
     }
     const std::lock_guard lock(shared->mutex);
     if (shared->mailbox == nullptr) return;

@@ -1,6 +1,6 @@
-// ReloadReader: reads the files of a reload and resolves its new `listen` names. A thread does
-// that, because a pipe, a network file system or DNS can block it. One read runs at a time.
-// Reloader applies the result.
+// ReloadReader: reads the files of a reload and resolves its new `listen` names, and looks at the
+// servers of new pools. A thread does that, because a pipe, a network file system or DNS can block
+// it. One read runs at a time. Reloader applies the result.
 #pragma once
 
 #include <functional>
@@ -14,6 +14,7 @@
 #include "proxy/common/listening_sockets.h"
 #include "proxy/common/mailbox.h"
 #include "proxy/config/load.h"
+#include "proxy/control/inspection/io/first_start.h"
 
 namespace quorate::process {
 
@@ -21,6 +22,7 @@ struct ReloadFiles {
   config::LoadResult loaded;
   std::string log_problem;  ///< why the new log file cannot be opened, or empty
   base::Result<common::ResolvedHosts, std::string> listen_hosts = common::ResolvedHosts{};
+  std::map<std::string, control::FirstStartVerdict> first_starts{};  ///< by pool
 };
 
 class ReloadReader {
@@ -34,7 +36,7 @@ class ReloadReader {
   /// first. The names of `sockets` are not resolved again. REQUIRES: !is_reading().
   void read(std::string config_file, config::LogSettings log, bool reopens_log,
             std::vector<common::ListeningSockets::Entry> sockets,
-            std::function<void(const ReloadFiles&)> done);
+            std::set<std::string> started_pools, std::function<void(const ReloadFiles&)> done);
   /// Leaves a blocked thread behind. No call comes afterwards.
   void close();
 

@@ -5,8 +5,9 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
-#include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
+#include "proxy/control/apply/drift.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::process {
@@ -15,16 +16,17 @@ namespace {
 
 constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
 
-std::vector<std::string> reload_lines(const config::Settings& running,
-                                      const config::Settings& wanted) {
-  std::vector<std::string> lines;
-  for (const config::Change& change : config::diff(running, wanted)) {
-    // In a cluster the agreed settings apply, not the file. A warning names a difference.
-    const bool is_agreed = change.moves_keys || (change.reload == config::Reload::kAgreed &&
-                                                 change.path.starts_with("pool."));
-    if (!is_agreed || !running.cluster.grouped()) lines.push_back(config::render(change));
+/// Returns why a new pool must not start, or "". Adds the warnings about the others.
+std::string refusal_for_first_starts(const ReloadFiles& files, bool allows_hidden_keys,
+                                     std::string& warnings) {
+  for (const auto& [pool, verdict] : files.first_starts) {
+    if (verdict.refuses && !allows_hidden_keys) {
+      return "pool " + pool + " does not start: " + verdict.text +
+             ". Correct the file; --allow-hidden-keys starts the pool anyway";
+    }
+    warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
   }
-  return lines;
+  return {};
 }
 
 /// Returns a line for each difference between the file and the cluster.
@@ -42,7 +44,7 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
               " serves when the cluster has created it; see quorate status\n";
     return proposes;
   });
-  for (const std::string& difference : control::differences(known, map)) {
+  for (const std::string& difference : control::file_warnings(known, map)) {
     text += "warning: " + difference + "\n";
   }
   for (const auto& [serial, pool] : map.pools) {
@@ -57,8 +59,8 @@ std::string cluster_warnings(const config::Settings& next, const cluster::Cluste
 
 }  // namespace
 
-void Reloader::reload(bool is_dry_run, Answer answer) {
-  waiting_.push_back({is_dry_run, std::move(answer)});
+void Reloader::reload(admin::ReloadRequest request, Answer answer) {
+  waiting_.push_back({request, std::move(answer)});
   read();
 }
 
@@ -83,15 +85,16 @@ void Reloader::on_tick(const control::Tick& tick) {
 void Reloader::read() {
   if (reader_.is_reading() || (waiting_.empty() && !has_signal_)) return;
   const bool has_signal = std::exchange(has_signal_, false);
-  if (has_signal || !std::ranges::all_of(waiting_, &Request::is_dry_run)) {
+  const auto is_dry_run = [](const Request& request) { return request.flags.is_dry_run; };
+  if (has_signal || !std::ranges::all_of(waiting_, is_dry_run)) {
     reloading_.emplace(service_);
   }
   read_began_ = common::monotonic_now();
   reader_.read(
-      config_file_, settings_.log, has_signal, sockets_.list(),
+      config_file_, settings_.log, has_signal, sockets_.list(), topology_.started_pools(),
       [this, has_signal, requests = std::exchange(waiting_, {})](const ReloadFiles& files) {
         if (has_signal && !upgrader_.postpones_reload()) {
-          common::print_error_output(try_reload(files, false).diagnostics);
+          common::print_error_output(try_reload(files, {}).diagnostics);
         }
         for (const Request& request : requests) answer_request(files, request);
         reloading_.reset();
@@ -100,13 +103,14 @@ void Reloader::read() {
 }
 
 void Reloader::answer_request(const ReloadFiles& files, const Request& request) {
-  admin::ReloadOutcome outcome = try_reload(files, request.is_dry_run);
-  if (!outcome.ok || request.is_dry_run) return request.answer(std::move(outcome));
+  admin::ReloadOutcome outcome = try_reload(files, request.flags);
+  if (!outcome.ok || request.flags.is_dry_run) return request.answer(std::move(outcome));
   queries_.gather_counters(
       [outcome = std::move(outcome), answer = request.answer](const auto&) { answer(outcome); });
 }
 
-admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, bool is_dry_run) {
+admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::ReloadRequest flags) {
+  const bool is_dry_run = flags.is_dry_run;
   admin::ReloadOutcome outcome;
   const config::LoadResult& loaded = files.loaded;
   if (!loaded.ok()) {
@@ -122,6 +126,7 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, bool is_dry_
   outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
   const config::Settings& wanted = loaded.value().settings;
   config::Settings next = config::live_settings(settings_, wanted);
+  control::keep_leaving_backends(settings_, topology_.map(), next);
   if (next.cluster.tls && next.cluster.tls.profile != wanted.cluster.tls.profile) {
     outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
   }
@@ -134,12 +139,14 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, bool is_dry_
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
   if (why.empty()) why = files.log_problem;
+  if (why.empty())
+    why = refusal_for_first_starts(files, flags.allows_hidden_keys, outcome.diagnostics);
   if (why.empty() && !files.listen_hosts) why = files.listen_hosts.error();
   if (why.empty()) sockets_.set_resolved(files.listen_hosts.value());
   if (why.empty()) why = listeners_.prepare(next, facts_.workers, is_dry_run);
   if (why.empty()) why = admin_port_.prepare(next.admin, is_dry_run);
   outcome.ok = why.empty();
-  if (outcome.ok) outcome.changes = reload_lines(settings_, wanted);
+  if (outcome.ok) outcome.changes = control::reload_lines(settings_, wanted, topology_.map());
   if (!outcome.ok || is_dry_run) {
     listeners_.abandon();
     admin_port_.abandon();

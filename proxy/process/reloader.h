@@ -49,7 +49,7 @@ class Reloader final : public control::Component {
         reader_(mailbox) {}
 
   /// Answers when all workers use the new configuration.
-  void reload(bool is_dry_run, Answer answer);
+  void reload(admin::ReloadRequest request, Answer answer);
   /// Also reopens the log file.
   void on_signal();
   /// Refuses the requests that have waited for long behind a read that hangs.
@@ -58,13 +58,13 @@ class Reloader final : public control::Component {
 
  private:
   struct Request {
-    bool is_dry_run = false;
+    admin::ReloadRequest flags;
     Answer answer;
   };
 
   void read();
   void answer_request(const ReloadFiles& files, const Request& request);
-  admin::ReloadOutcome try_reload(const ReloadFiles& files, bool is_dry_run);
+  admin::ReloadOutcome try_reload(const ReloadFiles& files, admin::ReloadRequest flags);
 
   const std::string& config_file_;
   const control::Phase& phase_;

@@ -294,6 +294,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="a:9180",kind="drift"}', values: 0 1x40}
+      - {series: 'quorate_cluster_incidents{job="quorate",instance="b:9180",kind="drift"}', values: 0x41}
+    alert_rule_test:
+      - {alertname: QuorateDrift, eval_time: 25m, exp_alerts: []}
+      - alertname: QuorateDrift
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate"}
+            exp_annotations:
+              summary: 'Configuration files differ from the running pools (proxies: 1)'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDrift.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_clients_refused_total{job="quorate",instance="a:9180",pool="p"}', values: 0x5 3x5}
       - {series: 'quorate_client_limits_reached_total{job="quorate",instance="a:9180",pool="p",limit="max_memory"}', values: 4x11}
     alert_rule_test:

@@ -48,7 +48,8 @@ class Member:
     def start(self):
         number = len(self.test.proxies)
         self.proxy = Quorate(self.config, self.test.path(f"ready-{number}"),
-                             self.test.path(f"{self.name}-{number}.log"), self.test.env, self.program)
+                             self.test.path(f"{self.name}-{number}.log"), self.test.env, self.program,
+                             self.test.run_flags)
         self.test.proxies.append(self.proxy)
         self.proxy.wait_for_start()
         return self

@@ -182,7 +182,7 @@ class Commands(ClusterTest):
         other.proxy.wait_until_ready()
         said = other.cli("status")
         self.assertEqual(said.returncode, 0)
-        self.assertIn("pool p: the cluster's settings differ from the configuration file", said.stderr)
+        self.assertIn('not applied: pool.p.on_eject: "rehash" -> "keep"', said.stderr)
         self.assertEqual(self.observer.cli("status").stderr, "")
 
 

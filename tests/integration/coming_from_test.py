@@ -125,6 +125,7 @@ class ComingFrom(BackupTest):
         clients = ({}, second), ({"ketama": True}, second), ({"ketama_weighted": True}, second + ":2")
         for text, (behaviors, last) in zip(blocks("libmemcached.md"), clients, strict=True):
             items = {key: str(behaviors) for key in KEYS}
+            pylibmc.Client([first, second]).flush_all()
             pylibmc.Client([first, last], behaviors=behaviors).set_multi(items)
             proxy = self.start(text)
             self.assertEqual(pylibmc.Client([proxy.address("cache")]).get_multi(KEYS), items)

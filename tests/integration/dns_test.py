@@ -111,7 +111,7 @@ class Dns(ClusterTest):
             refused = members[0].cli(*words, "--yes")
             self.assertEqual(refused.returncode, 1)
             self.assertIn("takes its backends from DNS", refused.stderr)
-        self.assertIn(f'resolve = "all"\nbackends = [\n  "{NAME}:{self.port}",\n]', self.ok(members[0].cli("pool", "export")))
+        self.assertIn(f'resolve = "all"\nbackends = ["{NAME}:{self.port}"]', self.ok(members[0].cli("pool", "export")))
 
         leader = self.leader(members)
         leader.kill()

@@ -113,8 +113,7 @@ class FirstTries(ClusterTest):
         exported = self.ok(member.cli("pool", "export"))
         with open(member.config) as file:
             head = file.read().split("[pool.")[0]
-        self.write(member.config, head + re.sub(r"\[pool\.(\w+)\]\n", lambda table: (
-            f"{table[0]}listen = {toml(member.pools[table[1]]['listen'])}\n"), exported))
+        self.write(member.config, head + exported)
         self.assertEqual(member.cli("reload").stderr.replace("no changes\n", ""), "")
         self.assertNotIn("differences", member.member_status())
 

@@ -264,8 +264,8 @@ class Server:
 class Quorate(Child):
     """The program under test, running; see Test.quorate()."""
 
-    def __init__(self, config, ready_file, log, env, program=QUORATE):
-        super().__init__([program, "run", "--config", config, "--ready-file", ready_file], log, env)
+    def __init__(self, config, ready_file, log, env, program=QUORATE, flags=()):
+        super().__init__([program, "run", "--config", config, "--ready-file", ready_file, *flags], log, env)
         self.config = config
         self.ready_file = ready_file
         self.env = env
@@ -377,6 +377,7 @@ class Test(unittest.TestCase):
     """A test case with its own temporary folder and child processes."""
 
     maxDiff = 2000
+    run_flags = ()  # of `quorate run`, for the proxies that start from now on
 
     def setUp(self):
         self.folder = tempfile.mkdtemp(prefix="quorate-test-")
@@ -482,7 +483,7 @@ class Test(unittest.TestCase):
     def quorate_with(self, config, ready=True):
         number = len(self.proxies)
         proxy = Quorate(config, self.path(f"ready-{number}"), self.path(f"quorate-{number}.log"),
-                        self.env)
+                        self.env, flags=self.run_flags)
         self.proxies.append(proxy)
         proxy.wait_for_start()
         if ready:

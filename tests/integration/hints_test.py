@@ -30,11 +30,12 @@ class HintsTest(IncidentTest):
             return client.ask_all(commands)
 
     def wait_until_well(self, proxy):
-        """Ignores that the host is overloaded, because other work on it may be the cause."""
+        """Ignores that the host is overloaded, because other work on it may be the cause. Ignores drift, because
+        the commands of the hints change no file."""
         def is_well():
             status = proxy.status()
             return all(one["healthy"] for one in status["pools"]) and all(
-                one["why"] == "this host is overloaded" for one in status["incidents"]["active"])
+                one["why"] == "this host is overloaded" or one["kind"] == "drift" for one in status["incidents"]["active"])
         wait_until(is_well, "all to be well", 60)
 
     def fill(self, proxy, pool="p"):
@@ -85,6 +86,17 @@ class Kinds(HintsTest):
         kinds = re.findall(r'(?m)^quorate_(?:pool_incident|cluster_incidents)\{.*kind="(\w+)"',
                            proxy.get("/metrics")[1])
         self.assertEqual(set(kinds), COVERED)
+
+
+class Files(HintsTest):
+    @covers("drift")
+    def test_a_file_that_is_not_applied_is_applied(self):
+        member = self.one_member([self.redis()])
+        member.pools["p"]["readmit_after"] = 5
+        self.reload(member)
+        self.obey(self.hint(member.proxy, "drift", "if the file is right"), "--yes")
+        self.assertEqual(member.proxy.metric("quorate_cluster_incidents", kind="drift"), 0)
+        self.assert_repaired(member.proxy)
 
 
 class Servers(HintsTest):

@@ -55,7 +55,8 @@ class Changes(MigrationTest):
         self.assertEqual(self.all_contents(a), before)
         self.assertTrue(keys_on(second) and keys_on(second, 5))
         self.assert_no_copies(a, [first, second])
-        self.assertIn("All is well", a.cli("status").stdout + a.cli("status").stderr)
+        self.assertEqual([one["kind"] for one in a.proxy.status()["incidents"]["active"]
+                          if one["kind"] != "overloaded"], ["drift"])
 
     @slow
     def test_clients_see_no_error_and_no_wrong_reply_through_each_change(self):

@@ -160,6 +160,7 @@ class Orphans(cluster.ClusterTest):
         self.assertIn("at random", self.backend(proxy, "orphans", "--pool", "q", "--delete", code=1))
 
     def test_a_server_with_two_addresses_keeps_its_keys(self):
+        self.run_flags = ["--allow-hidden-keys"]
         second = neighbour_of(f"{HOST}:0").removesuffix(":0")
         for protocol, kind, server in [("memcached", Memcached, self.memcached("-l", second)),
                                        ("redis", Redis, self.redis("--bind", HOST, second))]:

@@ -271,7 +271,7 @@ class OtherPool(PrefixesTest):
             self.refused(refused.ask(*command), b"ERR keys that begin with 'money:' live in pool 'ledger'")
         self.assertIsNone(refused.ask("GET", "a"))
         self.assertRegex(self.ok(a.cli("pool", "list")), r"p\s+money:\s+-\s+ledger")
-        self.assertIn("these keys are refused", lacking.cli("status").stderr)
+        self.assertIn('not applied: pool.p.rule: - "money:" in pool ledger', lacking.cli("status").stderr)
 
         a.end()
         a.start().proxy.wait_until_ready()

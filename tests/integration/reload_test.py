@@ -231,7 +231,7 @@ class Alone(harness.Test):
         done = self.command("--dry-run")
         self.assertEqual(done.returncode, 0, done.stderr)
         self.assertIn("pool.good: + redis on", done.stdout)
-        self.assertIn("workers: 2 -> 3  (needs quorate upgrade, or a restart: each worker owns", done.stdout)
+        self.assertIn("workers: 2 -> 3  (not applied: needs quorate upgrade, or a restart: each worker owns", done.stdout)
         is_unchanged()
 
         taken = self.memcached().address

@@ -299,6 +299,7 @@ class FirstStart(IdentityTest):
         self.assertEqual((self.stage(member, empty), keys_at(full)), ("primary", set(KEYS)))
 
     def test_the_advice_to_empty_a_server_has_the_number_of_its_keys(self):
+        self.run_flags = ["--allow-hidden-keys"]
         first, full = self.empty_and_full()
         ask(first, "SET", "other", 1)
         member, = self.found_with_shards([[first, full]], wait=False)

@@ -191,6 +191,8 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   if (!options.new_name.empty()) body["new_name"] = options.new_name;
   if (options.replicas != 0) body["replicas"] = options.replicas;
   for (const auto& [key, number] : options.pool_settings) body[key] = number;
+  if (!options.texts.empty()) body["set"] = options.texts;
+  if (!options.fingerprint.empty()) body["fingerprint"] = options.fingerprint;
   if (!options.on_eject.empty()) body["on_eject"] = options.on_eject;
   if (!options.without.empty()) body["without"] = options.without;
   if (!options.shard_replicas.empty()) body["shard_replicas"] = options.shard_replicas;
@@ -262,22 +264,6 @@ int complete_version_plan(const ChangeOptions& options, Json& plan, std::ostream
     }
   }
   return result;
-}
-
-/// Returns kExitOk if the operator confirms the plan.
-int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
-  if (!options.interactive) {
-    err << "quorate: nothing was changed; --yes does it without asking\n";
-    return kExitUsage;
-  }
-  err << "do it? [y/N] " << std::flush;
-  std::string reply;
-  std::getline(in, reply);
-  if (reply != "y" && reply != "yes") {
-    err << "nothing was changed\n";
-    return kExitFailed;
-  }
-  return kExitOk;
 }
 
 /// Gets the plan, shows it and asks, as far as the options need that. Completes `body`, the request
@@ -371,6 +357,21 @@ int add_in_steps(const ChangeOptions& options, base::Duration time, Json body, s
 }
 
 }  // namespace
+
+int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err) {
+  if (!options.interactive) {
+    err << "quorate: nothing was changed; --yes does it without asking\n";
+    return kExitUsage;
+  }
+  err << "do it? [y/N] " << std::flush;
+  std::string reply;
+  std::getline(in, reply);
+  if (reply != "y" && reply != "yes") {
+    err << "nothing was changed\n";
+    return kExitFailed;
+  }
+  return kExitOk;
+}
 
 int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,
                std::ostream& err) {

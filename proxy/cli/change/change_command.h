@@ -29,7 +29,9 @@ struct ChangeOptions {
   unsigned replicas = 0;
   std::optional<base::Duration> over;  ///< a new backend gets its keys in steps, within this time
   std::map<std::string, unsigned>
-      pool_settings;  ///< pool settings, by their names in the admin API
+      pool_settings;                         ///< pool settings, by their names in the admin API
+  std::map<std::string, std::string> texts;  ///< settings of a ring or a backend, by the same names
+  std::string fingerprint;                   ///< see OperatorRequest
   std::string on_eject;
   std::string consistency;
   std::string prefix;
@@ -54,6 +56,9 @@ struct ChangeOptions {
   bool wait = true;          ///< wait until slots have moved, or the servers of a shard are done
   bool terminal = false;     ///< a progress bar may be drawn
 };
+
+/// Returns kExitOk if the operator confirms the plan.
+int confirm(const ChangeOptions& options, std::istream& in, std::ostream& err);
 
 /// Returns the exit code.
 int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out,

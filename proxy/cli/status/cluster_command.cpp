@@ -72,8 +72,8 @@ void write_differences(const Json& status, std::ostream& err) {
   if (!cluster.contains("differences")) return;
   for (const Json& line : cluster.at("differences")) err << "warning: " << shown(line) << "\n";
   if (!status.contains("config_file")) return;
-  err << "note: the running pools apply, not the file; `quorate pool export` prints what to write "
-         "into "
+  err << "note: the running pools apply until `quorate apply` changes them; `quorate pool export` "
+         "prints what to write into "
       << at(status, "config_file") << " on the host of this proxy\n";
 }
 

@@ -23,11 +23,18 @@ class ChangeFeed {
   enum class Side : uint8_t { kSource, kPool };
 
   /// `bound` names `max_bytes` for the operator, and must be a literal.
-  ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, const char* bound, RetryPolicy& retry_policy)
-      : server_(endpoint), side_(side), max_bytes_(max_bytes), bound_(bound), retry_policy_(retry_policy) {}
+  ChangeFeed(const Endpoint& endpoint, Side side, size_t max_bytes, const char* bound,
+             RetryPolicy& retry_policy)
+      : server_(endpoint),
+        side_(side),
+        max_bytes_(max_bytes),
+        bound_(bound),
+        retry_policy_(retry_policy) {}
 
   /// From now on, the feed forgets the keys for which `is_wanted` returns false.
-  void keep_only(std::function<bool(const std::string&)> is_wanted) { is_wanted_ = std::move(is_wanted); }
+  void keep_only(std::function<bool(const std::string&)> is_wanted) {
+    is_wanted_ = std::move(is_wanted);
+  }
 
   /// On return, every change before the call is among the keys, or there is a gap.
   void catch_up();

@@ -174,11 +174,13 @@ void check_memory(const Settings& settings, const Locations& locations, Findings
 
 }  // namespace
 
-void run_cross_checks(const Settings& settings, const Locations& locations, Findings& findings) {
-  const bool is_alone = !settings.cluster.grouped() && locations.is_valid("cluster.member");
+void run_cross_checks(const Settings& settings, Scope scope, const Locations& locations,
+                      Findings& findings) {
+  const bool is_alone =
+      scope == Scope::kProxy && !settings.cluster.grouped() && locations.is_valid("cluster.member");
   for (const PoolSettings& pool : settings.pools) {
     const TableFindings table("pool." + pool.name, locations, findings);
-    check_rules(settings, pool, table);
+    check_rules(settings, scope, pool, table);
     check_pool(pool, table);
     check_consistency(pool, table, is_alone);
     check_dns_names(pool, table);

@@ -11,6 +11,7 @@
 
 namespace quorate::config {
 
-void run_cross_checks(const Settings& settings, const Locations& locations, Findings& findings);
+void run_cross_checks(const Settings& settings, Scope scope, const Locations& locations,
+                      Findings& findings);
 
 }  // namespace quorate::config

@@ -127,8 +127,9 @@ bool is_named_by_rule(const Settings& settings, const PoolSettings& pool) {
 
 }  // namespace
 
-void check_rules(const Settings& settings, const PoolSettings& pool, const TableFindings& table) {
-  if (!table.is_set("listen") && !is_named_by_rule(settings, pool)) {
+void check_rules(const Settings& settings, Scope scope, const PoolSettings& pool,
+                 const TableFindings& table) {
+  if (scope == Scope::kProxy && !table.is_set("listen") && !is_named_by_rule(settings, pool)) {
     table.error("listen", "[" + table.path() + "] has no \"listen\"");
   }
   if (pool.rules.size() > cluster::kMaxPrefixRules) {
@@ -147,7 +148,10 @@ void check_rules(const Settings& settings, const PoolSettings& pool, const Table
     } else if (rule.is_set("consistency")) {
       check_consistency_of_rule(pool, pool.rules[i], rule);
     } else if (rule.is_set("pool")) {
-      check_target_of_rule(settings, pool, pool.rules[i], rule);
+      if (scope == Scope::kProxy ||
+          std::ranges::count(settings.pools, pool.rules[i].pool, &PoolSettings::name) != 0) {
+        check_target_of_rule(settings, pool, pool.rules[i], rule);
+      }
     } else {
       rule.error("pool", R"(this rule has neither "consistency" nor "pool")");
     }

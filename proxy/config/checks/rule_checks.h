@@ -7,6 +7,7 @@
 namespace quorate::config {
 
 /// Checks the rules of `pool`, and that clients can reach the pool: by `listen`, or by a rule.
-void check_rules(const Settings& settings, const PoolSettings& pool, const TableFindings& table);
+void check_rules(const Settings& settings, Scope scope, const PoolSettings& pool,
+                 const TableFindings& table);
 
 }  // namespace quorate::config

@@ -17,6 +17,7 @@
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/changes/prefix_commands.h"
 #include "proxy/control/changes/ramp_command.h"
+#include "proxy/control/changes/settings_commands.h"
 #include "proxy/control/changes/shard_commands.h"
 #include "proxy/control/migration/migration_control.h"
 
@@ -53,6 +54,8 @@ class Planner {
     if (what == "pool migration cancel") return plan_migration_cancel(request_, map_);
     if (what == "pool migration set") return plan_max_pause(request_, map_);
     if (what == "backend ramp") return plan_ramp_step(request_, map_);
+    if (what == "backend set") return plan_backend_settings(request_, map_);
+    if (sets_placement(request_)) return plan_placement(request_, map_);
     if (noun == "backend") {
       if (auto planned = plan_shard_command(verb, request_, map_)) return std::move(*planned);
     }

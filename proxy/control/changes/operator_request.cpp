@@ -56,6 +56,11 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   request.keeps_orphans = flag("keep_orphans");
   request.deletes_orphans = flag("delete_orphans");
   if (!body["bounded_loss"].is_null()) request.bounded_loss = flag("bounded_loss");
+  request.fingerprint = string_or_empty(body["fingerprint"]);
+  if (body["set"].is_object()) {
+    for (const auto& [key, value] : body["set"].items())
+      request.texts[key] = string_or_empty(value);
+  }
   request.without = strings_of(body["without"]);
   request.shard_replicas = strings_of(body["shard_replicas"]);
   for (const auto& [key, value] : body.items()) {
@@ -68,11 +73,9 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   return request;
 }
 
-bool needs_cluster(const std::string& json) {
-  const auto request = parse_operator_request(json);
-  return request &&
-         (request->action.starts_with("member ") || request->action.starts_with("pool ") ||
-          !request->shard.empty() || !request->shard_replicas.empty());
+bool needs_cluster(const OperatorRequest& request) {
+  return request.action.starts_with("member ") || request.action.starts_with("pool ") ||
+         !request.shard.empty() || !request.shard_replicas.empty();
 }
 
 }  // namespace quorate::control

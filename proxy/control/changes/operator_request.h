@@ -30,7 +30,11 @@ struct OperatorRequest {
   std::vector<std::string> shard_replicas;  ///< addresses of further new servers of the same shard
   std::vector<std::string> without;         ///< backends that "pool recover" gives up
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
-  std::optional<std::string> error;         ///< describes a field with an invalid value
+  std::map<std::string, std::string> texts;  ///< the object "set": "hash", "zone", …
+  /// If not empty, the pools must have this fingerprint (control/apply/drift.h), and each new
+  /// server must answer.
+  std::string fingerprint;
+  std::optional<std::string> error;  ///< describes a field with an invalid value
   std::optional<bool> bounded_loss;
   bool spare = false;
   bool whole_shard = false;
@@ -53,6 +57,6 @@ struct OperatorRequest {
 std::optional<OperatorRequest> parse_operator_request(const std::string& json);
 
 /// Returns true if the request changes members, pools or shards, which only a cluster can do.
-bool needs_cluster(const std::string& json);
+bool needs_cluster(const OperatorRequest& request);
 
 }  // namespace quorate::control

@@ -357,6 +357,18 @@ Finding descriptor_shortage() {
            .advice = "raise that limit (LimitNOFILE, ulimit -n), or lower max_clients"}};
 }
 
+Finding drift_from_file(const Situation& situation) {
+  const size_t others = situation.drift.size() - 1;
+  return {
+      {.kind = IncidentKind::kDrift,
+       .what = "has a file that is not applied",
+       .why = situation.drift.front() + (others == 0 ? "" : fmt::format(", and {} more", others)),
+       .advice = "if the running pools are right, put what `quorate pool export` prints into "
+                 "the file, and reload; if the file is right",
+       .command = "quorate apply " + situation.config_file + situation.admin_option},
+      Certainty::kPassing};
+}
+
 /// A proxy without a leader can make no change, and may be the only one that misses the servers.
 void withhold_changes(std::vector<Finding>& findings) {
   for (Finding& finding : findings) {
@@ -407,6 +419,9 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   if (!situation.cluster.has_leader) withhold_changes(findings);
   std::ranges::move(assess_cluster(situation), std::back_inserter(findings));
   if (!situation.expired_certificates.empty()) findings.push_back(expired_certificate(situation));
+  // The map of a proxy without a leader may be the old one.
+  if (!situation.drift.empty() && situation.cluster.has_leader)
+    findings.push_back(drift_from_file(situation));
   if (situation.is_overloaded) findings.push_back(overload());
   if (situation.lacks_descriptors) findings.push_back(descriptor_shortage());
   assess_fleet(situation, findings);

@@ -43,6 +43,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"member_down", "member down", "member no longer down"},
     {"proxy_impaired", "another proxy is impaired", "proxy is no longer impaired"},
     {"pool_missing", "voter lacks a pool", "voter lacks no pool"},
+    {"drift", "file differs from the running pools", "file is applied"},
     {"certificate", "certificate expired", "certificate renewed"},
 }};
 

@@ -48,6 +48,7 @@ enum class IncidentKind : uint8_t {
   kMemberDown,
   kProxyImpaired,  ///< another proxy has an incident that this proxy does not have
   kPoolMissing,    ///< a voter's file lacks a pool whose servers may need TLS
+  kDrift,          ///< the pools of this proxy's file differ from those that it serves
   kCertificate,    ///< a certificate that this proxy uses has expired
 };
 inline constexpr size_t kIncidentKinds = static_cast<size_t>(IncidentKind::kCertificate) + 1;

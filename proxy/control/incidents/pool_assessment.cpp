@@ -86,6 +86,11 @@ bool PoolAssessment::is_served() {
     finding.certainty = Certainty::kSeen;
     incident.advice = "start a seed of the pool, or correct the seeds; to test them";
     incident.command = "quorate check --online " + situation_.config_file;
+  } else if (situation_.refused_pools.contains(pool_.name)) {
+    finding.certainty = Certainty::kAgreed;
+    incident.advice = "correct " + situation_.config_file +
+                      "; if these keys are not needed, add --allow-hidden-keys to this command";
+    incident.command = "quorate reload" + situation_.admin_option;
   } else if (situation_.cluster.has_leader) {
     incident.advice = "give the pool to a voter's file, and upgrade old members; to see them";
     incident.command = "quorate member list" + situation_.admin_option;

@@ -47,6 +47,8 @@ struct Situation {
   /// By pool: why the map does not have the pool, or why its discovery fails.
   std::map<std::string, std::string> pool_problems{};
   std::map<std::string, std::string> dns_problems{};  ///< by pool: why it does not follow DNS
+  std::set<std::string> refused_pools{};  ///< those that would hide keys at their first start
+  std::vector<std::string> drift{};       ///< one line for each difference from the file
   std::vector<std::string> expired_certificates{};
   std::vector<cluster::BusyScripts> busy_scripts{};
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked

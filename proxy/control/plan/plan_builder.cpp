@@ -5,7 +5,7 @@
 #include <set>
 
 #include "consensus/base/assert.h"
-#include "proxy/config/dns_names.h"
+#include "proxy/config/login.h"
 #include "proxy/control/plan/cluster_nodes.h"
 #include "proxy/control/plan/server_plan.h"
 
@@ -52,11 +52,8 @@ relay::BackendPlan backend_of(const config::PoolSettings& from, cluster::PoolId 
   backend.serial = agreed.serial;
   backend.name = agreed.spec.name;
   backend.state = agreed.state;
-  const auto named =
-      std::ranges::find(from.backends, agreed.spec.name, &config::BackendSettings::name);
-  const config::BackendSettings* own =
-      named != from.backends.end() ? &*named : config::origin_of(from, agreed.spec.name);
-  backend.database = static_cast<uint16_t>(own != nullptr ? own->db : from.backends.front().db);
+  backend.database = static_cast<uint16_t>(
+      config::database_for(from, {backend.host, backend.port, backend.path}, backend.name));
   return backend;
 }
 

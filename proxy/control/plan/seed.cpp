@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "consensus/cluster/shard_name.h"
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
@@ -24,28 +23,9 @@ cluster::OnEject on_eject_of(config::OnEject on_eject) {
   return cluster::OnEject::kKeep;
 }
 
-void add_prefix_differences(const config::Settings& settings, const config::PoolSettings& pool,
-                            const cluster::PoolSpec& agreed, std::vector<std::string>& found) {
-  const std::string where = "pool " + pool.name + ": ";
-  const std::vector<cluster::PrefixRule> own = pool.prefix_rules();
-  for (const cluster::PrefixRule& rule : own) {
-    if (std::ranges::count(agreed.prefixes, rule) != 0) continue;
-    found.push_back(where + "the configuration file has a rule for " + to_string(rule) +
-                    ", which the cluster does not have; delete it, or run quorate pool rule add");
-  }
-  for (const cluster::PrefixRule& rule : agreed.prefixes) {
-    if (std::ranges::count(own, rule) != 0) continue;
-    const bool lacks_pool =
-        !rule.pool.empty() &&
-        std::ranges::count(settings.pools, rule.pool, &config::PoolSettings::name) == 0;
-    found.push_back(where + "the rule for " + to_string(rule) +
-                    " is in the cluster, but not in the configuration file" +
-                    (lacks_pool ? "; the file lacks that pool, so these keys are refused" : ""));
-  }
-}
+}  // namespace
 
-/// Returns why a quorum pool of the cluster cannot get the hash of the file, or an empty text.
-std::string fixed_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed) {
+std::string refusal_for_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed) {
   if (!agreed.is_quorum() || agreed.placement.hash == pool.hash) return {};
   return "pool " + pool.name + ": the cluster uses hash \"" +
          std::string(ring::name_of(agreed.placement.hash)) +
@@ -53,7 +33,9 @@ std::string fixed_hash(const config::PoolSettings& pool, const cluster::PoolSpec
          "and run quorate import";
 }
 
-}  // namespace
+bool has_seed(const config::PoolSettings& pool) {
+  return pool.discovery == config::Discovery::kNone && pool.resolve != config::Resolve::kAll;
+}
 
 cluster::BackendSpec spec_of(const config::BackendSettings& backend) {
   return {.name = backend.name,
@@ -125,7 +107,7 @@ std::string refusal_for_reload(const config::Settings& running, const config::Se
     const cluster::Pool* agreed = map.find_pool(pool.name);
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     if (agreed != nullptr && old != running.pools.end() && old->hash != pool.hash) {
-      if (std::string why = fixed_hash(pool, agreed->spec); !why.empty()) return why;
+      if (std::string why = refusal_for_hash(pool, agreed->spec); !why.empty()) return why;
     }
     const bool was_so = old != running.pools.end() && old->protocol == pool.protocol;
     if (agreed == nullptr || agreed->spec.protocol == pool.protocol || was_so) continue;
@@ -147,72 +129,6 @@ std::string wait_for_version(const config::Settings& settings, std::string_view 
   return "not served, because its settings need cluster version " + std::to_string(needed) +
          " and the cluster uses version " + std::to_string(map.cluster_version) +
          "; see quorate member list";
-}
-
-std::vector<std::string> differences(const config::Settings& settings,
-                                     const cluster::ClusterMap& map) {
-  std::vector<std::string> found = withheld_passwords(settings, map);
-  for (const config::PoolSettings& pool : settings.pools) {
-    const std::string where = "pool " + pool.name + ": ";
-    const cluster::Pool* agreed = map.find_pool(pool.name);
-    if (pool.discovery != config::Discovery::kNone && agreed == nullptr)
-      continue;  // a pool with discovery does not belong in the map
-    // Such a pool is created after a lookup. Without a cluster, a reload also changes it only then.
-    if (pool.resolve == config::Resolve::kAll && (agreed == nullptr || !settings.cluster.grouped()))
-      continue;
-    if (agreed == nullptr) {
-      std::string why = wait_for_version(settings, pool.name, map);
-      if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
-      found.push_back(where + why);
-      continue;
-    }
-    add_prefix_differences(settings, pool, agreed->spec, found);
-    cluster::DefinePool seed = seed_of(pool, settings.cluster);
-    seed.spec.prefixes = agreed->spec.prefixes;
-    if (agreed->spec.consistency != pool.consistency && !agreed->spec.is_quorum() &&
-        !pool.is_quorum()) {
-      found.push_back(
-          where + "the cluster uses consistency \"" + to_string(agreed->spec.consistency) +
-          "\", unlike the configuration file; change the file, or run quorate pool set -p " +
-          pool.name + " --consistency " + to_string(pool.consistency));
-    } else if (std::string why = fixed_hash(pool, agreed->spec); !why.empty()) {
-      found.push_back(std::move(why));
-    } else if (agreed->spec != seed.spec) {
-      found.push_back(where + "the cluster's settings differ from the configuration file");
-    }
-    for (const cluster::BackendSpec& spec : seed.backends) {
-      const cluster::Backend* backend = map.find_backend(agreed->serial, spec.name);
-      if (backend == nullptr && agreed->find_shard(spec.name) != nullptr) {
-        found.push_back(where + "backend " + spec.name +
-                        " has left the cluster, but its shard keeps that name: in the "
-                        "configuration file, begin the list with { address = \"ANOTHER SERVER\", "
-                        "shard = \"" +
-                        spec.name + "\" } instead");
-      } else if (backend == nullptr) {
-        found.push_back(
-            where + "the configuration file lists backend " + spec.name +
-            ", which the cluster does not have; delete that line, or run quorate backend add" +
-            (spec.shard.empty()
-                 ? ""
-                 : " " + spec.address + " --shard " + cluster::shown_shard_name(spec.shard)));
-      } else if (!(backend->spec == spec)) {
-        found.push_back(where + "backend " + spec.name +
-                        " has other settings in the cluster than in the configuration file");
-      }
-    }
-    for (const auto& [serial, backend] : map.backends) {
-      if (backend.pool != agreed->serial || backend.state == cluster::BackendState::kRemoved) {
-        continue;
-      }
-      if (config::origin_of(pool, backend.spec.name) != nullptr) continue;
-      if (std::ranges::find(seed.backends, backend.spec.name, &cluster::BackendSpec::name) ==
-          seed.backends.end()) {
-        found.push_back(where + "backend " + backend.spec.name +
-                        " is in the cluster, but not in the configuration file");
-      }
-    }
-  }
-  return found;
 }
 
 }  // namespace quorate::control

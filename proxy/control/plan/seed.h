@@ -9,6 +9,9 @@ namespace quorate::control {
 
 cluster::BackendSpec spec_of(const config::BackendSettings& backend);
 
+/// Returns false for a pool with discovery, which is in no map, and for one that the Resolver
+/// defines.
+bool has_seed(const config::PoolSettings& pool);
 /// Returns the pool's seed. The probe settings of `cluster` apply only in a cluster (see health.h).
 /// The seed lacks the entries that stand for the addresses of a DNS name
 /// (control/discovery/dns_changes.h).
@@ -19,9 +22,8 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
 std::string wait_for_version(const config::Settings& settings, std::string_view name,
                              const cluster::ClusterMap& map);
 
-/// Returns one warning for each difference between the file's pools and the map.
-std::vector<std::string> differences(const config::Settings& settings,
-                                     const cluster::ClusterMap& map);
+/// Returns why a quorum pool of the cluster cannot get the hash of the file, or an empty text.
+std::string refusal_for_hash(const config::PoolSettings& pool, const cluster::PoolSpec& agreed);
 
 /// Returns why the pools of `wanted` cannot replace those of `running`, or an empty text.
 std::string refusal_for_reload(const config::Settings& running, const config::Settings& wanted,

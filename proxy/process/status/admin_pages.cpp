@@ -3,16 +3,17 @@
 #include <utility>
 
 #include "backends/tls/tally.h"
+#include "consensus/cluster/cluster_codec.h"
 #include "proxy/admin/deprecated_names.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/print.h"
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/io/process_usage.h"
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
 #include "proxy/control/migration/migration_report.h"
-#include "proxy/control/plan/seed.h"
 #include "proxy/control/plan/where.h"
 #include "proxy/control/shards/shard_report.h"
 #include "proxy/member/joining.h"
@@ -194,7 +195,7 @@ void AdminPages::status(bool names_clients, std::function<void(std::string)> ans
     }
     // The map of an outdated proxy says nothing about the cluster.
     if (is_alone_ || (from_.topology.map().cluster && page.member_status.outdated.empty())) {
-      page.differences = control::differences(from_.settings, from_.topology.map());
+      page.differences = control::file_warnings(from_.settings, from_.topology.map());
     }
     answer(page.json());
   });
@@ -225,6 +226,8 @@ std::optional<std::string> AdminPages::agreed_pools(std::string_view pool) {
 }
 
 std::string AdminPages::configuration() { return config::to_toml(from_.settings); }
+
+std::string AdminPages::encoded_map() { return cluster::encode(from_.topology.map()); }
 
 std::string AdminPages::limits() { return control::read_limits(); }
 

@@ -76,6 +76,7 @@ class AdminPages final : public admin::Pages, public control::Component {
   std::string timeline(uint64_t since_ms) override;
   std::optional<std::string> agreed_pools(std::string_view pool) override;
   std::string configuration() override;
+  std::string encoded_map() override;
   std::string limits() override;
 
  private:

@@ -51,6 +51,38 @@ std::vector<cluster::BackendSpec> exported_entries(const cluster::ClusterMap& ma
   return entries;
 }
 
+/// Returns the value of `backends`, with one list for each shard. A short value has one line.
+std::string exported_backends(const std::vector<cluster::BackendSpec>& entries,
+                              const cluster::Pool& pool) {
+  constexpr size_t kLongestLine = 88;
+  std::vector<std::string> nodes;
+  for (auto entry = entries.begin(); entry != entries.end();) {
+    const std::string& name = shard_name_of(*entry);
+    std::vector<std::string> servers = {exported_backend(*entry, pool)};
+    for (++entry; entry != entries.end() && shard_name_of(*entry) == name; ++entry) {
+      cluster::BackendSpec replica = *entry;  // the first server gives it its shard and its weight
+      replica.shard.clear();
+      replica.weight = 1;
+      servers.push_back(exported_backend(replica, pool));
+    }
+    const bool is_list = servers.size() > 1 || has_shard_replicas(pool.spec.consistency);
+    nodes.push_back(is_list ? fmt::format("[{}]", fmt::join(servers, ", ")) : servers.front());
+  }
+  const std::string line = fmt::format("[{}]", fmt::join(nodes, ", "));
+  return line.size() <= kLongestLine ? line : fmt::format("[\n  {},\n]", fmt::join(nodes, ",\n  "));
+}
+
+/// Returns the line of `listen`, unless it has a secret or names a TLS profile.
+std::string exported_listen(const config::PoolSettings& own) {
+  std::vector<std::string> addresses;
+  for (const config::Address& address : own.listen) {
+    if (address.tls || own.secrets.contains("listen")) return {};
+    addresses.push_back(config::toml_of(address));
+  }
+  if (addresses.size() > 1) return fmt::format("listen = [{}]\n", fmt::join(addresses, ", "));
+  return addresses.empty() ? "" : "listen = " + addresses.front() + "\n";
+}
+
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
   const cluster::PoolSpec& spec = pool.spec;
@@ -60,6 +92,7 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
   const config::PoolSettings& own = listed != settings.pools.end() ? *listed : usual;
   std::string text =
       fmt::format("\n[pool.{}]\nprotocol = {}\n", spec.name, config::toml_of(spec.protocol));
+  text += exported_listen(own);
   const auto add = [&text](std::string_view key, const auto& value, const auto& unless) {
     if (value != unless) text += fmt::format("{} = {}\n", key, config::toml_of(value));
   };
@@ -74,10 +107,7 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
   add("min_up", spec.min_up, usual.min_up);
   add("readmit_after", spec.detection.readmit_count, usual.readmit_after);
   add("resolve", own.resolve, usual.resolve);
-  text += "backends = [\n";
-  for (const auto& entry : exported_entries(map, pool, own))
-    text += "  " + exported_backend(entry, pool) + ",\n";
-  text += "]\n";
+  text += "backends = " + exported_backends(exported_entries(map, pool, own), pool) + "\n";
   const cluster::DetectionSpec& probes = spec.detection;
   const cluster::DetectionSpec seeded = control::seed_of(own, settings.cluster).spec.detection;
   if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||
@@ -101,9 +131,9 @@ std::optional<std::string> export_pools(const cluster::ClusterMap& map,
                                         const config::Settings& settings, std::string_view name) {
   if (!name.empty() && map.find_pool(name) == nullptr) return std::nullopt;
   std::string text = fmt::format(
-      "# The agreed pools at epoch {}. Keep the local keys of your file: listen, limits, "
-      "timeouts,\n"
-      "# and the user, password and db of each backend.\n",
+      "# The agreed pools at epoch {}, as `quorate apply` takes them. A proxy's own file also "
+      "needs\n"
+      "# its other keys: TLS, limits, timeouts, and the user, password and db of each backend.\n",
       map.epoch);
   for (const auto& [serial, pool] : map.pools) {
     if (name.empty() || pool.spec.name == name) text += exported_pool(map, pool, settings);

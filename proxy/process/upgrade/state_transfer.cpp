@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "consensus/cluster/cluster_codec.h"
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/member/own_program.h"
 
@@ -153,7 +154,7 @@ std::vector<std::string> StateTransfer::warnings(const upgrade::Offer& offer) co
     lines.push_back("the file has changed the backends or settings of pool " + pool.name +
                     "; changes that were made to this pool at run time are dropped");
   }
-  for (std::string& difference : control::differences(settings_, topology_.map())) {
+  for (std::string& difference : control::file_warnings(settings_, topology_.map())) {
     lines.push_back(std::move(difference));
   }
   return lines;

@@ -4,6 +4,7 @@
 #include <variant>
 #include <vector>
 
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/migration/io/migration_survey.h"
@@ -61,7 +62,8 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   if (const std::string why = refusal_(); !why.empty()) {
     return answer(409, outcome_json({}, "invalid", why));
   }
-  if (!settings_.cluster.grouped() && needs_cluster(body)) {
+  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (!settings_.cluster.grouped() && needs_cluster(request)) {
     return answer(409, outcome_json({}, "invalid",
                                     "this proxy is in no cluster: edit its configuration file and "
                                     "run quorate reload. Replicas need a [cluster] and a restart"));
@@ -76,18 +78,17 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
   }
   const auto planned = command_of(body);
   if (!planned.ok()) return answer(409, outcome_json({}, "invalid", planned.error()));
-  const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
   // An adoption exchanges the addresses of servers that the pool has already.
   if (request.skips_check || request.action == "pool adopt")
     return steps_->carry_out(planned.value(), std::move(answer));
   // `backend add` may come before its server starts: that server waits, and takes nobody's place.
-  const bool replaces = request.action == "backend replace";
+  const bool needs_answer = request.action == "backend replace" || !request.fingerprint.empty();
   const auto on_checked = [this, body, answer,
-                           replaces](const std::vector<ServerCheck::Failure>& failures) {
+                           needs_answer](const std::vector<ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
     for (const ServerCheck::Failure& failure : failures) {
-      if (failure.is_absent ? replaces : !failure.is_warning) {
+      if (failure.is_absent ? needs_answer : !failure.is_warning) {
         return answer(
             409, outcome_json({}, "invalid",
                               "nothing was changed, because " + failure.text +
@@ -134,6 +135,9 @@ OrphanJob::Answer ChangeApi::orphans(const std::string& body) {
 
 base::Result<OperatorCommand, std::string> ChangeApi::command_of(const std::string& body) const {
   if (std::string why = refusal_(); !why.empty()) return base::Failure{std::move(why)};
+  const std::string expected = parse_operator_request(body).value_or(OperatorRequest{}).fingerprint;
+  if (!expected.empty() && expected != fingerprint_of(topology_.map()))
+    return base::Failure{std::string("the cluster has changed since the plan was made")};
   auto parsed = parse_operator_command(body, topology_.map(), admission_.returned(topology_.map()),
                                        &settings_);
   if (!parsed.ok()) return parsed;

@@ -13,6 +13,7 @@
 #include "backends/tls/tally.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/incidents/io/cluster_time.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/control/plan/seed.h"
@@ -98,6 +99,7 @@ void IncidentTracker::on_group_events(const std::vector<group::Event>& events) {
 
 void IncidentTracker::on_topology() {
   is_stale_ = true;
+  drift_.reset();
   const Topology& topology = from_.topology;
   if (plan_epoch_ != topology.plan().epoch) {
     plan_epoch_ = topology.plan().epoch;
@@ -256,6 +258,14 @@ void IncidentTracker::note_refusals() {
   }
 }
 
+const std::vector<std::string>& IncidentTracker::drift() {
+  if (drift_) return *drift_;
+  drift_.emplace();
+  for (const Difference& one : drift_of(from_.settings, from_.topology.map()))
+    drift_->push_back(one.text());
+  return *drift_;
+}
+
 ClusterCondition IncidentTracker::cluster_condition(
     const member::MemberStatus& member_status) const {
   return {.is_alone = !from_.settings.cluster.grouped(),
@@ -284,6 +294,8 @@ std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
   if (agreed != nullptr) {
     return agreed->spec.protocol == pool.protocol ? "" : "the cluster has it with another protocol";
   }
+  const auto& refused = from_.topology.refused_pools();
+  if (refused.contains(pool.name)) return refused.at(pool.name);
   const auto& dns_problems = from_.resolver.problems();
   if (dns_problems.contains(pool.name)) return dns_problems.at(pool.name);
   if (!member_status.has_leader) {
@@ -307,6 +319,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .failures = failures_,
       .cluster = cluster_condition(member_status),
       .dns_problems = from_.resolver.problems(),
+      .drift = has_caught_up_ ? drift() : std::vector<std::string>(),
       .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
@@ -327,6 +340,8 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       situation.unacked_pools.insert(pool->id);
   }
   for (const config::PoolSettings& pool : from_.settings.pools) {
+    if (from_.topology.refused_pools().contains(pool.name))
+      situation.refused_pools.insert(pool.name);
     if (pool.resolve == config::Resolve::kAll) situation.dns_pools.insert(pool.name);
   }
   debouncer_.on_findings(assess(situation, shares_), !has_caught_up_, situation.now_ms, batch_);

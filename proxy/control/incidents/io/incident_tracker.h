@@ -92,6 +92,7 @@ class IncidentTracker final : public Component {
   void note_drill();
   void note_migrations();
   void note_refusals();
+  const std::vector<std::string>& drift();
   ClusterCondition cluster_condition(const member::MemberStatus& member_status) const;
   void publish();
 
@@ -114,6 +115,7 @@ class IncidentTracker final : public Component {
   std::optional<base::Instant> tick_due_;
   base::Instant lacks_descriptors_until_{};
 
+  std::optional<std::vector<std::string>> drift_;  ///< until the map or the file changes
   bool has_caught_up_ = false;
   uint64_t old_changes_ = 0;
   uint64_t has_leader_since_ms_ = 0;

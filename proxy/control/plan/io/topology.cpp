@@ -56,6 +56,12 @@ void Topology::build_plan(const config::Settings& settings,
   }
 }
 
+std::set<std::string> Topology::started_pools() const {
+  std::set<std::string> names;
+  for (const auto& [serial, pool] : map_->pools) names.insert(pool.spec.name);
+  return names;
+}
+
 bool Topology::has_replicas() const {
   return std::ranges::any_of(map_->pools,
                              [](const auto& entry) { return entry.second.spec.is_quorum(); });

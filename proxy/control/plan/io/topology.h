@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <utility>
@@ -33,6 +34,14 @@ class Topology {
   void keep_backend_ids(std::map<std::string, cluster::BackendId> ids) {
     builder_.keep_backend_ids(std::move(ids));
   }
+
+  /// The pools of the file that must not start, with the reason: see inspection/hidden_keys.h.
+  void set_refused_pools(std::map<std::string, std::string> pools) {
+    refused_pools_ = std::move(pools);
+  }
+  const std::map<std::string, std::string>& refused_pools() const { return refused_pools_; }
+  /// Returns the names of the pools in the map.
+  std::set<std::string> started_pools() const;
 
   const cluster::ClusterMap& map() const { return *map_; }
   const std::shared_ptr<const cluster::ClusterMap>& shared_map() const { return map_; }
@@ -65,6 +74,7 @@ class Topology {
   std::shared_ptr<const cluster::ClusterMap> map_ = std::make_shared<const cluster::ClusterMap>();
   std::shared_ptr<const relay::ServingPlan> plan_;
   std::unordered_map<cluster::BackendSerial, cluster::BackendId> ids_;  ///< of `plan_`
+  std::map<std::string, std::string> refused_pools_;
   bool is_plan_behind_ = false;
 };
 

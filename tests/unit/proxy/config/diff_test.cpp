@@ -164,7 +164,7 @@ TEST_CASE("consequences are said behind the change") {
   CHECK(render({"a", "1 -> 2", Reload::kLive, false}) == "a: 1 -> 2");
   CHECK(render({"a", "1 -> 2", Reload::kLive, true}) == "a: 1 -> 2  (moves keys)");
   CHECK(render({"a", "1 -> 2", Reload::kRestart, false, "it is open"}) ==
-        "a: 1 -> 2  (needs quorate upgrade, or a restart: it is open)");
+        "a: 1 -> 2  (not applied: needs quorate upgrade, or a restart: it is open)");
   CHECK(render({"a", "- b", Reload::kDrain, true}) ==
         "a: - b  (for new connections; old ones drain; moves keys)");
 }

@@ -115,10 +115,9 @@ TEST_CASE("what a pool lost is told before it goes on without") {
 }
 
 TEST_CASE("commands about members and pools need a cluster, those about backends do not") {
-  CHECK(needs_cluster(R"({"do":"member add","name":"x"})"));
-  CHECK(needs_cluster(R"({"do":"pool set"})"));
-  CHECK(!needs_cluster(R"({"do":"backend eject"})"));
-  CHECK(!needs_cluster("[]"));
+  CHECK(needs_cluster({.action = "member add"}));
+  CHECK(needs_cluster({.action = "pool set"}));
+  CHECK(!needs_cluster({.action = "backend eject"}));
 }
 
 TEST_CASE("what is up is drained before it is removed") {

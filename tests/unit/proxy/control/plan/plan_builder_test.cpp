@@ -5,6 +5,7 @@
 #include <set>
 
 #include "consensus/cluster/cluster_change.h"
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/plan/seed.h"
 #include "tests/unit/proxy/config/world.h"
 
@@ -233,27 +234,26 @@ backends = ["127.0.0.1:1"]
   REQUIRE(pool.replica_table != nullptr);
   CHECK_FALSE(pool.follows_servers);
   CHECK(pool.limits.request_timeout > base::Duration::zero());
-  CHECK_FALSE(differences(another, map_of(quorum_settings)).empty());
+  CHECK_FALSE(file_warnings(another, map_of(quorum_settings)).empty());
 }
 
 TEST_CASE("differences between the file and the map are said, and only they") {
   const auto settings = file("rehash");
   auto map = map_of(settings);
-  CHECK(differences(settings, map).empty());
+  CHECK(file_warnings(settings, map).empty());
   change(map, cluster::AddBackend{map.find_pool("p")->serial,
                                   {.name = "d", .address = "127.0.0.1:4", .zone = {}}});
   change(map, cluster::DrainBackend{serial_of(map, "a"), true});
   change(map, cluster::RemoveBackend{serial_of(map, "a")});
-  CHECK(differences(settings, map) ==
+  CHECK(file_warnings(settings, map) ==
         std::vector<std::string>{
             "pool p: 127.0.0.1:4 is sent no password: add its host to password_hosts, or its "
             "address to backends, in the file of each proxy, and reload",
-            "pool p: the configuration file lists backend a, which the cluster does not have; "
-            "delete that line, or run quorate backend add",
-            "pool p: backend d is in the cluster, but not in the configuration file"});
-  CHECK(differences(file("keep"), map).at(1) ==
-        "pool p: the cluster's settings differ from the configuration file");
-  CHECK(differences(settings, cluster::ClusterMap()) ==
+            "not applied: pool.p.backends: + 127.0.0.1:1 (name a)",
+            "not applied: pool.p.backends: - 127.0.0.1:4 (name d)"});
+  CHECK(file_warnings(file("keep"), map).at(1) ==
+        R"(not applied: pool.p.on_eject: "rehash" -> "keep")");
+  CHECK(file_warnings(settings, cluster::ClusterMap()) ==
         std::vector<std::string>{
             "pool p: the configuration file has this pool, but the cluster does not"});
 }

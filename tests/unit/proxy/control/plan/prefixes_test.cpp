@@ -7,6 +7,7 @@
 #include "consensus/cluster/cluster_change.h"
 #include "proxy/config/load.h"
 #include "proxy/config/print.h"
+#include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/operator_command.h"
 #include "proxy/control/plan/plan_builder.h"
 #include "proxy/control/plan/seed.h"
@@ -84,15 +85,14 @@ TEST_CASE("the rules of the map apply, and a proxy without their pool refuses th
   const auto whole = PlanBuilder().build(with_rules(), map);
   CHECK(whole->pools[0]->prefixes[0].target_pool == whole->pools[1]->id);
   CHECK(!whole->pools[0]->prefixes[0].refuser);
-  CHECK(differences(with_rules(), map).empty());
+  CHECK(file_warnings(with_rules(), map).empty());
 
   const config::Settings lacking = config::testing::settings_of(kPlainPool);
   const auto plan = PlanBuilder().build(lacking, map);
   REQUIRE(plan->pools[0]->prefixes.size() == 2);
   CHECK(plan->backends[plan->pools[0]->prefixes[0].refuser.value()]->is_placeholder());
-  CHECK(differences(lacking, map).at(0) ==
-        "pool p: the rule for \"cash:\" in pool ledger is in the cluster, but not in the "
-        "configuration file; the file lacks that pool, so these keys are refused");
+  CHECK(file_warnings(lacking, map).at(0) ==
+        R"(not applied: pool.p.rule: - "cash:" in pool ledger)");
 }
 
 TEST_CASE("the plan of a rule says which keys will not be found") {

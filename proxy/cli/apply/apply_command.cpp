@@ -1,0 +1,338 @@
+#include "proxy/cli/apply/apply_command.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <optional>
+#include <ostream>
+#include <sstream>
+#include <utility>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/base/format.h"
+#include "proxy/cli/apply/comparison.h"
+#include "proxy/cli/change/await_job.h"
+#include "proxy/cli/change/await_migration.h"
+#include "proxy/cli/reload_command.h"
+#include "proxy/config/utf8.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+namespace {
+
+using control::ApplyStep;
+
+constexpr const char* kClusterHasChanged =
+    "the cluster or the file has changed since the plan was made";
+
+bool is_reload(const ApplyStep& step) { return step.request.action == control::kReloadAction; }
+
+/// The id changes with the cluster's definitions, and with anything that the plan would do.
+std::string id_of_plan(const control::ApplyPlan& plan) {
+  std::string text = plan.fingerprint;
+  for (const ApplyStep& step : plan.steps) {
+    text +=
+        step.fingerprint + control::command_line_of(step.request) + (step.hides_keys ? "!" : "");
+    if (is_reload(step)) text += fmt::format("{}", fmt::join(step.consequences, "\n"));
+  }
+  return fmt::format("{:012x}", ring::hash_of(ring::HashKind::kXxh3, text) >> 16);
+}
+
+/// One run of `quorate apply`. A method that returns an int returns the exit code.
+class Applier {
+ public:
+  Applier(ApplyOptions options, std::istream& in, std::ostream& out, std::ostream& err)
+      : options_(std::move(options)),
+        in_(in),
+        out_(out),
+        err_(err),
+        progress_(is_json() ? err : out) {}
+
+  int run() {
+    const int code = plan_and_apply();
+    if (is_json()) write_json(code);
+    return code;
+  }
+
+ private:
+  bool is_json() const { return options_.change.form == OutputForm::kJson; }
+
+  int plan_and_apply() {
+    if (const int problem = make_plan(); problem != kExitOk) return problem;
+    for (const std::string& note : sides_.notes) err_ << "note: " << note << "\n";
+    if (plan_.steps.empty()) {
+      outcome_ = "unchanged";
+      progress_ << "nothing to do\n";
+      return kExitOk;
+    }
+    id_ = id_of_plan(plan_);
+    if (!options_.plan.empty() && options_.plan != id_) return refuse(kClusterHasChanged);
+    if (const int problem = check_servers(/*is_reloaded=*/false); problem != kExitOk)
+      return problem;
+    if (!is_json() || !(options_.change.dry_run || options_.change.yes)) write_plan();
+    if (const int problem = check_consent(); problem != kExitOk) return problem;
+    if (options_.change.dry_run) {
+      outcome_ = "planned";
+      return kExitOk;
+    }
+    if (!options_.change.yes) {
+      if (const int problem = confirm(options_.change, in_, err_); problem != kExitOk)
+        return problem;
+      if (const int problem = make_plan(); problem != kExitOk) return problem;
+      if (id_of_plan(plan_) != id_) return refuse(kClusterHasChanged);
+    }
+    return carry_out();
+  }
+
+  int make_plan() {
+    while (true) {
+      auto sides = read_file_and_cluster(options_, err_);
+      if (!sides.ok()) return sides.error();
+      sides_ = std::move(sides).value();
+      options_.change.admin = sides_.admin;
+      options_.takes_admin_from_file = false;
+      const auto pool = control::migrating_pool(sides_.map, sides_.context);
+      if (!pool || options_.change.dry_run) break;
+      err_ << "waiting for the migration of pool " << *pool << "\n";
+      const int code = await_migration(sides_.admin, *pool, 0, options_.change.terminal, err_);
+      if (code != kExitOk) return code;
+    }
+    auto plan = control::plan_apply(sides_.file, sides_.map, sides_.context);
+    if (!plan.ok()) return refuse(plan.error());
+    plan_ = std::move(plan).value();
+    return kExitOk;
+  }
+
+  int refuse(const std::string& why) {
+    text_ = why;
+    err_ << "quorate: " << config::printable(why) << "\n";
+    if (done_ == 0) err_ << "quorate: nothing was changed\n";
+    return kExitFailed;
+  }
+
+  int check_consent() {
+    for (size_t i = 0; i < plan_.steps.size(); ++i) {
+      const ApplyStep& step = plan_.steps[i];
+      if (step.removes_pool && !options_.prunes) {
+        return refuse(fmt::format(
+            "step {} removes a pool that the file lacks; --prune does it anyway", i + 1));
+      }
+      if (step.hides_keys && !options_.allows_hidden_keys &&
+          !(step.changes_ring && options_.change.no_migrate)) {
+        return refuse(fmt::format(
+            "step {} hides keys, which do not migrate; --allow-hidden-keys does it anyway", i + 1));
+      }
+    }
+    return kExitOk;
+  }
+
+  ChangeOptions options_for(const ApplyStep& step) const {
+    const control::OperatorRequest& request = step.request;
+    ChangeOptions change;
+    change.admin = sides_.admin;
+    change.terminal = options_.change.terminal;
+    change.yes = true;
+    change.fingerprint = step.fingerprint;
+    change.what = request.action;
+    change.pool = request.pool;
+    change.name = request.name;
+    change.new_name = request.new_name;
+    change.address = request.address;
+    change.shard = request.shard;
+    change.shard_replicas = request.shard_replicas;
+    change.replicate_from = request.replicate_from;
+    change.zone = request.zone;
+    change.weight = request.number_or("weight", change.weight);
+    change.pool_settings = request.numbers;
+    change.texts = request.texts;
+    change.on_eject = request.on_eject;
+    change.consistency = request.consistency;
+    change.bounded_loss = request.bounded_loss;
+    change.prefix = request.prefix;
+    change.to_pool = request.to_pool;
+    change.spare = request.spare;
+    change.whole_shard = request.whole_shard;
+    change.force = request.force;
+    change.skips_check = options_.change.skips_check;
+    change.moves_keys = step.changes_ring;
+    change.no_migrate = step.hides_keys || request.no_migrate;
+    change.keep_orphans = options_.change.keep_orphans;
+    change.max_pause = options_.change.max_pause;
+    change.delete_orphans = step.changes_ring && options_.change.delete_orphans;
+    return change;
+  }
+
+  /// Returns true if the proxy can reach the step's servers only with the new file.
+  bool needs_reload(const ApplyStep& step) const {
+    const auto pool =
+        std::ranges::find(sides_.file.pools, step.request.pool, &config::PoolSettings::name);
+    return is_reload(plan_.steps.front()) && pool != sides_.file.pools.end() &&
+           (!pool->backend_tls.name.empty() || !pool->rename_commands.empty() ||
+            std::ranges::any_of(pool->backends, [](const config::BackendSettings& one) {
+              return !one.password.empty() || !one.tls.empty() || one.db != 0;
+            }));
+  }
+
+  /// Lets the proxy inspect the servers of the steps, before the first change of the cluster.
+  int check_servers(bool is_reloaded) {
+    std::set<std::string> changed_rings;
+    for (ApplyStep& step : plan_.steps) {
+      const bool is_exact = !changed_rings.contains(step.request.pool);
+      if (step.changes_ring) changed_rings.insert(step.request.pool);
+      const bool has_servers = step.changes_ring || !step.request.address.empty();
+      if (!has_servers || !step.is_valid_now || needs_reload(step) != is_reloaded) continue;
+      ChangeOptions change = options_for(step);
+      change.dry_run = true;
+      change.form = OutputForm::kJson;
+      change.fingerprint = plan_.steps[is_reloaded ? 1 : 0].fingerprint;
+      std::ostringstream reply;
+      std::ostringstream complaint;
+      const int code = run_change(change, in_, reply, complaint);
+      const auto json = nlohmann::json::parse(reply.str(), nullptr, false);
+      if (!json.is_object()) {
+        err_ << complaint.str();
+        return code;
+      }
+      if (code != kExitOk) {
+        refuse("`" + control::command_line_of(step.request) +
+               "` would be refused: " + json.value("text", ""));
+        return code;
+      }
+      if (step.migrates && !json.value("migrates", false))
+        return refuse("with the file that this proxy has loaded, the keys would not migrate");
+      // The proxy has also counted the keys. That holds only for the present ring.
+      if (is_exact && step.changes_ring)
+        step.consequences = json.value("consequences", step.consequences);
+    }
+    return kExitOk;
+  }
+
+  void write_plan() {
+    progress_ << "plan " << id_ << ":\n";
+    size_t number = 0;
+    for (const ApplyStep& step : plan_.steps) {
+      progress_ << ++number << ". " << config::printable(step.text)
+                << (step.hides_keys ? "  (HIDES KEYS)" : "") << "\n     "
+                << config::printable(control::command_line_of(step.request)) << "\n";
+      for (const std::string& line : step.consequences)
+        progress_ << "     - " << config::printable(line) << "\n";
+    }
+    progress_ << std::flush;
+  }
+
+  int carry_out() {
+    outcome_ = "failed";
+    int code = kExitOk;
+    for (size_t i = 0; i < plan_.steps.size() && code == kExitOk; ++i) {
+      const ApplyStep step = plan_.steps[i];
+      progress_ << fmt::format("[{}/{}] {}\n", i + 1, plan_.steps.size(),
+                               config::printable(control::command_line_of(step.request)))
+                << std::flush;
+      code = is_reload(step) ? reload() : change(step);
+    }
+    if (code == kExitOk && !plan_.fingerprint.empty()) code = await_map(plan_.fingerprint, {});
+    for (const control::AwaitedServers& servers : plan_.results) {
+      if (code == kExitOk) code = await_map(plan_.fingerprint, servers);
+    }
+    if (code != kExitOk) {
+      err_ << fmt::format("quorate: {} of {} done; quorate apply goes on from there\n", done_,
+                          base::counted(plan_.steps.size(), "step"));
+      return code;
+    }
+    outcome_ = "applied";
+    progress_ << "applied " << base::counted(done_, "step") << "\n";
+    return kExitOk;
+  }
+
+  int change(const ApplyStep& step) {
+    int code = await_map(step.fingerprint, step.needs);
+    if (code == kExitOk) code = run_change(options_for(step), in_, progress_, err_);
+    if (code == kExitOk) ++done_;
+    return code;
+  }
+
+  int reload() {
+    const auto reply = ask_for_reload(
+        {.admin = sides_.admin, .allows_hidden_keys = options_.allows_hidden_keys}, err_);
+    if (!reply.ok()) return reply.error();
+    ++done_;
+    if (sides_.context.is_alone) return plan_rest();
+    if (plan_.steps.size() == 1) return kExitOk;
+    const int code = await_map(plan_.steps[1].fingerprint, {});
+    return code == kExitOk ? check_servers(/*is_reloaded=*/true) : code;
+  }
+
+  /// A reload without a cluster keeps what commands have changed in a pool whose lines are the
+  /// same. The reload's step has told all differences, so the commands that undo this need no
+  /// question.
+  int plan_rest() {
+    const ApplyStep first = plan_.steps.front();
+    const int code = make_plan();
+    if (code != kExitOk) return code;
+    if (!plan_.steps.empty() && is_reload(plan_.steps.front())) return refuse(kClusterHasChanged);
+    plan_.steps.insert(plan_.steps.begin(), first);
+    return check_consent();
+  }
+
+  /// Waits until the proxy's map has the last step, and `servers` are ready.
+  int await_map(const std::string& fingerprint, const control::AwaitedServers& servers) {
+    using namespace std::chrono_literals;
+    base::Duration timeout = 1min;
+    bool has_matched = false;
+    const auto poll = [&](base::Duration waited) -> JobStatus {
+      const auto map = fetch_map(sides_.admin, err_);
+      if (!map.ok()) return {.exit_code = map.error()};
+      if (control::fingerprint_of(map.value()) != fingerprint) {
+        if (done_ > 0 && !has_matched && waited < 10s) return {};
+        return {.exit_code = refuse(kClusterHasChanged)};
+      }
+      has_matched = true;
+      const auto unready = control::first_unready(map.value(), servers);
+      if (!unready) return {.exit_code = kExitOk};
+      if (unready->is_copying) timeout = waited + 1min;
+      if (waited < (unready->refusal.empty() ? timeout : base::Duration(5s)))
+        return {.progress = "waiting: " + unready->text};
+      return {.exit_code = refuse(unready->text + (unready->refusal.empty() ? "" : ": ") +
+                                  unready->refusal)};
+    };
+    return await_job({.poll = poll, .interval = 100ms}, err_);
+  }
+
+  void write_json(int code) {
+    auto steps = nlohmann::ordered_json::array();
+    for (const ApplyStep& step : plan_.steps) {
+      steps.push_back({{"command", control::command_line_of(step.request)},
+                       {"what", step.text},
+                       {"consequences", step.consequences},
+                       {"hides_keys", step.hides_keys},
+                       {"done", steps.size() < done_}});
+    }
+    const nlohmann::ordered_json result{
+        {"ok", code == kExitOk},     {"outcome", outcome_}, {"changed", done_ > 0}, {"plan", id_},
+        {"steps", std::move(steps)}, {"text", text_},       {"notes", sides_.notes}};
+    out_ << result.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+  }
+
+  ApplyOptions options_;
+  std::istream& in_;
+  std::ostream& out_;
+  std::ostream& err_;
+  std::ostream& progress_;  // with JSON, `out_` gets only the result
+  FileAndCluster sides_;
+  control::ApplyPlan plan_;
+  std::string id_;
+  size_t done_ = 0;
+  std::string outcome_ = "refused";
+  std::string text_;
+};
+
+}  // namespace
+
+int run_apply(const ApplyOptions& options, std::istream& in, std::ostream& out, std::ostream& err) {
+  return Applier(options, in, out, err).run();
+}
+
+}  // namespace quorate::cli

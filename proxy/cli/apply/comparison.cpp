@@ -1,0 +1,125 @@
+#include "proxy/cli/apply/comparison.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <ostream>
+#include <utility>
+
+#include "consensus/cluster/cluster_codec.h"
+#include "proxy/cli/admin_access.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/reload_command.h"
+#include "proxy/config/load.h"
+#include "proxy/control/apply/reload_lines.h"
+#include "proxy/control/plan/seed.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::cli {
+
+namespace {
+
+OrExitCode<config::Settings> read_wanted_file(const std::string& path, std::ostream& err) {
+  auto loaded =
+      config::load_file(path, config::environment_without_certificates(), config::Scope::kPools);
+  if (loaded.ok()) return std::move(loaded).value().settings;
+  err << config::render(loaded.error(), config::Colour::kNever);
+  return base::Failure{int{kExitConfiguration}};
+}
+
+/// Adds what a reload would change. Returns the exit code.
+int compare_running_settings(const ApplyOptions& options, FileAndCluster& sides,
+                             std::ostream& err) {
+  const auto reply = ask_for_reload(
+      {.admin = sides.admin, .dry_run = true, .allows_hidden_keys = options.allows_hidden_keys},
+      err);
+  if (!reply.ok()) return reply.error();
+  // A reload also starts a pool that was refused before.
+  bool needs_reload = std::ranges::any_of(sides.file.pools, [&](const config::PoolSettings& pool) {
+    return control::has_seed(pool) && sides.map.find_pool(pool.name) == nullptr;
+  });
+  for (const std::string& line : reply.value().changes) {
+    if (line.find(control::kNeedsNewProcess) != std::string::npos) {
+      sides.notes.push_back(line);
+    } else if (line.ends_with(control::kLeftToApply)) {
+      needs_reload = true;
+    } else {
+      sides.context.reload_lines.push_back(line);
+    }
+  }
+  if (needs_reload && sides.context.reload_lines.empty())
+    sides.context.reload_lines.emplace_back(kNotReloaded);
+  return kExitOk;
+}
+
+}  // namespace
+
+OrExitCode<cluster::ClusterMap> fetch_map(const std::string& admin, std::ostream& err) {
+  const AdminAnswer answer = admin_get_with_token(admin, "/api/v1/map", err);
+  if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
+  auto map = cluster::decode_map(answer.text);
+  if (answer.status == 200 && map.ok()) return std::move(map).value();
+  const bool is_other_release = answer.status == 200 || answer.status == 404;
+  err << "quorate: " << admin << " "
+      << (is_other_release ? "runs another release than this command; upgrade the older one"
+                           : "answered " + excerpt_of(answer))
+      << "\n";
+  return base::Failure{int{kExitFailed}};
+}
+
+OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, std::ostream& err) {
+  FileAndCluster sides;
+  sides.admin = options.change.admin;
+  if (!options.file.empty()) {
+    auto file = read_wanted_file(options.file, err);
+    if (!file.ok()) return base::Failure{file.error()};
+    sides.file = std::move(file).value();
+    const auto address = admin_address_in(sides.file);
+    if (options.takes_admin_from_file && address) sides.admin = *address;
+  }
+  sides.admin = answering_admin(sides.admin, true);
+  const AdminAnswer answer = admin_get(sides.admin, "/api/v1/status", err);
+  if (const int problem = problem_with(answer, sides.admin, err); problem != kExitOk)
+    return base::Failure{problem};
+  const nlohmann::ordered_json& status = answer.body;
+  const nlohmann::ordered_json& group = status.at("cluster");
+  control::ApplyContext& context = sides.context;
+  context.is_alone = at(group, "role") == "alone";
+  if (!context.is_alone && (!group.value("has_leader", false) || group.contains("outdated"))) {
+    err << "quorate: no leader answers, so this proxy may not know the present pools\n";
+    return base::Failure{int{kExitNoLeader}};
+  }
+  context.member = at(group, "member");
+  context.no_migrate = options.change.no_migrate;
+  context.only_pool = options.change.pool;
+  for (const auto& pool : status.at("pools")) context.served.insert(at(pool, "name"));
+  auto map = fetch_map(sides.admin, err);
+  if (!map.ok()) return base::Failure{map.error()};
+  sides.map = std::move(map).value();
+
+  const std::string own_file = at(status, "config_file");
+  if (options.file.empty()) {
+    auto file = read_wanted_file(own_file, err);
+    if (!file.ok()) return base::Failure{file.error()};
+    sides.file = std::move(file).value();
+  }
+  if (!context.only_pool.empty()) {
+    if (std::ranges::count(sides.file.pools, context.only_pool, &config::PoolSettings::name) != 0 ||
+        sides.map.find_pool(context.only_pool) != nullptr) {
+      return sides;
+    }
+    err << "quorate: there is no pool \"" << context.only_pool << "\"\n";
+    return base::Failure{int{kExitUsage}};
+  }
+  std::error_code ignored;
+  if (!options.file.empty() && !std::filesystem::equivalent(options.file, own_file, ignored)) {
+    sides.notes.push_back("this proxy runs with " + own_file +
+                          ", so keys such as listen, timeouts and passwords are left out. Put the "
+                          "same pools into that file, and reload");
+    return sides;
+  }
+  const int problem = compare_running_settings(options, sides, err);
+  if (problem != kExitOk) return base::Failure{problem};
+  return sides;
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,34 @@
+// Reads the two sides of `quorate diff` and `quorate apply`: the file, and the map and the running
+// settings of a proxy on this host. Changes nothing.
+#pragma once
+
+#include <iosfwd>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "proxy/cli/apply/apply_command.h"
+#include "proxy/control/apply/apply_plan.h"
+
+namespace quorate::cli {
+
+/// A value, or an exit code whose reason has been printed.
+template <class Value>
+using OrExitCode = base::Result<Value, int>;
+
+/// The only line of a reload that changes nothing but what the proxy knows of its file.
+inline constexpr std::string_view kNotReloaded = "the proxy has not loaded all of this file";
+
+struct FileAndCluster {
+  std::string admin;  ///< one address
+  config::Settings file;
+  cluster::ClusterMap map;
+  control::ApplyContext context;
+  std::vector<std::string> notes;  ///< what neither command compares or changes
+};
+
+/// Fails if the proxy's map may be out of date.
+OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, std::ostream& err);
+OrExitCode<cluster::ClusterMap> fetch_map(const std::string& admin, std::ostream& err);
+
+}  // namespace quorate::cli

@@ -1,0 +1,292 @@
+#include "proxy/control/apply/drift.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <utility>
+
+#include "consensus/cluster/cluster_codec.h"
+#include "consensus/cluster/shard_name.h"
+#include "consensus/ring/ring_name.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/text_of.h"
+#include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/plan/seed.h"
+
+namespace quorate::control {
+
+namespace {
+
+std::vector<PoolNode> nodes_of_backends(const std::vector<cluster::BackendSpec>& backends) {
+  std::vector<PoolNode> nodes;
+  std::map<std::string_view, size_t> places;
+  for (const cluster::BackendSpec& backend : backends) {
+    const auto [place, is_new] = places.try_emplace(shard_name_of(backend), nodes.size());
+    if (is_new) nodes.push_back({shard_name_of(backend), {}});
+    nodes[place->second].servers.push_back(backend);
+  }
+  return nodes;
+}
+
+/// Returns the index in `current` for each node of `wanted`. The same name with a common server
+/// counts most, then a common server, then the same name.
+std::vector<std::optional<size_t>> match_nodes(const std::vector<PoolNode>& current,
+                                               const std::vector<PoolNode>& wanted) {
+  std::map<std::string_view, size_t> by_name;
+  std::multimap<std::string_view, size_t> by_address;
+  for (size_t i = 0; i < current.size(); ++i) {
+    by_name[current[i].name] = i;
+    for (const auto& server : current[i].servers) by_address.emplace(server.address, i);
+  }
+  std::vector<std::optional<size_t>> matches(wanted.size());
+  std::vector<bool> is_taken(current.size());
+  const auto match = [&](size_t node, size_t candidate) {
+    if (matches[node] || is_taken[candidate]) return;
+    matches[node] = candidate;
+    is_taken[candidate] = true;
+  };
+  for (const bool needs_name : {true, false}) {
+    for (size_t i = 0; i < wanted.size(); ++i) {
+      for (const auto& server : wanted[i].servers) {
+        for (auto [one, end] = by_address.equal_range(server.address); one != end; ++one) {
+          if (!needs_name || current[one->second].name == wanted[i].name) match(i, one->second);
+        }
+      }
+    }
+  }
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    if (by_name.contains(wanted[i].name)) match(i, by_name.at(wanted[i].name));
+  }
+  return matches;
+}
+
+bool has_own_name(const PoolNode& node, ring::Distribution distribution) {
+  return std::ranges::none_of(node.servers, [&](const cluster::BackendSpec& server) {
+    return ring::ring_name(distribution, server.address) == node.name;
+  });
+}
+
+/// Collects the differences of one pool.
+class DifferenceList {
+ public:
+  explicit DifferenceList(const PoolComparison& pool) : pool_(pool) {}
+
+  std::vector<Difference> take() {
+    compare_settings(pool_.current, pool_.wanted);
+    compare_rules("- ", pool_.current, pool_.wanted);
+    compare_rules("+ ", pool_.wanted, pool_.current);
+    for (const NodeMatch& node : pool_.nodes) compare_node(node);
+    if (pool_.is_reordered) add("backends", "order changed");
+    return std::move(found_);
+  }
+
+ private:
+  void add(std::string key, std::string what) {
+    found_.push_back({pool_.wanted.name, std::move(key), std::move(what)});
+  }
+
+  template <class Value>
+  void compare(std::string key, const Value& current, const Value& wanted) {
+    if (current != wanted)
+      add(std::move(key), config::text_of(current) + " -> " + config::text_of(wanted));
+  }
+
+  void compare_settings(const cluster::PoolSpec& current, const cluster::PoolSpec& wanted) {
+    const auto time = [](uint32_t ms) -> base::Duration { return std::chrono::milliseconds(ms); };
+    compare("protocol", current.protocol, wanted.protocol);
+    compare("consistency", current.consistency, wanted.consistency);
+    compare("replicas", current.replicas, wanted.replicas);
+    compare("bounded_loss", current.bounded_loss, wanted.bounded_loss);
+    compare("hash", current.placement.hash, wanted.placement.hash);
+    compare("distribution", current.placement.distribution, wanted.placement.distribution);
+    compare("hash_tag", current.placement.hash_tag, wanted.placement.hash_tag);
+    compare("points", current.placement.points, wanted.placement.points);
+    compare<std::string>("on_eject", to_string(current.on_eject), to_string(wanted.on_eject));
+    compare("min_up", current.min_up, wanted.min_up);
+    const cluster::DetectionSpec& was = current.detection;
+    const cluster::DetectionSpec& is = wanted.detection;
+    compare("readmit_after", was.readmit_count, is.readmit_count);
+    compare("cluster.probe_interval", time(was.interval_ms), time(is.interval_ms));
+    compare("cluster.probe_timeout", time(was.deadline_ms), time(is.deadline_ms));
+    compare("cluster.probe_failures", was.count, is.count);
+  }
+
+  void compare_rules(const char* sign, const cluster::PoolSpec& in,
+                     const cluster::PoolSpec& other) {
+    for (const cluster::PrefixRule& rule : in.prefixes) {
+      if (std::ranges::count(other.prefixes, rule) == 0) add("rule", sign + to_string(rule));
+    }
+  }
+
+  void list_servers(const char* sign, const std::optional<PoolNode>& in,
+                    const std::optional<PoolNode>& other, const std::string& name) {
+    if (!in) return;
+    for (const cluster::BackendSpec& server : in->servers) {
+      if (other && other->find(server.address) != nullptr) continue;
+      std::string what = sign + server.address;
+      if (pool_.has_shards) {
+        what += " (shard " + cluster::shown_shard_name(name) + ")";
+      } else if (name != server.address) {
+        what += " (name " + name + ")";
+      }
+      add("backends", std::move(what));
+    }
+  }
+
+  void compare_node(const NodeMatch& node) {
+    const std::string& name = (node.current ? node.current : node.wanted)->name;
+    list_servers("- ", node.current, node.wanted, name);
+    list_servers("+ ", node.wanted, node.current, name);
+    if (!node.current || !node.wanted) return;
+    const auto key = [](const cluster::BackendSpec& server, const char* field) {
+      return fmt::format("backends[{}].{}", server.address, field);
+    };
+    const cluster::BackendSpec& first = node.wanted->servers.front();
+    if (node.is_renamed) compare(key(first, "name"), name, node.wanted->name);
+    compare(key(first, "weight"), node.current->servers.front().weight, first.weight);
+    for (const cluster::BackendSpec& wanted : node.wanted->servers) {
+      const cluster::BackendSpec* current = node.current->find(wanted.address);
+      if (current == nullptr) continue;
+      compare(key(wanted, "zone"), current->zone, wanted.zone);
+      compare(key(wanted, "spare"), current->spare, wanted.spare);
+      compare(key(wanted, "replicate_from"), current->replicate_from, wanted.replicate_from);
+    }
+  }
+
+  const PoolComparison& pool_;
+  std::vector<Difference> found_;
+};
+
+/// Returns false while a member has not told the pools of its file.
+bool knows_all_files(const cluster::ClusterMap& map) {
+  return std::ranges::all_of(map.members, [](const auto& entry) {
+    return entry.second.has_named_pools || entry.second.role == cluster::MemberRole::kObserver;
+  });
+}
+
+}  // namespace
+
+const cluster::BackendSpec* PoolNode::find(const std::string& address) const {
+  const auto found = std::ranges::find(servers, address, &cluster::BackendSpec::address);
+  return found != servers.end() ? &*found : nullptr;
+}
+
+PoolComparison compare_pool(const config::Settings& file, const config::PoolSettings& pool,
+                            const cluster::ClusterMap& map, const cluster::Pool& agreed) {
+  const cluster::DefinePool seed = seed_of(pool, file.cluster);
+  PoolComparison result{.current = agreed.spec,
+                        .wanted = seed.spec,
+                        .has_shards = !agreed.shards.empty() || pool.has_shards(),
+                        .nodes = {}};
+  if (!file.cluster.grouped() || file.cluster.role == config::MemberRole::kObserver) {
+    // Only a voter's file has the settings of the probes.
+    result.wanted.detection = agreed.spec.detection;
+    result.wanted.detection.readmit_count = pool.readmit_after;
+  }
+  std::vector<cluster::BackendSpec> backends = definition_of(map, agreed).backends;
+  std::erase_if(backends,
+                [&](const auto& one) { return config::origin_of(pool, one.name) != nullptr; });
+  std::vector<PoolNode> current = nodes_of_backends(backends);
+  if (!agreed.shards.empty()) {
+    std::map<std::string_view, size_t> places;
+    for (const cluster::Shard& shard : agreed.shards) places.emplace(shard.name, places.size());
+    std::ranges::sort(current, {}, [&](const PoolNode& node) { return places[node.name]; });
+  }
+  const std::vector<PoolNode> wanted = nodes_of_backends(seed.backends);
+  const auto matches = match_nodes(current, wanted);
+  const ring::Distribution distribution = pool.distribution;
+  std::vector<bool> stays(current.size());
+  std::vector<size_t> order;  // a new node goes to the end of the ring's list
+  for (size_t i = 0; i < wanted.size(); ++i) {
+    NodeMatch& node = result.nodes.emplace_back(NodeMatch{.current = {}, .wanted = wanted[i]});
+    if (matches[i]) {
+      node.current = current[*matches[i]];
+      stays[*matches[i]] = true;
+      node.is_renamed = node.current->name != wanted[i].name &&
+                        (!result.has_shards || has_own_name(wanted[i], distribution));
+    }
+    if (!wanted[i].servers.front().spare) order.push_back(matches[i].value_or(SIZE_MAX));
+  }
+  for (size_t i = 0; i < current.size(); ++i) {
+    if (!stays[i]) result.nodes.push_back({.current = current[i], .wanted = {}});
+  }
+  result.is_reordered =
+      distribution == ring::Distribution::kModula && !std::ranges::is_sorted(order);
+  return result;
+}
+
+std::string Difference::text() const {
+  if (key.starts_with("cluster.")) return fmt::format("{}: {} (pool {})", key, what, pool);
+  return fmt::format("pool.{}{}{}: {}", pool, key.empty() ? "" : ".", key, what);
+}
+
+std::vector<Difference> differences_in(const PoolComparison& pool) {
+  return DifferenceList(pool).take();
+}
+
+std::vector<std::string> members_with_pool(const cluster::ClusterMap& map,
+                                           const std::string& pool) {
+  std::vector<std::string> names;
+  for (const auto& [id, member] : map.members) {
+    if (std::ranges::count(member.pools, pool, &cluster::FilePool::name) != 0)
+      names.push_back(member.name);
+  }
+  return names;
+}
+
+std::vector<Difference> drift_of(const config::Settings& settings, const cluster::ClusterMap& map) {
+  std::vector<Difference> found;
+  for (const auto& [serial, agreed] : map.pools) {
+    if (agreed.migration) continue;
+    const std::string& name = agreed.spec.name;
+    const auto pool = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
+    if (pool == settings.pools.end()) {
+      std::vector<std::string> members = members_with_pool(map, name);
+      std::erase(members, settings.cluster.member);
+      if (settings.cluster.grouped() && members.empty() && knows_all_files(map))
+        found.push_back({name, "", "- the pool"});
+    } else if (settings.cluster.grouped() || pool->resolve != config::Resolve::kAll) {
+      // Without a cluster, a reload changes a pool with DNS names only after a lookup.
+      std::ranges::move(differences_in(compare_pool(settings, *pool, map, agreed)),
+                        std::back_inserter(found));
+    }
+  }
+  return found;
+}
+
+std::vector<std::string> file_warnings(const config::Settings& settings,
+                                       const cluster::ClusterMap& map) {
+  std::vector<std::string> found = withheld_passwords(settings, map);
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (const cluster::Pool* agreed = map.find_pool(pool.name)) {
+      std::string why = refusal_for_hash(pool, agreed->spec);
+      if (!why.empty()) found.push_back(std::move(why));
+    } else if (has_seed(pool)) {
+      std::string why = wait_for_version(settings, pool.name, map);
+      if (why.empty()) why = "the configuration file has this pool, but the cluster does not";
+      found.push_back("pool " + pool.name + ": " + why);
+    }
+  }
+  for (const Difference& one : drift_of(settings, map))
+    found.push_back("not applied: " + one.text());
+  return found;
+}
+
+std::string fingerprint_of(const cluster::ClusterMap& map) {
+  std::map<std::string_view, std::string> definitions;
+  for (const auto& [serial, pool] : map.pools) {
+    cluster::DefinePool definition = definition_of(map, pool);
+    // The addresses of a DNS name change by themselves: see config/dns_names.h.
+    std::erase_if(definition.backends,
+                  [](const auto& one) { return one.name.find('@') != std::string::npos; });
+    std::ranges::sort(definition.backends, {}, &cluster::BackendSpec::name);
+    definitions[pool.spec.name] = cluster::encode(cluster::Change(std::move(definition)));
+  }
+  std::string bytes;
+  for (const auto& [name, definition] : definitions) bytes += definition;
+  return fmt::format("{:016x}", ring::hash_of(ring::HashKind::kXxh3, bytes));
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,28 @@
+// What a reload says and keeps in view of the map. In a cluster, a reload changes no agreed setting
+// of a pool; `quorate apply` does that. Pure. Called by the Reloader.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "consensus/cluster/cluster_map.h"
+#include "proxy/config/settings.h"
+
+namespace quorate::control {
+
+/// The marks of the lines that a reload does not apply.
+inline constexpr std::string_view kLeftToApply = "  (not applied: run quorate apply)";
+inline constexpr std::string_view kNeedsNewProcess = "  (not applied: needs quorate upgrade";
+
+/// Returns one line for each change from `running` to `wanted`.
+std::vector<std::string> reload_lines(const config::Settings& running,
+                                      const config::Settings& wanted,
+                                      const cluster::ClusterMap& map);
+
+/// Gives `next` the entries of the servers that have left the file, but not yet the cluster. Until
+/// `quorate apply` has moved their keys, they need their password, TLS and database.
+void keep_leaving_backends(const config::Settings& running, const cluster::ClusterMap& map,
+                           config::Settings& next);
+
+}  // namespace quorate::control

@@ -1,0 +1,97 @@
+#include "proxy/control/changes/settings_commands.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include "proxy/config/address.h"
+
+namespace quorate::control {
+
+namespace {
+
+OrMessage<OperatorCommand> plan_definition(const OperatorRequest& request,
+                                           const cluster::ClusterMap& map,
+                                           const cluster::DefinePool& definition,
+                                           const std::string& subject) {
+  OperatorCommand command;
+  command.dry_run = request.dry_run;
+  command.pool = definition.spec.name;
+  if (std::string problem = add_step(command, map, definition); !problem.empty())
+    return base::Failure{std::move(problem)};
+  std::vector<std::string> values;
+  for (const auto& [key, text] : request.texts)
+    values.push_back(fmt::format("{} to \"{}\"", key, text));
+  if (request.numbers.contains("points"))
+    values.push_back(fmt::format("points to {}", request.numbers.at("points")));
+  command.text = fmt::format("{}: set {}", subject, fmt::join(values, ", "));
+  return command;
+}
+
+}  // namespace
+
+bool sets_placement(const OperatorRequest& request) {
+  return request.action == "pool set" &&
+         (!request.texts.empty() || request.numbers.contains("points"));
+}
+
+OrMessage<OperatorCommand> plan_placement(const OperatorRequest& request,
+                                          const cluster::ClusterMap& map) {
+  const auto pool = pool_named(map, request.pool);
+  if (!pool.ok()) return base::Failure{pool.error()};
+  const bool sets_more = std::ranges::any_of(request.numbers, [](const auto& one) {
+    return one.first.starts_with("probe_") || one.first == "readmit_after" || one.first == "min_up";
+  });
+  if (sets_more || !request.consistency.empty() || !request.on_eject.empty() ||
+      request.bounded_loss) {
+    return base::Failure{std::string("change the ring and the other settings in two commands")};
+  }
+  cluster::DefinePool definition = definition_of(map, *pool.value());
+  ring::PlacementSpec& placement = definition.spec.placement;
+  placement.points = request.number_or("points", placement.points);
+  for (const auto& [key, text] : request.texts) {
+    const auto hash = ring::hash_named(text);
+    const auto distribution = ring::distribution_named(text);
+    if (key == "hash" && hash) {
+      placement.hash = *hash;
+    } else if (key == "distribution" && distribution) {
+      placement.distribution = *distribution;
+    } else if (key == "hash_tag") {
+      placement.hash_tag = text;
+    } else {
+      return base::Failure{fmt::format("there is no {} \"{}\"", key, text)};
+    }
+  }
+  return plan_definition(request, map, definition, "pool " + definition.spec.name);
+}
+
+OrMessage<OperatorCommand> plan_backend_settings(const OperatorRequest& request,
+                                                 const cluster::ClusterMap& map) {
+  const auto backend = backend_named(map, request.pool, request.name);
+  if (!backend.ok()) return base::Failure{backend.error()};
+  if (request.texts.empty())
+    return base::Failure{std::string("give --zone, --spare or --replicate-from")};
+  cluster::DefinePool definition = definition_of(map, map.pools.at(backend.value()->pool));
+  cluster::BackendSpec& spec = *std::ranges::find(definition.backends, backend.value()->spec);
+  for (const auto& [key, text] : request.texts) {
+    const auto address = config::parse_address(text);
+    if (key == "zone") {
+      spec.zone = text;
+    } else if (key == "spare" && (text == "true" || text == "false")) {
+      spec.spare = text == "true";
+    } else if (key == "replicate_from" && text.empty()) {
+      spec.replicate_from.clear();
+    } else if (key == "replicate_from" && address.ok() && !address.value().is_unix()) {
+      spec.replicate_from = address.value().text();
+    } else {
+      return base::Failure{fmt::format("{} cannot be \"{}\"", key, text)};
+    }
+  }
+  if (std::ranges::all_of(definition.backends, std::identity(), &cluster::BackendSpec::spare))
+    return base::Failure{"pool " + definition.spec.name + " would have only spares"};
+  return plan_definition(request, map, definition, definition.spec.name + "/" + spec.name);
+}
+
+}  // namespace quorate::control

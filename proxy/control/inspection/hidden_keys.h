@@ -1,0 +1,40 @@
+// Hidden keys: keys that a new pool's servers have, and that its clients would not find. They show
+// a mistake in the file, such as backends = [A, B] for [[A, B]], or another hash than before.
+//
+// This file judges samples of the servers' keys. It is pure: io/first_start.h takes the samples.
+#pragma once
+
+#include <cstdint>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "proxy/config/settings.h"
+
+namespace quorate::control {
+
+struct KeySample {
+  config::BackendSettings server;
+  bool has_mark = false;    ///< a cluster has marked the server's data
+  bool is_replica = false;  ///< of any server
+  std::vector<std::string> keys{};
+  /// Those of `keys` that the first server with keys in the same shard lacks.
+  std::set<std::string> only_here{};
+};
+
+struct FirstStartVerdict {
+  std::string text{};  ///< empty if no key would be hidden
+  bool refuses = false;
+};
+
+/// Returns the servers of the pool whose keys tell something. Empty if no key can be hidden.
+std::vector<config::BackendSettings> servers_to_sample(const config::Settings& settings,
+                                                       const config::PoolSettings& pool);
+
+/// A cache whose ring changes with each ejection only gets a warning. So does a pool without a
+/// cluster that seems to have served before, because nothing else tells its first start from
+/// others.
+FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_alone,
+                                    const std::vector<KeySample>& samples);
+
+}  // namespace quorate::control

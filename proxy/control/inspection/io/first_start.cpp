@@ -1,0 +1,181 @@
+#include "proxy/control/inspection/io/first_start.h"
+
+#include <algorithm>
+#include <chrono>
+#include <future>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "backends/memcached/own_requests.h"
+#include "backends/redis/info.h"
+#include "backends/redis/shard_poll.h"
+#include "proxy/client/blocking_client.h"
+#include "proxy/client/keys/listing.h"
+
+namespace quorate::control {
+
+namespace {
+
+constexpr size_t kSampledKeys = 1000;
+constexpr size_t kMaxSamplePages = 20;
+constexpr size_t kMaxSampledPools = 16;  // at a time
+constexpr std::chrono::seconds kSampleReplyTimeout{1};
+constexpr std::chrono::seconds kSampleTimeout{2};
+
+client::BlockingClient connect_for_sample(const config::BackendSettings& server,
+                                          config::Protocol protocol) {
+  return {server.address,
+          protocol,
+          {.user = server.user, .password = server.password},
+          kSampleReplyTimeout};
+}
+
+bool select_database(client::BlockingClient& connection, uint32_t database) {
+  return database == 0 || connection.ask({"SELECT", std::to_string(database)}).starts_with('+');
+}
+
+/// Returns true while the sample has room.
+bool add_to_sample(KeySample& sample, std::string key) {
+  if (!key.starts_with(cluster::kReservedKeyPrefix) && sample.keys.size() < kSampledKeys)
+    sample.keys.push_back(std::move(key));
+  return sample.keys.size() < kSampledKeys;
+}
+
+void sample_redis(KeySample& sample) {
+  client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kRedis);
+  const std::string text = server.ask({"INFO"});
+  const redis::Info info(text);
+  if (text.starts_with('$') && info.keys() == 0) return;
+  sample.is_replica = info["role"] == "slave";
+  std::string request;
+  redis::ask_for_mark(request);
+  server.send(request);
+  sample.has_mark = redis::mark_in(server.receive()).has_value();
+  if (!select_database(server, sample.server.db)) return;
+  std::string cursor = "0";
+  for (size_t i = 0; i < kMaxSamplePages && sample.keys.size() < kSampledKeys; ++i) {
+    keys::ask_for_page(server, cursor);
+    const auto page = keys::receive_page(server, cursor);
+    if (!page) return;
+    for (const std::string& key : page.value()) add_to_sample(sample, key);
+    if (cursor == "0") return;
+  }
+}
+
+void sample_memcached(KeySample& sample) {
+  client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kMemcached);
+  std::string request;
+  memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
+  server.send(request);
+  const std::string reply = server.receive();
+  sample.has_mark = reply.starts_with("VALUE ");
+  if (reply != "END\r\n") return;
+  keys::dump_keys(
+      server, [&sample](std::string key) { return add_to_sample(sample, std::move(key)); },
+      /*may_miss_keys=*/true);
+}
+
+/// Fills `only_here`. The primary answers first, so a key that has expired meanwhile does not
+/// count.
+void compare_with_first(KeySample& sample, const config::BackendSettings& first) {
+  constexpr size_t kComparedKeysOfShard = 100;
+  sample.keys.resize(std::min(sample.keys.size(), kComparedKeysOfShard));
+  client::BlockingClient primary = connect_for_sample(first, config::Protocol::kRedis);
+  client::BlockingClient own = connect_for_sample(sample.server, config::Protocol::kRedis);
+  if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;
+  std::string request;
+  for (const std::string& key : sample.keys) request += client::redis_command({"EXISTS", key});
+  primary.send(request);
+  for (const std::string& key : sample.keys) {
+    if (primary.receive() == ":0\r\n") sample.only_here.insert(key);
+  }
+  own.send(request);
+  for (const std::string& key : sample.keys) {
+    if (own.receive() != ":1\r\n") sample.only_here.erase(key);
+  }
+}
+
+/// Samples the servers of one node of the ring.
+std::vector<KeySample> sample_node(const std::vector<config::BackendSettings>& servers,
+                                   config::Protocol protocol) {
+  std::vector<KeySample> samples;
+  for (const config::BackendSettings& server : servers) {
+    KeySample sample{.server = server};
+    protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
+    if (sample.keys.empty() && !sample.has_mark) continue;
+    if (!samples.empty() && protocol == config::Protocol::kRedis && !sample.is_replica)
+      compare_with_first(sample, samples.front().server);
+    samples.push_back(std::move(sample));
+  }
+  return samples;
+}
+
+/// The samples of one pool. Each node has a thread, which owns all that it uses.
+class PoolSampling {
+ public:
+  PoolSampling(const config::PoolSettings& pool,
+               const std::vector<config::BackendSettings>& servers)
+      : pool_(pool) {
+    std::map<std::string, std::vector<config::BackendSettings>> nodes;
+    for (const config::BackendSettings& one : servers) nodes[one.shard_name()].push_back(one);
+    for (auto& entry : nodes) {
+      std::packaged_task<std::vector<KeySample>()> task(
+          [node = std::move(entry.second), protocol = pool.protocol] {
+            return sample_node(node, protocol);
+          });
+      results_.push_back(task.get_future());
+      threads_.emplace_back(std::move(task));
+    }
+  }
+
+  const config::PoolSettings& pool() const { return pool_; }
+
+  /// Leaves a thread behind if DNS or a slow server blocks it. Must be called once.
+  std::vector<KeySample> collect(std::chrono::steady_clock::time_point deadline) {
+    std::vector<KeySample> samples;
+    for (size_t i = 0; i < threads_.size(); ++i) {
+      if (results_[i].wait_until(deadline) != std::future_status::ready) {
+        threads_[i].detach();
+        continue;
+      }
+      threads_[i].join();
+      for (KeySample& one : results_[i].get()) samples.push_back(std::move(one));
+    }
+    return samples;
+  }
+
+ private:
+  const config::PoolSettings& pool_;
+  std::vector<std::future<std::vector<KeySample>>> results_;
+  std::vector<std::thread> threads_;
+};
+
+}  // namespace
+
+std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settings& settings,
+                                                            const std::set<std::string>& started) {
+  std::map<std::string, FirstStartVerdict> verdicts;
+  // An observer creates no pool.
+  if (settings.cluster.role == config::MemberRole::kObserver) return verdicts;
+  const auto deadline = std::chrono::steady_clock::now() + kSampleTimeout;
+  std::vector<PoolSampling> running;
+  const auto judge_running = [&] {
+    for (PoolSampling& one : running) {
+      const std::vector<KeySample> samples = one.collect(deadline);
+      if (samples.empty()) continue;
+      auto verdict = judge_first_start(one.pool(), !settings.cluster.grouped(), samples);
+      if (!verdict.text.empty()) verdicts[one.pool().name] = std::move(verdict);
+    }
+    running.clear();
+  };
+  for (const config::PoolSettings& pool : settings.pools) {
+    if (started.contains(pool.name) || std::chrono::steady_clock::now() >= deadline) continue;
+    running.emplace_back(pool, servers_to_sample(settings, pool));
+    if (running.size() == kMaxSampledPools) judge_running();
+  }
+  judge_running();
+  return verdicts;
+}
+
+}  // namespace quorate::control

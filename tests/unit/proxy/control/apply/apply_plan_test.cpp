@@ -1,0 +1,93 @@
+// The plans of `quorate apply`, from one file to another.
+#include "proxy/control/apply/apply_plan.h"
+
+#include <doctest/doctest.h>
+
+#include <string>
+
+#include "proxy/config/load.h"
+#include "proxy/control/plan/seed.h"
+
+namespace quorate::control {
+namespace {
+
+config::Settings pool_with_keys(const std::string& keys) {
+  auto loaded = config::load("[pool.p]\nprotocol = 'redis'\n" + keys, "pools.toml",
+                             config::Environment{}, config::Scope::kPools);
+  REQUIRE(loaded.ok());
+  return loaded.value().settings;
+}
+
+/// Returns the commands, with "!" before one that hides keys; or the refusal.
+std::string steps_between(const std::string& from, const std::string& to) {
+  cluster::ClusterMap map;
+  for (const cluster::Change& change : std::initializer_list<cluster::Change>{
+           cluster::FoundCluster{{1, 1}}, cluster::RaiseVersion{cluster::kNewestClusterVersion},
+           seed_of(pool_with_keys(from).pools.front(), {})}) {
+    REQUIRE(cluster::apply(map, map.index + 1, change).ok());
+  }
+  const auto plan = plan_apply(pool_with_keys(to), map, {});
+  if (!plan.ok()) return plan.error();
+  std::string text;
+  for (ApplyStep step : plan.value().steps) {
+    step.request.pool.clear();
+    text += (step.hides_keys ? "!" : "") + command_line_of(step.request).substr(8) + "; ";
+  }
+  return text;
+}
+
+bool refuses_with(const std::string& from, const std::string& to, const char* words) {
+  return steps_between(from, to).find(words) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE("the order of a shard's servers, and of the shards, is no difference") {
+  CHECK(steps_between("consistency = 'all'\nbackends = [['a:1', 'b:1'], ['c:1', 'd:1']]",
+                      "consistency = 'all'\nbackends = [['d:1', 'c:1'], ['b:1', 'a:1']]")
+            .empty());
+}
+
+TEST_CASE("a shard gets its new servers before it loses old ones, unless it is full") {
+  CHECK(steps_between("consistency = 'all'\nbackends = [['a:1', 'b:1', 'c:1']]",
+                      "consistency = 'all'\nbackends = [['d:1', 'e:1', 'b:1']]") ==
+        "backend add d:1 --shard a:1; backend remove c:1; backend add e:1 --shard a:1; "
+        "backend remove a:1; ");
+}
+
+TEST_CASE("a pool gets stronger before its replicas change, and weaker afterwards") {
+  const std::string plain = "backends = ['a:1']";
+  const std::string copied =
+      "consistency = 'async'\nbackends = [['b:1', 'a:1']]\n"
+      "rule = [{ prefix = 'k', consistency = 'all' }]";
+  CHECK(steps_between(plain, copied) ==
+        "pool set --consistency async; backend add b:1 --shard a:1; "
+        "pool rule add k --consistency all; ");
+  CHECK(steps_between(copied, plain) ==
+        "backend remove b:1; pool rule remove k; pool set --consistency none; ");
+}
+
+TEST_CASE("min_up falls before a removal, and a cache's changes of the ring hide keys") {
+  CHECK(steps_between("on_eject = 'rehash'\nmin_up = 2\nbackends = ['a:1', 'b:1']",
+                      "on_eject = 'rehash'\nbackends = [{ address = 'a:1', zone = 'z' }]") ==
+        "pool set --min-up 1; backend set a:1 --zone z; !backend remove b:1; ");
+}
+
+TEST_CASE("a quorum pool replaces a server in one step") {
+  CHECK(steps_between("consistency = 'quorum'\nbackends = ['a:1', 'b:1', 'c:1']",
+                      "consistency = 'quorum'\nreplicas = 5\n"
+                      "backends = ['a:1', 'b:1', 'd:1', 'e:1', 'f:1']") ==
+        "backend replace c:1 d:1; backend add e:1; backend add f:1; pool replicas 5; ");
+}
+
+TEST_CASE("what no commands can do is refused") {
+  const std::string three = "backends = ['a:1', 'b:1', 'c:1']";
+  CHECK(refuses_with(three, "consistency = 'quorum'\n" + three, "to or from \"quorum\""));
+  CHECK(refuses_with("consistency = 'all'\nbackends = [['a:1', 'b:1']]",
+                     "backends = ['a:1', 'b:1']", "b:1 would go from shard"));
+  CHECK(refuses_with("distribution = 'modula'\n" + three,
+                     "distribution = 'modula'\nbackends = ['b:1', 'a:1', 'c:1']",
+                     "keep their order"));
+}
+
+}  // namespace quorate::control
