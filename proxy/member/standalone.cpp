@@ -72,6 +72,13 @@ void Standalone::resume(cluster::ClusterMap map, std::vector<cluster::DefinePool
     decide(cluster::RaiseVersion{cluster::kNewestClusterVersion});
 }
 
+void Standalone::suspect_orphans(const std::string& pool) {
+  const cluster::Pool* found = map_.find_pool(pool);
+  if (found == nullptr) return;
+  map_.pools.at(found->serial).orphans = {.since = found->epoch};
+  publish();
+}
+
 group::Outcome Standalone::decide(const cluster::Change& change) {
   const auto applied = cluster::apply(map_, map_.index + 1, change);
   if (!applied) {

@@ -21,6 +21,10 @@ class Standalone final : public Membership {
   /// Continues the map of the process that this one replaces. define() must follow.
   void resume(cluster::ClusterMap map, std::vector<cluster::DefinePool> seeds);
 
+  /// Records that the servers of a pool may have orphaned keys. Only the last process knew its
+  /// ring.
+  void suspect_orphans(const std::string& pool);
+
   void request(group::Request request, Answer answer) override;
   void request_all(const std::vector<cluster::Change>& changes) override;
   std::shared_ptr<const cluster::ClusterMap> map() const override { return published_; }

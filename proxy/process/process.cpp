@@ -396,6 +396,7 @@ void Process::check_new_pools() {
       refused[pool] = verdict.text;
     } else {
       common::log_warn("pool hides keys", {{"pool", pool}, {"why", verdict.text}});
+      pools_with_orphans_.push_back(pool);
     }
   }
   topology_.set_refused_pools(std::move(refused));
@@ -414,6 +415,8 @@ bool Process::start_membership() {
     if (!why.empty())
       return cannot_start("cannot read the backends of the old process", {{"why", why}});
     membership_.define_pools();
+    for (const std::string& pool : pools_with_orphans_)
+      membership_.standalone()->suspect_orphans(pool);
   }
   membership_.publish_facts();
   return true;

@@ -105,6 +105,7 @@ class Process {
 
   // The state that the components share.
   const RunOptions options_;
+  std::vector<std::string> pools_with_orphans_;  ///< by the samples of check_new_pools()
   config::Settings settings_;
   relay::ProcessFacts facts_;
   control::Phase phase_ = control::Phase::kServing;

@@ -268,6 +268,14 @@ class Orphans(cluster.ClusterTest):
             self.assertIsNotNone(self.incident(proxy))
             wait_until(lambda: self.incident(proxy).startswith("has "), "the count")
 
+    def test_a_proxy_without_a_cluster_finds_the_orphans_of_the_ring_before_its_start(self):
+        servers = [self.redis().address, self.redis().address]
+        Redis.write(servers[0], b"old")
+        proxy = self.quorate({"p": {"backends": servers, "on_eject": "rehash", **LONG_TIMEOUTS}})
+        self.assertIsNotNone(self.incident(proxy))
+        missing = len(KEYS) - Redis.count(proxy.address(), b"old")
+        wait_until(lambda: self.incident(proxy) == f"has {missing} orphaned keys", "the count")
+
 
 if __name__ == "__main__":
     harness.main()
