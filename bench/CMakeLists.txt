@@ -3,6 +3,7 @@
 #   memcached_load    the memcached client of `make bench` (bench/side_by_side)
 #   quorum_load       SET, for `make bench-quorum` (bench/quorum)
 #   commands_load     six commands for Redis, Redis Cluster and etcd, for `make bench-shards`
+#   migration_load    checked GET and SET, for `make bench-migration` (bench/migration)
 #   tls_load          requests, handshakes and crowds for `make bench-tls` (bench/tls)
 add_executable(placement_bench micro/placement_bench.cpp)
 target_link_libraries(placement_bench PRIVATE quorate_base)
@@ -15,6 +16,8 @@ add_executable(memcached_load memcached_load.cpp)
 add_executable(quorum_load quorum_load.cpp)
 
 add_executable(commands_load commands_load.cpp)
+
+add_executable(migration_load migration_load.cpp)
 
 add_executable(tls_load tls_load.cpp)
 target_link_libraries(tls_load PRIVATE OpenSSL::SSL)

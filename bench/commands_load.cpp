@@ -13,11 +13,7 @@
 // Each client sends a pipeline, and waits for all replies. With 0 SECONDS, the clients stop when
 // they have used every key. The output is "commands seconds". The program has one thread, and exits
 // with code 1 at the first reply that is not a success.
-#include <arpa/inet.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <chrono>
@@ -30,19 +26,20 @@
 #include <string_view>
 #include <vector>
 
+#include "bench/common/connection.h"
+
 namespace {
 
+using quorate::bench::Connection;
+using quorate::bench::fail;
+using quorate::bench::kSlots;
+using quorate::bench::slot_of;
 using Clock = std::chrono::steady_clock;
 
 constexpr size_t kValueSize = 100;
 constexpr size_t kMsetKeys = 10;
 constexpr uint64_t kTtlSeconds = 3600;
 constexpr int kReplyTimeoutMs = 30'000;
-
-[[noreturn]] void fail(const std::string& why) {
-  std::fprintf(stderr, "commands_load: %s\n", why.c_str());
-  std::exit(1);
-}
 
 enum class Protocol { kRedis, kWait, kCluster, kEtcd };
 enum class Command { kGet, kSet, kSetEx, kIncr, kHset, kMset };
@@ -84,40 +81,6 @@ class Workload {
  private:
   const size_t choices_;
   size_t commands_ = 0;
-};
-
-struct Connection {
-  explicit Connection(const std::string& address)
-      : descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
-    const size_t colon = address.rfind(':');
-    sockaddr_in peer{};
-    peer.sin_family = AF_INET;
-    peer.sin_port = htons(static_cast<uint16_t>(std::stoul(address.substr(colon + 1))));
-    if (::inet_pton(AF_INET, address.substr(0, colon).c_str(), &peer.sin_addr) != 1 ||
-        ::connect(descriptor, reinterpret_cast<sockaddr*>(&peer), sizeof peer) != 0) {
-      fail("cannot connect to " + address);
-    }
-    const int on = 1;
-    ::setsockopt(descriptor, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-  }
-
-  void receive() {
-    char buffer[16384];
-    const ssize_t count = ::recv(descriptor, buffer, sizeof buffer, 0);
-    if (count <= 0) fail("a connection was closed");
-    input.append(buffer, static_cast<size_t>(count));
-  }
-
-  void flush() {
-    if (output.empty()) return;
-    const ssize_t count = ::send(descriptor, output.data(), output.size(), MSG_NOSIGNAL);
-    if (count != static_cast<ssize_t>(output.size())) fail("a connection was closed");
-    output.clear();
-  }
-
-  int descriptor;
-  std::string input;
-  std::string output;
 };
 
 class Client {
@@ -186,15 +149,8 @@ class RedisClient : public Client {
   }
 
   Connection& connection_of(std::string_view key) {
-    constexpr size_t kSlots = 16384;
     if (connections.size() == 1) return connections[0];
-    if (key[0] == '{') key = key.substr(1, key.find('}') - 1);
-    uint32_t crc = 0;  // CRC16 with the polynomial of XMODEM
-    for (const char byte : key) {
-      crc ^= static_cast<uint32_t>(byte) << 8;
-      for (int bit = 0; bit < 8; ++bit) crc = (crc << 1) ^ ((crc >> 15 & 1) * 0x1021);
-    }
-    return connections[crc % kSlots * connections.size() / kSlots];
+    return connections[slot_of(key) * connections.size() / kSlots];
   }
 
   void add(Connection& to, std::initializer_list<std::string_view> words) {
