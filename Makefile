@@ -1,7 +1,7 @@
 .DEFAULT_GOAL := help
 .PHONY: help run build install deb tarball image test test-all check soak format sim group-sim quorum-sim mutations suites \
-  memcached-sim shards-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
-  bench-partitions bench-upgrade bench-tls screenshots deps deps-test deps-test-all deps-check deps-bench clean
+  memcached-sim shards-sim migration-sim partitions-sim record-release bench bench-cluster bench-quorum bench-shards bench-drills \
+  bench-partitions bench-upgrade bench-tls bench-migration screenshots deps deps-test deps-test-all deps-check deps-bench clean
 
 define HELP
 make run            build without optimization, and start the playground: three proxies, servers, a checked load
@@ -19,8 +19,9 @@ make screenshots    make the pictures in docs/images from a playground and a dri
 make sim SEED=n     replay one Raft simulation (VERBOSE=1); also group-sim, quorum-sim (MIX=name)
 make memcached-sim SEED=n  replay one simulation of a memcached shard (VERBOSE=1)
 make shards-sim SEED=n   replay one simulation of a Redis shard (VERBOSE=1, MIX=name)
+make migration-sim SEED=n   replay one simulation of migrations (VERBOSE=1)
 make partitions-sim SEED=n   replay one scenario of cut links (VERBOSE=1)
-make mutations      plant bugs in Raft, storage, replication and shards, and show which tests find them
+make mutations      plant bugs in Raft, storage, replication, shards and migrations, and show which tests find them
 make suites         run the test suites of Redis, memcached and redis-py, and real applications,
                     through quorate (80 min)
 make record-release keep the files and frames of this version in tests/releases/, for a release
@@ -33,6 +34,7 @@ make bench-drills   run the same drills against Sentinel, Redis Cluster and quor
 make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; needs root (5 min)
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
 make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
+make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef
@@ -75,12 +77,13 @@ format: deps-check
 	@git ls-files '*.h' '*.cpp' | xargs clang-format -i
 sim:
 	@$(RELEASE) raft_simulation >&2 && build/raft_simulation $(SIMULATE)
-group-sim quorum-sim memcached-sim shards-sim partitions-sim: %-sim:
+group-sim quorum-sim memcached-sim shards-sim migration-sim partitions-sim: %-sim:
 	@$(RELEASE) $*_simulation >&2 && build/$*_simulation $(SIMULATE)
 mutations: deps-test
 	$(RELEASE) mutations quorum_mutations && build/mutations && build/quorum_mutations
 	$(RELEASE) memcached_mutations && build/memcached_mutations
 	$(RELEASE) shards_mutations && build/shards_mutations
+	$(RELEASE) migration_mutations && build/migration_mutations
 suites: deps-test build
 	@.ci/install suites
 	@failed=0; for suite in redis memcached redis_py; do QUORATE=$(CURDIR)/build/quorate \
@@ -99,6 +102,8 @@ bench-drills bench-partitions bench-upgrade: bench-%: deps-bench
 	$(RELEASE) quorate && $(PYTHON) bench/$* $(MEASURE)
 bench-tls: deps-bench
 	$(RELEASE) quorate tls_load memcached_load && $(PYTHON) bench/tls $(MEASURE)
+bench-migration: deps-bench
+	$(RELEASE) quorate migration_load && $(PYTHON) bench/migration $(MEASURE)
 deps:
 	@.ci/install build
 deps-test: deps

@@ -1,6 +1,7 @@
 # A seed determines a whole simulation. The programs do not link libuv, so the linker checks that
 # the pure libraries do not use it.
 add_subdirectory(memcached)
+add_subdirectory(migration)
 add_subdirectory(raft)
 add_subdirectory(group)
 add_subdirectory(partitions)

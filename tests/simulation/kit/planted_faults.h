@@ -110,6 +110,18 @@ struct Options {
 /// One line for each test that has failed.
 using Failures = std::vector<std::string>;
 
+/// Returns the first world of a simulation that catches the fault. The worlds up to that one must
+/// pass without the fault. --quick checks only the last of them.
+inline Failures search_worlds(const std::string& command, const Options& options,
+                              const Fault& fault) {
+  const Run planted = run(command + " --seeds " + std::to_string(options.seeds), fault.number);
+  const std::string seed = first_with(planted, " SEED=");
+  if (!planted.has_failed() || seed.empty()) return {};
+  const std::string worlds = (options.is_quick ? " --seed " : " --seeds ") + seed;
+  if (!run(command + worlds, kNoFault).passed) return {};
+  return {describe_simulation(planted)};
+}
+
 struct Suite {
   std::vector<Fault> faults;
   uint64_t seeds = 0;  ///< the default of --seeds
