@@ -41,17 +41,17 @@ class Faults(MigrationTest):
         self.fill(members[0], KEYS)
         with CheckedLoad([one.proxy.address() for one in members]) as load:
             chosen = self.strike(members, first[0], second, state, victim, kills)
-            witness = next(one for one in members if one is not chosen)
+            running = next(one for one in members if one is not chosen)
             if chosen in members:  # the others finish without it
-                self.assertTrue(self.wait_for_end(witness)["state"] == "done")
+                self.assertTrue(self.wait_for_end(running)["state"] == "done")
             else:
                 time.sleep(1)  # longer than the longest pause
             chosen.start() if kills else getattr(chosen, "proxy", chosen).thaw()
-            self.assertTrue(self.wait_for_end(witness, 90)["state"] == "done")
+            self.assertTrue(self.wait_for_end(running, 90)["state"] == "done")
             for member in members:
                 wait_until(lambda: not self.missing(member, KEYS), f"every key at {member.name}")
-        self.assertEqual(load.wrong_at_end(witness.proxy.address()), [])
-        self.assert_no_copies(witness, [servers[0] if consistency == "none" else self.primary_of(witness, servers)
+        self.assertEqual(load.wrong_at_end(running.proxy.address()), [])
+        self.assert_no_copies(running, [servers[0] if consistency == "none" else self.primary_of(running, servers)
                                         for servers in (first, second)])
 
     @slow
