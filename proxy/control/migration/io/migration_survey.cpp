@@ -26,7 +26,7 @@ constexpr std::chrono::seconds kSurveyTime{2};
 
 /// The arguments are harmless, because a server without DISCARD would run them at the next EXEC.
 constexpr auto kCommandsOfMigration = std::to_array<std::string_view>(
-    {"CLIENT LIST", "CLIENT KILL id 0", "CLIENT ID", "CLIENT TRACKING off",
+    {"CLIENT LIST", "CLIENT KILL id 0", "CLIENT ID", "CLIENT UNBLOCK 0", "CLIENT TRACKING off",
      "SUBSCRIBE __redis__:invalidate", "SCAN 0", "TYPE ~q:0", "MEMORY USAGE ~q:0", "DUMP ~q:0",
      "PTTL ~q:0", "RESTORE ~q:0 0 0", "DEL ~q:0", "UNLINK ~q:0", "ZADD ~q:fence no-score 0",
      "ZSCORE ~q:fence 0", "TIME", "EVAL return 0"});
