@@ -4,11 +4,13 @@
 #include <cstdlib>
 #include <utility>
 
+#include "consensus/base/text.h"
 #include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/group.h"
 #include "consensus/storage/replace_file.h"
 #include "proxy/common/log.h"
 #include "proxy/member/peers/named_members.h"
+#include "proxy/member/random.h"
 
 namespace quorate::member {
 
@@ -36,42 +38,77 @@ raft::MemberId founder_id(const config::ClusterSettings& settings) {
   return raft::MemberId{static_cast<uint64_t>(own - founders.begin()) + 1};
 }
 
-/// Returns an error message, or nullopt on success. Checks that identity and log belong together,
-/// and writes both for a new founder.
-std::optional<std::string> bootstrap(const config::ClusterSettings& settings, DataDir& found) {
+constexpr const char* kDiskIdFile = "disk-id";
+constexpr const char* kFoundersFile = "founders";  ///< a line "NAME DISK-ID" for each founder
+
+storage::Status remove_if_present(storage::Directory& directory, const std::string& name) {
+  const auto names = directory.list();
+  if (!names) return base::Failure{names.error()};
+  if (std::ranges::count(names.value(), name) == 0) return storage::Done{};
+  const storage::Status done = directory.remove(name);
+  return done ? directory.sync() : done;
+}
+
+FounderDisks read_founders(storage::Directory& directory) {
+  FounderDisks disks;
+  const auto text = directory.read(kFoundersFile);
+  for (std::string_view lines = text ? text.value() : std::string_view(); !lines.empty();) {
+    std::string_view line = base::cut_at(lines, '\n');
+    const std::string name(base::cut_at(line, ' '));
+    disks[name] = base::parse_integer<uint64_t>(line).value_or(0);
+  }
+  return disks;
+}
+
+/// Keeps the disk id of an earlier start: the other founders may have founded with it.
+storage::Status begin_founding(DataDir& found) {
+  storage::Directory& directory = *found.directory;
+  if (const auto text = directory.read(kDiskIdFile))
+    found.disk = base::parse_integer<uint64_t>(text.value()).value_or(0);
+  if (found.disk != 0) return storage::Done{};
+  found.disk = random_number() | 1;
+  return storage::replace_file(directory, kDiskIdFile, std::to_string(found.disk));
+}
+
+/// Returns an error message, or nullopt on success. Checks that identity and log belong together.
+std::optional<std::string> check_identity(const config::ClusterSettings& settings, DataDir& found) {
   const bool founder = !settings.bootstrap.empty();
   const bool blank = is_blank(found.durable);
-  if (found.identity && blank && founder) {
+  if (found.identity && blank && settings.bootstrap.size() == 1) {
     return settings.data_dir +
-           ": the identity file exists, but the log is gone. Remove the member "
-           "from the cluster, empty the folder and join again";
+           ": the identity file exists, but the log is gone. Restore the log; if it is lost, empty "
+           "the folder";
   }
   if (found.identity && found.identity->name != settings.member) {
     // A member may get a new name, but not the name of a newer or older member of its log.
     for (const auto& [id, name] : named_in(found.durable)) {
       if (name != settings.member || id == found.identity->id) continue;
       return settings.data_dir + " is the data_dir of member " + found.identity->name +
-             ", or a copy of it. Use the data_dir of " + name +
-             "; if it is lost, remove the member from the cluster, empty the folder and join again";
+             ", or a copy of it. Use the data_dir of " + name + "; if it is lost, empty the folder";
     }
   }
-  if (found.identity) return std::nullopt;
-  if (!founder) {
-    if (blank) return std::nullopt;  // join() will request a member number
+  // An interrupted write_founder() leaves a log with which the member has never run.
+  const raft::Durable& log = found.durable;
+  const bool is_unused = founder && log.snapshot == nullptr && log.entries.size() == 1 &&
+                         log.hard_state.term == 1 && found.directory->read(kDiskIdFile).ok();
+  if (!found.identity && !blank && !is_unused) {
     return settings.data_dir + ": a log exists, but the identity file \"member\" is missing";
   }
-  if (blank) {
-    const raft::Persist order = raft::founding(founders_of(settings));
-    storage::Status done = found.storage->append(order);
-    if (done) done = found.storage->sync();
-    if (!done) return storage::to_string(done.error());
-    found.durable.hard_state = *order.hard_state;
-    found.durable.entries = order.entries;
+  storage::Directory& directory = *found.directory;
+  storage::Status done = storage::Done{};
+  if (found.identity) done = remove_if_present(directory, kDiskIdFile);
+  if (done && founder && blank) {
+    // Without its log, the member must not use its id again.
+    found.identity.reset();
+    done = remove_if_present(directory, std::string(kIdentityFile));
+    if (done) done = remove_if_present(directory, kFoundersFile);
+    if (done) done = begin_founding(found);
   }
-  found.identity = Identity{founder_id(settings), {}, settings.member};
-  const storage::Status done = write_identity(*found.directory, *found.identity);
-  if (!done) return storage::to_string(done.error());
-  return std::nullopt;
+  found.founded_with = read_founders(directory);
+  if (done && !found.identity && is_unused) {
+    done = write_founder(found, settings, FounderDisks(found.founded_with));
+  }
+  return done ? std::nullopt : std::optional(storage::to_string(done.error()));
 }
 
 constexpr const char* kStoredIndexesFile = "stored-indexes";
@@ -112,13 +149,36 @@ base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Direct
   found.storage = std::move(opened.value().storage);
   found.durable = std::move(opened.value().durable);
   if (auto why = group::Group::problem_with(found.durable)) return base::Failure{*why};
-  if (auto why = bootstrap(settings, found)) return base::Failure{*why};
+  if (auto why = check_identity(settings, found)) return base::Failure{*why};
   const auto starts = count_start(*found.directory);
   if (!starts) return base::Failure{storage::to_string(starts.error())};
   found.starts = starts.value();
   if (const auto bytes = found.directory->read(kStoredIndexesFile))
     found.stored_indexes = bytes.value();
   return found;
+}
+
+storage::Status write_founder(DataDir& found, const config::ClusterSettings& settings,
+                              const FounderDisks& disks) {
+  std::string lines;
+  for (const auto& [name, disk] : disks) lines += name + " " + std::to_string(disk) + "\n";
+  storage::Status done = storage::replace_file(*found.directory, kFoundersFile, lines);
+  if (done && is_blank(found.durable)) {
+    const raft::Persist order = raft::founding(founders_of(settings));
+    done = found.storage->append(order);
+    if (done) done = found.storage->sync();
+    found.durable.hard_state = *order.hard_state;
+    found.durable.entries = order.entries;
+  }
+  if (!done) return done;
+  found.founded_with = disks;
+  found.identity = Identity{founder_id(settings), {}, settings.member};
+  return take_identity(*found.directory, *found.identity);
+}
+
+storage::Status take_identity(storage::Directory& directory, const Identity& identity) {
+  const storage::Status done = write_identity(directory, identity);
+  return done ? remove_if_present(directory, kDiskIdFile) : done;
 }
 
 storage::Status save_stored_indexes(storage::Directory& directory, const std::string& bytes) {

@@ -12,6 +12,7 @@
 #include "consensus/storage/directory.h"
 #include "consensus/storage/storage.h"
 #include "proxy/config/settings.h"
+#include "proxy/member/founding.h"
 #include "proxy/member/identity_file.h"
 
 namespace quorate::member {
@@ -23,11 +24,20 @@ struct DataDir {
   std::optional<Identity> identity;  ///< a newcomer has none
   uint64_t starts = 0;               ///< how often the log has been opened, including this time
   std::string stored_indexes{};      ///< see Group::stored_indexes()
+  uint64_t disk = 0;                 ///< see FounderState
+  FounderDisks founded_with{};
 };
 
-/// Returns the contents, or an error message for the operator. Writes those of a new founder.
+/// Returns the contents, or an error message for the operator. Gives an empty directory of a
+/// member with `bootstrap` its disk id.
 base::Result<DataDir, std::string> read_data_dir(std::unique_ptr<storage::Directory> directory,
                                                  const config::ClusterSettings& settings);
+
+/// Writes the log and the identity of a founder. REQUIRES: `found` has no identity.
+storage::Status write_founder(DataDir& found, const config::ClusterSettings& settings,
+                              const FounderDisks& disks);
+/// Stores the identity, and deletes the disk id: a disk id must not outlast a lost log.
+storage::Status take_identity(storage::Directory& directory, const Identity& identity);
 
 /// An empty file of this name says that the directory was set back to an earlier state.
 inline constexpr std::string_view kSetBackFile = "set-back";

@@ -10,6 +10,9 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
+/// Part of the peer protocol.
+constexpr std::string_view kInvalidQuestion = "invalid message; the peer may run another version";
+
 std::string text_of(const Json& json) {
   return json.dump(-1, ' ', false, Json::error_handler_t::replace);
 }
@@ -24,7 +27,7 @@ base::Result<Value, std::string> decode(const std::string& text, Read read) {
     }
     return read(json);
   } catch (const nlohmann::json::exception&) {
-    return base::Failure{std::string("invalid message; the peer may run another version")};
+    return base::Failure{std::string(kInvalidQuestion)};
   }
 }
 
@@ -55,6 +58,8 @@ std::string encode(const Question& question) {
             {"pool", server->pool},
             {"name", server->name},
             {"address", server->address}};
+  } else if (std::holds_alternative<AskFounder>(question)) {
+    json = {{"op", "founder"}};
   } else {
     json = {{"op", "members"}};
   }
@@ -73,8 +78,9 @@ base::Result<Question, std::string> decode_question(const std::string& text) {
     }
     if (op == "login")
       return Question(NewServer{json.at("pool"), json.at("name"), json.at("address")});
+    if (op == "founder") return Question(AskFounder{});
     if (op == "members") return Question(ListMembers{});
-    return base::Failure{std::string("invalid message; the peer may run another version")};
+    return base::Failure{std::string(kInvalidQuestion)};
   });
 }
 
@@ -95,6 +101,30 @@ std::string decode_refusal(const std::string& text) {
   const auto refusal = decode<std::string>(
       text, [](const Json& json) { return json.at("objection").get<std::string>(); });
   return refusal ? refusal.value() : "";
+}
+
+std::string encode_founder(const FounderState& state) {
+  return text_of({{"name", state.name},
+                  {"has_log", state.has_log},
+                  {"founded_with", state.founded_with},
+                  {"disk", state.disk},
+                  {"has_searched", state.has_searched},
+                  {"mark", state.mark},
+                  {"ignores_marks", state.ignores_marks}});
+}
+
+base::Result<FounderState, std::string> decode_founder(const std::string& text) {
+  if (text == encode_error(std::string(kInvalidQuestion)))
+    return base::Failure{std::string("it runs an older release; upgrade it")};
+  return decode<FounderState>(text, [](const Json& json) {
+    return FounderState{json.at("name"),
+                        json.at("has_log"),
+                        json.at("founded_with").get<FounderDisks>(),
+                        json.at("disk"),
+                        json.at("has_searched"),
+                        json.at("mark"),
+                        json.at("ignores_marks")};
+  });
 }
 
 std::string encode_table(const MemberTable& table) {

@@ -3,12 +3,13 @@
 //
 //   {"op":"register","name":"d","address":"10.0.0.4:7400"}   -> {"id":4,"cluster":"…"}
 //   {"op":"admit","id":4,"address":…,"joining":true}         -> {"ok":true}
+//   {"op":"founder"}                                         -> {"name":"b","has_log":false,…}
 //   {"op":"members"}                                         -> {"term":3,"rules":2,"members":[…]}
 //   {"op":"login","pool":…,"name":…,"address":…}             -> {"objection":"…"}
 //   any request that fails                                   -> {"error":"a message"}
 //
 // A new member gets a number, stores the number, starts, and only then requests admission. So a
-// number never belongs to two disks. A member that has lost its disk must be removed first.
+// number never belongs to two disks. A member that has lost its disk is removed first.
 #pragma once
 
 #include <cstdint>
@@ -17,6 +18,7 @@
 #include <variant>
 
 #include "consensus/base/result.h"
+#include "proxy/member/founding.h"
 #include "proxy/member/identity_file.h"
 #include "proxy/member/membership.h"
 
@@ -32,7 +34,8 @@ struct Admit {
   bool joining = true;  ///< true if the member becomes a voter once it has caught up
 };
 struct ListMembers {};
-using Question = std::variant<Register, Admit, ListMembers, NewServer>;
+struct AskFounder {};
+using Question = std::variant<Register, Admit, ListMembers, NewServer, AskFounder>;
 
 std::string encode(const Question& question);
 /// Returns the request, or an error message for the sender.
@@ -42,6 +45,7 @@ std::string encode_error(const std::string& why);
 std::string encode_registered(const Identity& identity);
 std::string encode_admitted();
 std::string encode_refusal(const std::string& refusal);
+std::string encode_founder(const FounderState& state);
 std::string encode_table(const MemberTable& table);
 
 base::Result<Identity, std::string> decode_registered(const std::string& text);
@@ -49,6 +53,9 @@ base::Result<Identity, std::string> decode_registered(const std::string& text);
 std::optional<std::string> decode_admitted(const std::string& text);
 /// Returns an empty text also for an error: an older release does not know the request.
 std::string decode_refusal(const std::string& text);
+/// Fails for release 0.2.0. Nobody joins through it, because it may give a removed member's id
+/// away.
+base::Result<FounderState, std::string> decode_founder(const std::string& text);
 base::Result<MemberTable, std::string> decode_table(const std::string& text);
 
 }  // namespace quorate::member

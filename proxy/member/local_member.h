@@ -89,6 +89,7 @@ class LocalMember final : public Membership {
   void define(const std::vector<cluster::DefinePool>& seeds) override;
   void renew_tls(const tls::Choice& choice) override;
   void request(group::Request request, Answer answer) override;
+  void found_despite_marks() override { front().membership->found_despite_marks(); }
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override {
     return voter_.runs() && voter_.membership->orders_probes();

@@ -73,6 +73,8 @@ base::Result<std::unique_ptr<Voter>, std::string> Voter::open(
 
 void Voter::begin(DataDir found) {
   directory_ = found.directory.get();
+  founder_ = {.name = settings_.member, .founded_with = found.founded_with, .disk = found.disk};
+  for (const config::Address& one : settings_.join) join_through_.push_back(one.text());
   setup_timer_.repeat(std::chrono::milliseconds(1), kSetupInterval, [this] {
     measure_delay();
     watch_disk();
@@ -85,6 +87,13 @@ void Voter::begin(DataDir found) {
     return start_group(durable);
   }
   waiting_ = std::move(found);
+  if (settings_.bootstrap.empty()) return;
+  std::map<std::string, std::string> others;
+  for (const config::BootstrapMember& one : settings_.bootstrap) {
+    if (one.name != settings_.member) others[one.address.text()] = one.name;
+  }
+  founding_.emplace(std::move(others));
+  search_marks();
 }
 
 void Voter::start_group(const raft::Durable& durable) {
@@ -101,6 +110,8 @@ void Voter::start_group(const raft::Durable& durable) {
   if (waiting_->starts <= cluster::kMaxStarts) nonce.high = cluster::kStartsTag + waiting_->starts;
   stored_indexes_ = std::move(waiting_->stored_indexes);
   waiting_.reset();
+  founding_.reset();
+  founder_.has_log = true;
   named_ = named_in(durable);
   if (durable.hard_state.term > raft::kMaxCatchUp) {
     common::log_error(
@@ -137,6 +148,11 @@ PeerPort::Upcalls Voter::port_upcalls() {
   };
   upcalls.on_accepted = [this](const peer::Hello& from) {
     if (dialed_.contains(from.member) && !from.address.empty()) heard_[from.member] = from.address;
+    // The cluster may have grown beyond the founders.
+    if (founding_ && raft::number(from.member) != 0 && from.cluster_id != peer::ClusterId{} &&
+        !from.address.empty()) {
+      founding_->on_caller(from.address);
+    }
   };
   upcalls.on_member_lost = [this](raft::MemberId member) {
     if (group_) group_->on_connection_lost(member, monotonic_now());
@@ -368,6 +384,7 @@ void Voter::stop_member(const std::string& why) {
 void Voter::close() {
   // Late calls, such as a worker's last report, must find a stopped member: the timers are gone.
   if (stopped_.empty()) stopped_ = "this proxy is shutting down";
+  *is_closed_ = true;
   requests_.clear();
   upcalls_ = {};
   port_->close();

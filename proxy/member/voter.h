@@ -4,7 +4,9 @@
 //   sockets, disk, probes, requests ── on_…() ──► Group ── take_output() ──► pump()
 //
 // A timer does the setup. The leader of a new group founds the cluster. Every member announces its
-// name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h).
+// name and address, and proposes its pools that the map lacks. A newcomer joins (joining.h). A
+// member with `bootstrap` and no data first finds out whether it is a founder or a newcomer
+// (founding.h).
 //
 // The member stops if the disk fails. A stopped member closes its connections, acknowledges nothing
 // more, and notifies the process. LocalMember tells what happens then.
@@ -49,6 +51,7 @@ class Voter final : public Membership {
   void define(const std::vector<cluster::DefinePool>& seeds) override { seeds_ = seeds; }
   void renew_tls(const tls::Choice& choice) override { port_->renew_tls(choice); }
   void request(group::Request request, Answer answer) override;
+  void found_despite_marks() override { founder_.ignores_marks = true; }
   void on_probe(const group::ProbeResult& result) override;
   bool orders_probes() const override;
   void on_traffic(cluster::BackendSerial backend, uint32_t failures_in_a_row) override;
@@ -103,6 +106,9 @@ class Voter final : public Membership {
   void propose_setup();
   bool adopt_cluster();
   void propose(const std::string& what, const cluster::Change& change);
+  void ask_founders();
+  void end_round();
+  void search_marks();
   void join();
   void find_moved_members();
   void ask_next(const Question& question, std::function<void(std::string, std::string)> done);
@@ -112,6 +118,7 @@ class Voter final : public Membership {
   void answer_question(uint64_t link, const std::string& text,
                        std::function<void(std::string)> answer);
   void answer_register(const Register& question, std::function<void(std::string)> answer);
+  void replace_member(const cluster::Member& lost, std::function<void(std::string)> answer);
   void answer_admit(const Admit& question, std::function<void(std::string)> answer);
   std::string agreed_name(raft::MemberId id) const;
   std::string refusal_for(const peer::Hello& remote) const;
@@ -146,7 +153,13 @@ class Voter final : public Membership {
   std::map<raft::MemberId, std::string> heard_;   ///< the addresses in the members' own hellos
   base::Instant next_search_{};
   bool asking_ = false;
-  size_t next_joined_ = 0;  ///< index of the next address in settings_.join
+  std::vector<std::string> join_through_;
+  size_t next_joined_ = 0;            ///< index of the next address in join_through_
+  std::optional<Founding> founding_;  ///< set while a member with `bootstrap` has no id
+  FounderState founder_;
+  std::string founding_problem_;
+  base::Instant next_mark_search_{};  ///< kNever during a search
+  const std::shared_ptr<bool> is_closed_ = std::make_shared<bool>(false);
   std::string last_warning_;
   std::string refused_;  ///< why a member has refused this proxy as too old, or empty
   std::string stopped_;

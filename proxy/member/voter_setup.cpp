@@ -1,9 +1,11 @@
 // Voter: founding and joining a cluster, and the answers to the peers that do so.
+#include <algorithm>
 #include <chrono>
 #include <string_view>
 #include <utility>
 #include <variant>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "consensus/group/observer_rights.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -32,7 +34,14 @@ bool is_about_sender(const Question& question, const peer::Hello& sender) {
 
 void Voter::tick() {
   if (!stopped_.empty()) return;
-  if (!group_ || !group_->configuration().contains(identity_.id)) join();
+  if (founding_ && common::monotonic_now() >= next_mark_search_) search_marks();
+  ask_founders();
+  if (!stopped_.empty()) return;
+  if (!group_ || !group_->configuration().contains(identity_.id)) {
+    join();
+  } else if (settings_.join.empty()) {
+    join_through_.clear();
+  }
   if (group_) propose_setup();
   if (group_ && stopped_.empty()) find_moved_members();
 }
@@ -129,16 +138,67 @@ void Voter::warn_once(const std::string& why) {
     common::log_warn("cluster request failed", {{"why", why}});
 }
 
+void Voter::ask_founders() {
+  if (!founding_ || founding_->is_asking() || !stopped_.empty()) return;
+  const std::vector<std::string> addresses = founding_->begin_round();
+  if (addresses.empty()) return end_round();
+  for (const std::string& address : addresses) {
+    port_->ask(address, encode(Question(AskFounder{})),
+               [this, address](const std::string& text, const std::string& problem) {
+                 if (!founding_ || !stopped_.empty()) return;
+                 if (std::string why = refused_as_too_old(problem); !why.empty()) refused_ = why;
+                 founding_->on_answer(
+                     address, problem.empty() ? decode_founder(text) : base::Failure{problem});
+                 if (!founding_->is_asking()) end_round();
+               });
+  }
+}
+
+void Voter::end_round() {
+  Founding::Decision decision = founding_->end_round(founder_);
+  join_through_ = std::move(decision.join_through);
+  if (decision.found_with.empty()) {
+    if (!join_through_.empty()) return;  // join() tells the problems
+    if (std::exchange(founding_problem_, decision.problem) != decision.problem &&
+        !decision.problem.empty()) {
+      common::log_info("no cluster is founded yet", {{"why", decision.problem}});
+    }
+    return;
+  }
+  if (asking_) return;  // the answer may bring another id
+  const storage::Status done = write_founder(*waiting_, settings_, decision.found_with);
+  if (!done) return stop_member(disk_failure(done.error()));
+  identity_ = *waiting_->identity;
+  founder_.founded_with = std::move(decision.found_with);
+  start_group(raft::Durable(waiting_->durable));
+}
+
+void Voter::search_marks() {
+  next_mark_search_ = base::kNever;
+  upcalls_.search_marks([this, is_closed = is_closed_](const MarkSearch& search) {
+    if (*is_closed) return;
+    next_mark_search_ = common::monotonic_now() + std::chrono::seconds(2);
+    // A server that is silent now still has the mark that it has shown.
+    if (search.is_complete || !search.found.empty()) founder_.mark = search.found;
+    founder_.has_searched = true;
+    ask_founders();
+  });
+}
+
 void Voter::join() {
-  if (asking_ || settings_.join.empty()) return;
+  if (asking_ || join_through_.empty()) return;
   if (!group_) {
+    const auto fail = [this](const std::string& why) {
+      if (founding_) founding_problem_ = std::string(cluster::kCannotJoin) + ": " + why;
+      warn_once(why);
+    };
     return ask_next(Register{settings_.member, own_address_},
-                    [this](const std::string& text, const std::string& problem) {
-                      if (!problem.empty()) return warn_once(problem);
+                    [this, fail](const std::string& text, const std::string& problem) {
+                      if (!problem.empty()) return fail(problem);
                       auto registered = decode_registered(text);
-                      if (!registered) return warn_once(registered.error());
+                      if (!registered) return fail(registered.error());
                       identity_ = registered.value();
-                      const auto done = write_identity(*directory_, identity_);
+                      const auto done = take_identity(*directory_, identity_);
                       if (!done) return stop_member(disk_failure(done.error()));
                       start_group(raft::Durable(waiting_->durable));
                     });
@@ -152,7 +212,7 @@ void Voter::join() {
 
 void Voter::ask_next(const Question& question, std::function<void(std::string, std::string)> done) {
   asking_ = true;
-  const std::string address = settings_.join[next_joined_++ % settings_.join.size()].text();
+  const std::string address = join_through_[next_joined_++ % join_through_.size()];
   port_->ask(
       address, encode(question),
       [this, address, done = std::move(done)](const std::string& text, const std::string& problem) {
@@ -201,14 +261,13 @@ std::string Voter::refusal_for(const peer::Hello& remote) const {
          "remove it from the cluster (quorate member remove), then let it join";
 }
 
-/// Notes why a member has refused this proxy. Stops a founder that has lost its disk, so that it
-/// cannot found a second cluster.
+/// Notes why a member has refused this proxy. Stops a founder that has taken an old id, as
+/// release 0.2.0 does after the loss of its disk.
 void Voter::on_refused(raft::MemberId by, const std::string& why) {
   if (std::string refusal = refused_as_too_old(why); !refusal.empty()) refused_ = refusal;
   if (!stopped_.empty() || identity_.cluster || why.find(kLostItsDisk) == std::string::npos) return;
   stop_member("member " + member_name(by) + ": " + why +
-              ". This proxy will not create a new cluster: empty data_dir, and put `join` in place "
-              "of `bootstrap`");
+              ". This proxy will not create a new cluster: empty its data_dir, and restart it");
 }
 
 void Voter::answer_question(uint64_t link, const std::string& text,
@@ -222,6 +281,16 @@ void Voter::answer_question(uint64_t link, const std::string& text,
   const peer::Hello* sender = port_->certified_hello(link);
   if (sender != nullptr && !is_about_sender(question.value(), *sender)) {
     return answer(encode_error(sender->name + " may not join in the name of another member"));
+  }
+  if (std::holds_alternative<AskFounder>(question.value())) {
+    // A leader of release 0.2.0 would send a newcomer the messages for the old id at its address.
+    const peer::Hello* leader =
+        group_ && group_->leader() ? port_->hello_of(*group_->leader()) : nullptr;
+    if (leader == nullptr || leader->program.cluster_version >= 3)
+      return answer(encode_founder(founder_));
+    return answer(
+        encode_error("its leader runs an older release; run quorate member transfer-leader " +
+                     settings_.member));
   }
   if (!group_) return answer(encode_error("this member has not joined its cluster yet"));
   if (const auto* one = std::get_if<Register>(&question.value())) {
@@ -238,12 +307,23 @@ void Voter::answer_question(uint64_t link, const std::string& text,
 }
 
 void Voter::answer_register(const Register& question, std::function<void(std::string)> answer) {
-  if (!map_->cluster) return answer(encode_error("the cluster has not been created yet"));
+  if (!map_->cluster || !group_->leader()) return answer(encode_error("the cluster has no leader"));
   const cluster::Member* known = map_->find_member(question.name);
+  for (const auto& [id, member] : map_->members) {
+    // A founder that has never run has no name yet.
+    if (known == nullptr && member.name.empty() && member.address == question.address)
+      known = &member;
+  }
   // A member that is being removed has already left the Raft group. Its release shows that it has
   // run, so its id must not go to another disk.
-  if (known != nullptr &&
-      (known->role != cluster::MemberRole::kObserver || !known->release.empty())) {
+  if (known != nullptr && (known->role != cluster::MemberRole::kObserver ||
+                           !known->release.empty() || known->name.empty())) {
+    const bool runs = port_->hello_of(known->id) != nullptr || known->id == identity_.id ||
+                      std::ranges::any_of(map_->sessions, [&](const auto& session) {
+                        return session.second.member == known->id;
+                      });
+    if (!runs && known->address == question.address)
+      return replace_member(*known, std::move(answer));
     return answer(encode_error("a member named " + question.name +
                                " is in the cluster: if its disk is gone, remove it first "
                                "(quorate member remove)"));
@@ -261,6 +341,23 @@ void Voter::answer_register(const Register& question, std::function<void(std::st
     Identity given = identity;
     given.id = raft::MemberId{done->id};
     answer(encode_registered(given));
+  });
+}
+
+/// Takes the next step to remove a member at whose address a proxy of its name has no data. That
+/// proxy asks again, and gets a new id in the end.
+void Voter::replace_member(const cluster::Member& lost, std::function<void(std::string)> answer) {
+  group::Request step = cluster::Change(cluster::RemoveMember{lost.id});
+  if (lost.role != cluster::MemberRole::kObserver) step = raft::Change{raft::Remove{lost.id}};
+  if (lost.release.empty() && !lost.name.empty()) {
+    // Without a release, answer_register() would give the id away after the next step.
+    step = cluster::Change(cluster::NoteRelease{lost.id, own_program(settings_).release});
+  }
+  const std::string text = "member " + std::to_string(raft::number(lost.id)) +
+                           " has lost its data, and is being removed";
+  request(std::move(step), [text, answer = std::move(answer)](const group::Outcome& outcome) {
+    const bool is_done = std::holds_alternative<group::Done>(outcome);
+    answer(encode_error(is_done ? text : text + ": " + text_of(outcome)));
   });
 }
 

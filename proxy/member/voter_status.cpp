@@ -42,6 +42,7 @@ MemberStatus Voter::member_status() const {
   member_status.outdated = refused_;
   if (!group_) {
     member_status.role = "joining";
+    member_status.problem = founding_problem_;
     return member_status;
   }
   const group::GroupStatus status = group_->status();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "proxy/common/background.h"
+#include "proxy/control/inspection/io/search_marks.h"
 #include "proxy/control/plan/seed.h"
 #include "proxy/member/observer.h"
 #include "proxy/member/random.h"
@@ -41,6 +43,10 @@ std::string MembershipDriver::start(member::Upcalls upcalls, bool succeeds) {
   upcalls.on_stopped = [this](const std::string&) {
     publish_facts();
     if (handover_) handover_->on_map();
+  };
+  upcalls.search_marks = [this](std::function<void(member::MarkSearch)> done) {
+    common::run_in_background<member::MarkSearch>(
+        loop_, [pools = settings_.pools] { return control::search_marks(pools); }, std::move(done));
   };
   if (!cluster.data_dir.empty()) {
     last_map_.emplace(loop_, cluster.data_dir);

@@ -48,8 +48,8 @@ class MembershipDriver final : public control::Component {
 
   /// Returns an error text, or "". Only a member with a log has a peer port.
   std::string bind(common::ListeningSockets& sockets);
-  /// Returns an error text, or "". Fills in `on_stopped` and `clock_sync` of `upcalls`. With
-  /// `succeeds`, the old process of an upgrade still has the log.
+  /// Returns an error text, or "". Fills in `on_stopped`, `search_marks` and `clock_sync` of
+  /// `upcalls`. With `succeeds`, the old process of an upgrade still has the log.
   std::string start(member::Upcalls upcalls, bool succeeds);
   /// Names the file's pools to the membership. start() does that itself, but only in a cluster.
   void define_pools();

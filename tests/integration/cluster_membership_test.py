@@ -162,34 +162,6 @@ class Growing(ClusterTest):
 
 class Replacing(ClusterTest):
     @slow
-    def test_a_member_that_lost_its_disk_is_refused_until_it_is_removed_and_joins_anew(self):
-        pool = {"backends": [self.redis().address]}
-        members = self.found("abc", pool)
-        self.leader(members)
-        dead = members[2]
-        wait_until(lambda: set(members[0].members()) == set("abc"), "all names")
-        dead.kill()
-        dead.lose_disk()
-        dead.start()
-        rest = members[:2]
-        wait_until(lambda: any("has lost its disk" in one.proxy.log() for one in rest),
-                   "the others to notice")
-        self.assertFalse(dead.member_status()["has_leader"])
-        dead.end()
-        dead.lose_disk()
-        self.leader(rest)
-        self.ok(rest[0].cli("member", "remove", "c", "--yes"))
-        self.assertEqual(set(rest[1].members()), {"a", "b"})
-        # The configuration stays the same, except that join replaces bootstrap.
-        del dead.cluster["bootstrap"]
-        dead.cluster["join"] = [one.peer for one in rest]
-        dead.write_config()
-        dead.start()
-        self.wait_for_voters(rest, "abc")
-        self.assertGreater(rest[0].members()["c"]["id"], 3)
-        dead.proxy.wait_until_ready()
-
-    @slow
     def test_a_lost_disk_is_noticed_by_a_member_that_has_heard_of_nobody_since_its_start(self):
         server = self.redis()
         members = self.found("abc", {"backends": [server.address]})
@@ -204,31 +176,11 @@ class Replacing(ClusterTest):
         # The two members are a majority, but neither has the acknowledged change.
         behind.start()
         blank.start()
-        wait_until(lambda: "has lost its disk" in behind.proxy.log(), "it to notice")
-        wait_until(lambda: "will not create a new cluster" in blank.proxy.log(), "the other to be told")
+        wait_until(lambda: "cannot join yet" in blank.member_status().get("problem", ""), "it to wait")
         self.assertFalse(behind.member_status()["has_leader"])
         keeper.start()
         self.leader([behind, keeper])
         wait_until(lambda: behind.state(server.address) == "ejected", "what was acknowledged")
-
-    def test_founders_that_lost_their_disks_found_nothing_beside_the_one_that_knows_them(self):
-        server = self.redis()
-        members = self.found("abc", {"backends": [server.address]})
-        wait_until(lambda: all(set(one.members()) == set("abc") for one in members), "all names")
-        rest = members[1:]
-        for one in rest:
-            one.kill()
-        for one in rest:
-            one.lose_disk()
-        for one in rest:
-            one.start()
-        for one in rest:
-            wait_until(lambda: one.proxy.metric("quorate_member_stopped") == 1, "it to stop")
-            status, text = one.get("/readyz?verbose")
-            self.assertEqual(status, 503)
-            self.assertIn("has lost its disk", text)
-            self.assertIn("will not create a new cluster", text)
-            self.assertEqual(one.epoch(), 0)
 
     @slow
     def test_one_member_goes_on_alone_after_the_majority_is_lost(self):
@@ -264,9 +216,6 @@ class Replacing(ClusterTest):
         self.assertEqual(observer.epoch(), survivor.epoch())
         # The other proxies rejoin as new members.
         for one in members[1:]:
-            del one.cluster["bootstrap"]
-            one.cluster["join"] = [survivor.peer]
-            one.write_config()
             one.start()
         self.wait_for_voters(members, "abc")
         self.assertGreater(survivor.members()["b"]["id"], 1000)

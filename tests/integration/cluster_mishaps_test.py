@@ -349,8 +349,7 @@ class Mishaps(ShardsTest):
         victim.kill()
         victim.lose_disk()
         newcomer = self.join(victim.name, [leader], self.pool, listen=victim.peer)
-        self.wait_for_status(leader, "has answered at the address of another member")
-        wait_until(lambda: leader.cli("member", "remove", victim.name, "--yes").returncode == 0, "the removal")
+        wait_until(lambda: leader.members().get(victim.name, {}).get("id", 0) > 3, "a new id")
         self.wait_for_voters([leader], "abc")
         self.assertNotIn("stopped", newcomer.member_status())
 

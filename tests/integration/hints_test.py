@@ -1,6 +1,7 @@
 """Each `next:` line of `quorate status` works. A case provokes an incident and does what its hint says.
 The incident must then end, and no key may be missing."""
 
+import os
 import re
 import resource
 import time
@@ -589,20 +590,20 @@ class Members(HintsTest):
 
     @slow
     @covers("stopped")
-    def test_a_founder_that_has_lost_its_disk_joins(self):
+    def test_a_founder_that_has_taken_its_old_id_joins(self):
         a, b, c = self.three()
         self.wait_for_voters([a, b, c], "abc")
         c.end()
         c.lose_disk()
+        os.mkdir(c.data_dir)
+        # With its first disk id the member takes its old id, as release 0.2.0 does after the loss of a disk.
+        with open(f"{a.data_dir}/founders") as file:
+            self.write(f"{c.data_dir}/disk-id", dict(line.split() for line in file)["c"])
         incident = self.hint(c.start().proxy, "stopped", "remove the reason, and restart this proxy")
-        self.assertIn("empty data_dir, and put `join` in place of `bootstrap`", incident["why"])
-        self.assertIn("quorate member remove", incident["why"])
+        self.assertIn("empty its data_dir, and restart it", incident["why"])
         self.hint(a.proxy, "member_down:c", "run `quorate status` at c")
         c.end()
-        wait_until(lambda: a.cli("member", "remove", "c", "--yes").returncode == 0, "the removal")
         c.lose_disk()
-        c.cluster.update(bootstrap=None, join=[a.peer, b.peer])
-        c.write_config()
         self.assert_repaired(c.start().proxy)
         self.assert_repaired(a.proxy)
 

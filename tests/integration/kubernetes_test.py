@@ -9,7 +9,7 @@ import time
 import yaml
 
 from harness import HOST, QUORATE, free_port, kubernetes_program, main, run, slow, wait_until
-from jail import USER, in_jail_of, jailed
+from jail import USER, jailed
 from packages import SOURCE, PackageTest, read
 
 FOLDER = os.path.join(SOURCE, "conf", "kubernetes")
@@ -118,10 +118,7 @@ class Manifests(PackageTest):
         check_cluster(pods)
         pods[2].kill()
         shutil.rmtree(self.path("2"))
-        remove = in_jail_of(pods[0], "/usr/bin/quorate", "member", "remove", "quorate-2", "--yes",
-                            "--admin", f"{hosts[0]}:9180")
-        wait_until(lambda: run(*remove, env={"XDG_RUNTIME_DIR": "/dev/shm"}).returncode == 0, "the removal", 60)
-        pods[2] = pod(2, self.chart("--set", "bootstrap=false"))
+        pods[2] = pod(2, self.chart())
         check_cluster(pods)
 
 

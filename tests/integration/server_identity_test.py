@@ -54,6 +54,14 @@ class IdentityTest(FaultsTest):
         """The leader's findings reach the map with its next tick."""
         wait_until(lambda: member.cli("pool", "adopt", "--yes").returncode == 0, "the adoption", 2)
 
+    def found_anew(self, name="a", **pool):
+        """Returns the member of a new cluster that has adopted nothing. It has first waited at the marks."""
+        peer = f"{HOST}:{free_port()}"
+        member = self.member(name, pool, listen=peer, bootstrap=[f"{name}={peer}"]).start()
+        self.wait_for_status(member, "the servers belong to another cluster", "quorate pool adopt")
+        self.assertEqual(member.change(do="pool adopt")[0], 200)
+        return member
+
     def lose_cluster(self, member):
         member.kill()
         member.lose_disk()
@@ -124,7 +132,8 @@ class Shards(IdentityTest):
         self.write_keys(member)
         self.lose_cluster(member)
         # The ring hashes a shard's first address, so this order would place the keys elsewhere.
-        member, = self.found_with_shards([[d, c], [b, a]], wait=False, busy_timeout="200ms")
+        member = self.found_anew(consistency="all", backends=[[d.address, c.address], [b.address, a.address]],
+                                 busy_timeout="200ms")
         self.wait_for_status(member, "of another cluster", "quorate pool adopt -p p")
         for server in (a, b, c, d):
             self.wait_for_refusal(member, server, "of another cluster")
@@ -219,7 +228,7 @@ class Shards(IdentityTest):
                 if options:
                     stop(primary)
                 replica.start()
-                member, = self.found_with_shards([[replica, primary]], wait=False)
+                member = self.found_anew(consistency="all", backends=[[replica.address, primary.address]])
                 self.wait_for_refusal(member, replica, "of another cluster")
                 if options:
                     self.assertIn("may have newer keys", member.cli("pool", "adopt", "--yes").stderr)
@@ -246,7 +255,8 @@ class Shards(IdentityTest):
     def test_a_pool_without_copies_does_not_serve_the_server_of_another_cluster(self):
         (primary, _), = shards = self.shard_servers()
         self.write_keys(self.found_with_shards(shards)[0])
-        other, = self.found("z", {"backends": [primary.address], "busy_timeout": "200ms"})
+        other = self.found_anew("z", backends=[primary.address], busy_timeout="200ms")
+        other.proxy.wait_until_ready()
         with Resp(other.proxy.address()) as client:
             def is_told():
                 self.assertIsInstance(client.ask("FLUSHALL"), Error)
@@ -342,7 +352,7 @@ class Quorum(IdentityTest):
     def test_the_servers_of_a_lost_cluster_are_refused_until_one_command_adopts_them(self):
         member, servers = self.filled_quorum()
         self.lose_cluster(member)
-        member = self.found_quorum(servers)
+        member = self.found_anew(consistency="quorum", backends=[one.address for one in servers], busy_timeout="200ms")
         for server in servers:
             self.wait_for_refusal(member, server, "of another cluster")
         self.assert_never_misses(member)
@@ -359,7 +369,8 @@ class Memcached(IdentityTest):
         member, = self.found_with_shards([servers[:2]], "async", protocol="memcached")
         self.assertEqual(Cache(self, member.proxy.address()).set(b"k", b"v"), [b"STORED"])
         self.lose_cluster(member)
-        member, = self.found_with_shards([[servers[2], servers[0]]], "async", wait=False, protocol="memcached")
+        member = self.found_anew(consistency="async", backends=[[servers[2].address, servers[0].address]],
+                                 protocol="memcached")
         self.wait_for_refusal(member, servers[0], "of another cluster")
         time.sleep(4)  # a new replica is flushed after 3 s
         self.assertEqual(Cache(self, servers[0].address).get([b"k"]), {b"k": b"v"})

@@ -146,8 +146,10 @@ class Refusing(FaultsTest):
     def test_a_server_with_the_keys_of_another_shard_is_refused(self):
         (primary, other), = self.shard_servers()
         ask(primary, "SET", "k", "v")
-        ask(other, "MSET", VIEW, f"1 0 0 {1:032} 1 p other", "precious", 1)
-        self.refused(primary, other, "has the data of other of pool p of another cluster")
+        ask(other, "SET", "precious", 1)
+        member = self.refused(primary, other, "keys")
+        ask(other, "SET", VIEW, f"1 0 0 {1:032} 1 p other")
+        self.wait_for_refusal(member, other, "has the data of other of pool p of another cluster")
         self.assertEqual(ask(other, "GET", "precious"), b"1")
 
     def test_two_shards_do_not_fight_for_one_server_with_two_addresses(self):

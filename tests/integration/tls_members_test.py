@@ -255,23 +255,25 @@ class Impostors(TlsCluster):
             self.peer(voter, "b", secret="")
 
     def test_a_member_cannot_take_the_name_or_the_id_of_another(self):
-        listen = {name: f"{HOST}:{free_port()}" for name in "abc"}
-        voter = self.member("a", self.pool, listen=listen["a"],
-                            bootstrap=[f"{name}={address}" for name, address in listen.items()]).start()
+        voter, b, c = members = self.found("abc", self.pool)
+        self.wait_for_voters(members, "abc")
+        b.kill()
+        c.kill()
         with self.assertRaisesRegex(PermissionError, "does not name member c"):
             self.peer(voter, "c", holder="b", member=3)
         with self.assertRaisesRegex(PermissionError, "whose id b claims"):
             self.peer(voter, "b", member=3)
         self.assertEqual(refused(voter, "name"), 2)
-        with self.peer(voter, "b", member=2) as peer:
+        with self.peer(voter, "b") as peer:
             for question in (b'{"op":"register","name":"x","address":"h:1"}',
                              b'{"op":"admit","id":3,"address":"h:1","joining":true}'):
                 peer.send(REQUEST, question)
                 self.assertIn(b"in the name of another member", peer.receive(RESPONSE))
 
         # b listens where a expects c.
-        self.member("b", self.pool, listen=listen["c"],
-                    bootstrap=[f"{name}={address}" for name, address in listen.items()]).start()
+        b.cluster["listen"] = c.peer
+        b.write_config()
+        b.start()
         wait_until(lambda: "member b has answered at the address of another member" in voter.proxy.log(),
                    "the dialer's refusal")
 

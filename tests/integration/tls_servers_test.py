@@ -340,14 +340,20 @@ class Strangers(TlsTest):
                                bootstrap=[f"{one}={at}" for one, at in listen.items()])
                    for name, address in listen.items()]
         other = self.secured() if their_tls else self.redis()
-        for member in members[1:]:
+        first, own_pools = members[0], members[0].pools
+        for member in members:
             member.pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [other.address],
                                   **({"backend_tls": their_tls} if their_tls else {})}}
             member.write_config()
             member.start()
+        for member in members:
+            member.proxy.wait_until_ready()
+            wait_until(member.has_newest_version, "the version to rise")
+        first.end()
         self.leader(members)
-        members[0].start()
-        wait_until(members[0].epoch, "the pool")
+        first.pools = own_pools
+        first.write_config()
+        wait_until(first.start().epoch, "the pool")
         return members
 
     def assert_no_stranger_came(self, servers):

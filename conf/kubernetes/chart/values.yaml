@@ -1,9 +1,6 @@
 image: quorate:0.3.0
-# 3 or 5. To grow a cluster, set `bootstrap` to false first. To shrink it, run `quorate member remove` first.
+# 3 or 5. New pods join by themselves. To shrink a cluster, run `quorate member remove` first.
 replicas: 3
-# True creates a new cluster. Set it to false once the cluster runs: members that have lost their
-# disks then join the cluster, and never create a second one.
-bootstrap: true
 # The Secret whose key `secret` authenticates the members. Its other keys become files in /run/secrets/quorate.
 secretName: quorate
 storage: 1Gi

@@ -108,17 +108,15 @@ bool explain_stop(std::string_view text, const std::string& name, const Situatio
       name == situation.cluster.self ? " --admin ANOTHER-PROXY" : situation.admin_option;
   if (text.find(cluster::kSetBack) != std::string_view::npos) {
     incident.why = fmt::format("{}, so the member may have forgotten votes", cluster::kSetBack);
-    incident.advice = fmt::format(
-        "stop {}, remove it, empty its data_dir, and start it with `join` in place of `bootstrap`",
-        name);
+    incident.advice =
+        fmt::format("stop {}, remove it, empty its data_dir, and start it again", name);
     incident.command = "quorate member remove " + name + admin_option;
   } else if (text.find(cluster::kDataDirIsEmpty) != std::string_view::npos) {
     incident.why = cluster::kDataDirIsEmpty;
     incident.advice = fmt::format(
-        "mount the disk of {0} again; if it is lost, stop {0}, remove it, and start it with `join` "
-        "in place of `bootstrap`",
+        "mount the disk of {0} again; if it is lost, restart {0}, which then joins as a new member",
         name);
-    incident.command = "quorate member remove " + name + admin_option;
+    incident.command.clear();
   } else if (const size_t at = text.find(cluster::kDiskFailed); at != std::string_view::npos) {
     incident.why = text.substr(at);
     incident.advice = incident.why.starts_with(cluster::kDiskIsStalled)
@@ -214,6 +212,33 @@ Finding lost_quorum(const Situation& situation) {
   return {std::move(incident), Certainty::kPassing};
 }
 
+/// Returns the finding of a member whose data_dir is empty, unless it is about to get an id.
+std::optional<Finding> no_id(const Situation& situation) {
+  const std::string& problem = situation.cluster.problem;
+  Incident incident{.kind = IncidentKind::kNoLeader,
+                    .severity = Severity::kDown,
+                    .what = "has no leader that this proxy knows",
+                    .why = problem};
+  if (problem.starts_with(cluster::kAwaitsFounders)) {
+    incident.advice =
+        "start every member of `bootstrap` with the same list and secret, or repair the network";
+  } else if (problem.starts_with(cluster::kServersAreMarked)) {
+    incident.advice =
+        "start a member of that cluster, or use other servers; if all its members have lost their "
+        "data for good";
+    incident.command = "quorate pool adopt" + situation.admin_option;
+    if (const auto& pools = situation.pool_problems; pools.size() > 1)
+      incident.command += " -p " + pools.begin()->first;
+  } else if (problem.starts_with(cluster::kCannotJoin)) {
+    incident.advice =
+        "start the members that have their data; if a majority has lost it, see the plan of "
+        "`quorate member recover` at one of the others. This proxy then joins by itself";
+  } else {
+    return std::nullopt;
+  }
+  return Finding{std::move(incident), Certainty::kPassing};
+}
+
 Finding leader_loss(const Situation& situation) {
   const ClusterCondition& condition = situation.cluster;
   const auto agreed = [](IncidentKind kind, std::string why, std::string advice) {
@@ -242,6 +267,7 @@ Finding leader_loss(const Situation& situation) {
   if (condition.is_removed) {
     return agreed(IncidentKind::kRemoved, "this member was removed", "stop this proxy");
   }
+  if (auto finding = no_id(situation)) return *std::move(finding);
   return lost_quorum(situation);
 }
 

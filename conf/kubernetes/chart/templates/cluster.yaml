@@ -3,7 +3,7 @@
 {{- range until (int .Values.replicas) }}
 {{- $pod := printf "%s-%d" $name . }}
 {{- $address := printf "%s.%s-peers:7400" $pod $name }}
-{{- $members = append $members (ternary (printf "%s=%s" $pod $address) $address $.Values.bootstrap) }}
+{{- $members = append $members (printf "%s=%s" $pod $address) }}
 {{- end -}}
 apiVersion: v1
 kind: ConfigMap
@@ -23,7 +23,7 @@ data:
     advertise = "${env:POD}.{{ $name }}-peers:7400"
     data_dir = "/var/lib/quorate/member"
     secret = "${file:/run/secrets/quorate/secret}"
-    {{ ternary "bootstrap" "join" .Values.bootstrap }} = {{ toJson $members }}
+    bootstrap = {{ toJson $members }}
 {{ .Values.pools | trim | nindent 4 }}
 ---
 # The members find each other by these names, also before they are ready.

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "backends/memcached/own_requests.h"
 #include "backends/redis/identity.h"
 #include "backends/redis/quorum/acceptor.h"
 #include "backends/redis/requirements.h"
@@ -11,6 +10,7 @@
 #include "consensus/failover/admission.h"
 #include "proxy/client/blocking_client.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
+#include "proxy/control/inspection/io/search_marks.h"
 
 namespace quorate::control {
 namespace {
@@ -120,8 +120,7 @@ std::string inspect_cache_server(client::BlockingClient& connection,
   if (lines_of("stats settings\r\n").find("STAT flush_enabled no\r\n") != std::string::npos) {
     return "refuses flush_all, which a replica needs: start it without -F";
   }
-  const std::string reply = lines_of("get " + std::string(memcached::kOriginMark) + "\r\n");
-  const auto mark = cluster::parse_mark(memcached::value_in(reply).value_or(""));
+  const auto mark = read_mark(connection, config::Protocol::kMemcached);
   return mark ? refusal_for_origin(pool, backend, mark->origin) : "";
 }
 
