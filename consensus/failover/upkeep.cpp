@@ -47,9 +47,20 @@ bool must_refuse_writes(const cluster::Shard& shard, const cluster::ManagedServe
          (has_data_of_shard(one, seen) && !is_protected(shard, one.server.backend, seen));
 }
 
+/// Returns false while this leader must first show that it still leads. A server whose mark is gone
+/// may have been released (ReleasePool), and a former leader must leave it alone.
+bool may_reconfigure(ShardServers& servers, cluster::BackendSerial backend,
+                     const ServerState& seen) {
+  const cluster::Shard& shard = servers.shard();
+  const cluster::ShardReplica* replica = shard.find_replica(backend);
+  const bool had_mark = replica != nullptr ? replica->stage != cluster::ReplicaStage::kJoining
+                                           : backend == shard.primary.backend && shard.is_open();
+  return !had_mark || seen.view != 0 || seen.hides_view || servers.confirm_leadership(backend);
+}
+
 void set_limits(ShardServers& servers, cluster::BackendSerial backend, const ServerState& seen,
                 const cluster::ServerLimits& limits) {
-  if (limits == seen.settings.limits) return;
+  if (limits == seen.settings.limits || !may_reconfigure(servers, backend, seen)) return;
   // A former leader must not let a former primary take writes again.
   const bool lifts = refuses_writes(seen) && limits.min_replicas != kNoWriteReplicas;
   if (lifts && !seen.is_replica && !servers.confirm_leadership(backend)) return;
@@ -204,7 +215,7 @@ void keep_server(ShardServers& servers, const OffsetHistory& offsets,
   if (is_usable && seen->is_replica && !seen->settings.is_locked && !connects &&
       (replica != nullptr || seen->settings.is_ours) &&
       !mutated(cluster::ShardMutation::kKeepPassword)) {
-    servers.command(backend, ForgetPassword{});
+    if (may_reconfigure(servers, backend, *seen)) servers.command(backend, ForgetPassword{});
   } else if (has_left) {
     release_server(servers, one);
   } else if (is_usable) {

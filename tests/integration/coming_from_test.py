@@ -101,10 +101,8 @@ class ComingFrom(BackupTest):
         proxy = self.start(replaced)
         wait_until(lambda: "in-sync" in self.cli(proxy, "backend", "list").stdout, "the replica to be in sync")
         self.assertEqual(self.client(proxy.address("main")).ask("APPEND", "k", "w"), 2)
-        self.ok(self.cli(proxy, "pool", "set", "--consistency", "none", "--yes"))
-        wait_until(lambda: ask(replica, "ROLE")[0] == b"master", "the replica to leave")
+        self.ok(self.cli(proxy, "pool", "release", "--yes"))
         replica_client = self.client(replica.address)
-        must(replica_client, [("REPLICAOF", HOST, primary.port)])
         self.client(primary.address).ask("APPEND", "k", "x")
         wait_until(lambda: replica_client.ask("GET", "k") == b"vwx", "the replica to follow again")
 

@@ -7,8 +7,10 @@
 #include <iosfwd>
 #include <istream>
 #include <ostream>
+#include <sstream>
 #include <string>
 #include <thread>
+#include <utility>
 
 #include <nlohmann/json_fwd.hpp>
 
@@ -211,6 +213,7 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   if (options.keep_orphans) body["keep_orphans"] = true;
   if (options.delete_orphans) body["delete_orphans"] = true;
   if (options.max_pause) body["max_pause_ms"] = *options.max_pause / std::chrono::milliseconds(1);
+  if (options.skips_rewrite) body["no_rewrite"] = true;
   body["dry_run"] = dry_run;
   return body;
 }
@@ -336,7 +339,31 @@ void write_step(const ChangeOptions& options, const Json& answered, std::ostream
   if (options.form == OutputForm::kJson) return write_line(answered, out);
   out << at(answered, "what");
   if (answered.value("epoch", uint64_t{0}) != 0) out << ", epoch " << at(answered, "epoch");
+  if (options.what == "pool release") {
+    for (const Json& line : answered.at("consequences")) out << "\n  - " << shown(line);
+  }
   out << "\n" << std::flush;
+}
+
+/// Waits until the cluster that `pool adopt` has founded has looked at the servers: until the plan
+/// of the adoption stays the same. Returns the exit code. The adoption itself tells of a refusal.
+int await_adoption_plan(const ChangeOptions& options, std::ostream& err) {
+  using namespace std::chrono_literals;
+  Json last;
+  base::Duration since{};
+  const auto poll = [&](base::Duration waited) -> JobStatus {
+    std::ostringstream ignored;
+    Json plan;
+    const bool is_planned = ask(options, body_of(options, true), plan, ignored, ignored) == kExitOk;
+    if (std::exchange(last, plan) != plan) since = waited;
+    const bool is_founded = !plan.contains("then");
+    if (waited < 30s && (!is_founded || waited - since < (is_planned ? 1s : 5s)))
+      return {.progress = "waiting for the new cluster"};
+    if (is_founded) return {.exit_code = kExitOk};
+    return {.exit_code = kExitNoLeader,
+            .message = "quorate: the cluster is not founded yet; quorate status tells why\n"};
+  };
+  return await_job({.poll = poll}, err);
 }
 
 /// Returns the exit code. Sends the steps of control/changes/ramp_command.h, evenly spread over
@@ -388,6 +415,10 @@ int run_change(const ChangeOptions& options, std::istream& in, std::ostream& out
       return problem;
     write_step(options, answered, out);
     const bool goes_on = answered.contains("then");
+    if (goes_on && options.what == "pool adopt") {
+      const int founded = await_adoption_plan(options, err);
+      return founded == kExitOk ? run_change(options, in, out, err) : founded;
+    }
     const int followed = options.wait ? await_change(options, answered, err) : kExitOk;
     if (!goes_on) {
       if (options.what == "backend drain" && options.wait && followed == kExitOk) {

@@ -47,6 +47,7 @@ struct ChangeOptions {
   bool cancels = false;  ///< the pool's migration
   bool whole_shard = false;
   bool skips_check = false;
+  bool skips_rewrite = false;
   bool no_migrate = false;  ///< keys may get other owners without their data
   bool keep_orphans = false;
   std::optional<base::Duration> max_pause;

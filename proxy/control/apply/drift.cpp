@@ -247,7 +247,8 @@ std::vector<Difference> drift_of(const config::Settings& settings, const cluster
       std::erase(members, settings.cluster.member);
       if (settings.cluster.grouped() && members.empty() && knows_all_files(map))
         found.push_back({name, "", "- the pool"});
-    } else if (settings.cluster.grouped() || pool->resolve != config::Resolve::kAll) {
+    } else if (!agreed.is_released() &&
+               (settings.cluster.grouped() || pool->resolve != config::Resolve::kAll)) {
       // Without a cluster, a reload changes a pool with DNS names only after a lookup.
       std::ranges::move(differences_in(compare_pool(settings, *pool, map, agreed)),
                         std::back_inserter(found));
@@ -262,6 +263,12 @@ std::vector<std::string> file_warnings(const config::Settings& settings,
   for (const config::PoolSettings& pool : settings.pools) {
     if (const cluster::Pool* agreed = map.find_pool(pool.name)) {
       std::string why = refusal_for_hash(pool, agreed->spec);
+      if (agreed->release == cluster::ReleaseStage::kReleased) {
+        why = "pool " + pool.name +
+              " was released; delete it from the file when its clients have left";
+      } else if (agreed->is_released()) {
+        why = "a release is not finished; run quorate pool release -p " + pool.name;
+      }
       if (!why.empty()) found.push_back(std::move(why));
     } else if (has_seed(pool)) {
       std::string why = wait_for_version(settings, pool.name, map);

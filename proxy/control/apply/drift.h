@@ -55,8 +55,8 @@ struct Difference {
 std::vector<Difference> differences_in(const PoolComparison& pool);
 
 /// Returns the differences between a running proxy's file and the map. A pool that the map lacks is
-/// left out. So is a pool whose keys are migrating, and one that only the files of other members
-/// have.
+/// left out. So is a pool whose keys are migrating, one that was released, and one that only the
+/// files of other members have.
 std::vector<Difference> drift_of(const config::Settings& settings, const cluster::ClusterMap& map);
 
 /// Returns the names of the members whose files have the pool.

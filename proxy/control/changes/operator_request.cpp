@@ -49,6 +49,7 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
   };
   request.spare = flag("spare");
   request.force = flag("force");
+  request.rewrites = !flag("no_rewrite");
   request.dry_run = flag("dry_run");
   request.whole_shard = flag("whole_shard");
   request.skips_check = flag("skip_check");

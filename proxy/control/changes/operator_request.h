@@ -42,6 +42,7 @@ struct OperatorRequest {
   bool keeps_orphans = false;
   bool deletes_orphans = false;  ///< the command line does that before the change
   bool skips_check = false;      ///< new servers are not inspected first
+  bool rewrites = true;          ///< "pool release" sends CONFIG REWRITE
   bool force = false;
   bool dry_run = false;
 

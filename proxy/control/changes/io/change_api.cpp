@@ -4,6 +4,7 @@
 #include <variant>
 #include <vector>
 
+#include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/changes/io/outcome_page.h"
 #include "proxy/control/changes/operator_plan.h"
@@ -56,6 +57,12 @@ std::string refusal_for_logins(const OperatorCommand& command, const config::Set
 void ChangeApi::set_membership(member::Membership& membership) {
   membership_ = &membership;
   steps_.emplace(loop_, phase_, membership);
+  release_.emplace(loop_, *steps_);
+}
+
+void ChangeApi::close() {
+  server_check_.close();
+  if (release_) release_->close();
 }
 
 void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
@@ -63,6 +70,15 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
     return answer(409, outcome_json({}, "invalid", why));
   }
   const OperatorRequest request = parse_operator_request(body).value_or(OperatorRequest{});
+  if (request.action == "pool release") {
+    auto plan = plan_release(request, topology_.map(), settings_);
+    if (!plan.ok()) return answer(409, outcome_json({}, "invalid", plan.error()));
+    return release_->run(std::move(plan).value(), std::move(answer));
+  }
+  if (request.action == "pool adopt" &&
+      membership_->member_status().problem.starts_with(cluster::kServersAreMarked)) {
+    return found_despite_marks(request, std::move(answer));
+  }
   if (!settings_.cluster.grouped() && needs_cluster(request)) {
     return answer(409, outcome_json({}, "invalid",
                                     "this proxy is in no cluster: edit its configuration file and "
@@ -122,6 +138,19 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
       findings.push_back({.text = std::move(line), .is_warning = true});
     return findings;
   };
+}
+
+/// The first half of `pool adopt` after all members have lost their data.
+void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer) {
+  OperatorCommand command{
+      .text = "found a new cluster",
+      .consequences = {membership_->member_status().problem,
+                       "no member of that cluster may ever run again",
+                       "the servers stay unchanged until their pool is adopted, which comes next"},
+      .dry_run = request.dry_run,
+      .then = R"({"do":"pool adopt"})"};
+  if (!request.dry_run) membership_->found_despite_marks();
+  steps_->carry_out(std::move(command), std::move(answer));
 }
 
 OrphanJob::Answer ChangeApi::orphans(const std::string& body) {

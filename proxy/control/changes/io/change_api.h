@@ -20,6 +20,7 @@
 #include "proxy/control/plan/io/busy_script_tracker.h"
 #include "proxy/control/plan/io/topology.h"
 #include "proxy/control/quorum/io/replica_admission.h"
+#include "proxy/control/release/io/pool_release.h"
 #include "proxy/relay/shared/process_facts.h"
 
 namespace quorate::control {
@@ -45,7 +46,7 @@ class ChangeApi final : public Component {
   void set_membership(member::Membership& membership) override;
   /// REQUIRES: no worker has the plan yet.
   void on_plan() override { orphan_job_.on_plan(topology_.plan()); }
-  void close() override { server_check_.close(); }
+  void close() override;
 
   void change(const std::string& body, OperatorSteps::Answer answer);
   OrphanJob::Answer orphans(const std::string& body);
@@ -57,6 +58,7 @@ class ChangeApi final : public Component {
   /// Returns the check of the keys that would migrate; it is empty if none would.
   ServerCheck::Survey survey_of(const OperatorCommand& command,
                                 const OperatorRequest& request) const;
+  void found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer);
   std::string refusal_for_removal(const OperatorCommand& command) const;
 
   uv_loop_t* loop_;
@@ -70,6 +72,7 @@ class ChangeApi final : public Component {
   const std::function<std::string()> refusal_;
   member::Membership* membership_ = nullptr;
   std::optional<OperatorSteps> steps_;  ///< set with the membership
+  std::optional<PoolRelease> release_;  ///< likewise
   ServerCheck server_check_{loop_};
   OrphanJob orphan_job_;
 };

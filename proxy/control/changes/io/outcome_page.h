@@ -9,7 +9,7 @@
 
 namespace quorate::control {
 
-/// `outcome`: "done" "planned" "invalid" "rejected" "no_leader" "busy" "unknown".
+/// `outcome`: "done" "planned" "invalid" "rejected" "no_leader" "busy" "unknown" "unfinished".
 std::string outcome_json(const OperatorCommand& command, const std::string& outcome,
                          const std::string& text);
 /// Returns the HTTP status and body for the outcome of a command.

@@ -1,0 +1,308 @@
+#include "proxy/control/release/io/release_servers.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <chrono>
+#include <list>
+#include <thread>
+
+#include "backends/redis/connection_names.h"
+#include "backends/redis/info.h"
+#include "backends/redis/shard_command.h"
+#include "backends/redis/shard_poll.h"
+#include "backends/wire/resp_tree.h"
+#include "consensus/cluster/canary_keys.h"
+#include "proxy/client/blocking_client.h"
+#include "proxy/common/clock.h"
+
+namespace quorate::control {
+
+namespace {
+
+// The check and the release together stay below the time for which the command line waits.
+constexpr base::Duration kTimeToCheck = std::chrono::seconds(4);
+constexpr base::Duration kTimeToRelease = std::chrono::seconds(12);
+constexpr base::Duration kTimeToLink = std::chrono::seconds(5);
+constexpr base::Duration kTimeToScan = std::chrono::seconds(3);
+constexpr base::Duration kTimeToAnswer = std::chrono::seconds(2);
+
+/// One server. After its first failure, nothing more is sent to it.
+class ServerInRelease {
+ public:
+  ServerInRelease(const ReleasedServer& server, const redis::CommandNames& names)
+      : plan(server),
+        names_(names),
+        client_(server.address, config::Protocol::kRedis,
+                {.user = server.login.user, .password = server.login.password}, kTimeToAnswer) {
+    auto poll = redis::read_poll({}, send(redis::commands_of(failover::Poll(), names)));
+    if (poll.ok()) {
+      seen = std::move(poll).value().server_state;
+    } else {
+      fail("does not tell its state: " + poll.error());
+    }
+  }
+
+  const std::string& problem() const { return problem_; }
+  void fail(const std::string& why) {
+    if (problem_.empty()) problem_ = plan.address.text() + " " + why;
+  }
+
+  /// Returns the reply, which may be an error, or "" after a failure.
+  std::string ask(std::vector<std::string_view> words) {
+    redis::Pipeline command{.renamed = &names_};
+    command.add(std::move(words));
+    return send(command).front();
+  }
+  /// Like ask(), but an error is a failure.
+  std::string run(std::vector<std::string_view> words) {
+    const std::string_view name = words.front();
+    std::string reply = ask(std::move(words));
+    if (reply.starts_with('-')) fail("refuses " + redis::describe_error(name, error_in(reply)));
+    return reply;
+  }
+  void set(std::string_view name, std::string_view value) { run({"CONFIG", "SET", name, value}); }
+  void set_limits(const cluster::ServerLimits& limits) {
+    const failover::ServerCommand command{failover::SetLimits{limits}};
+    const redis::Pipeline commands = redis::commands_of(command, {}, {}, names_);
+    const redis::CommandResult result = read_command_result(command, commands, send(commands));
+    if (result.end != failover::CommandEnd::kDone) fail("refuses " + result.error);
+  }
+  std::string info(std::string_view section, std::string_view field) {
+    const std::string reply = run({"INFO", section});
+    return std::string(redis::Info(reply)[field]);
+  }
+  static std::string error_in(std::string_view reply) {
+    return redis::without_arguments(reply.substr(1, reply.find('\r') - 1));
+  }
+
+  const ReleasedServer& plan;
+  failover::ServerState seen;  ///< at the beginning
+
+ private:
+  std::vector<std::string> send(const redis::Pipeline& commands) {
+    std::vector<std::string> replies(commands.count());
+    if (!problem_.empty()) return replies;
+    client_.send(commands.bytes);
+    for (std::string& reply : replies) reply = client_.receive();
+    if (!client_.ok()) fail("fails: " + client_.problem());
+    return replies;
+  }
+
+  const redis::CommandNames& names_;
+  client::BlockingClient client_;
+  std::string problem_;
+};
+
+class ShardRelease {
+ public:
+  /// Connects, and checks the servers.
+  ShardRelease(const ReleasePlan& plan, const ReleasedShard& shard, ReleaseReport& report)
+      : plan_(plan), shard_(shard), report_(report) {
+    for (const ReleasedServer& server : shard.servers)
+      check(servers_.emplace_back(server, plan.names));
+  }
+
+  /// The keys go only when the replicas are linked: until then, a mark shows whose data they have.
+  void release(base::Instant end_of_scans) {
+    for (ServerInRelease& server : servers_) {
+      if (goes_on() && plan_.has_shards) set_role(server);
+    }
+    for (ServerInRelease& server : servers_) {
+      if (goes_on() && server.plan.is_replica) await_link(server);
+    }
+    for (ServerInRelease& server : servers_) {
+      if (goes_on()) delete_keys(server, end_of_scans);
+    }
+    for (ServerInRelease& server : servers_) {
+      if (!goes_on() || !plan_.has_shards) continue;
+      if (server.plan.own) server.set_limits(*server.plan.own);
+      delete_user(server);
+      if (server.plan.own) rewrite_file(server);
+    }
+  }
+
+  void report_problems() {
+    for (const ServerInRelease& server : servers_) {
+      if (!server.problem().empty()) report_.problems.push_back(server.problem());
+    }
+  }
+
+ private:
+  ServerInRelease& primary() { return servers_.front(); }
+  bool goes_on() const {
+    return plan_.force ||
+           std::ranges::all_of(servers_, [](const auto& one) { return one.problem().empty(); });
+  }
+  void note(const ServerInRelease& server, const std::string& text) {
+    if (server.problem().empty()) report_.notes.push_back(server.plan.address.text() + " " + text);
+  }
+
+  void check(ServerInRelease& server) {
+    const failover::ServerState& seen = server.seen;
+    const cluster::Origin& origin = seen.mark.origin;
+    if (origin && std::ranges::count(server.plan.origins, origin) == 0)
+      server.fail("has the data of " + to_string(origin, server.plan.origins.front().cluster));
+    if (seen.is_loading) server.fail("is loading its data");
+    if (!plan_.has_shards) return;
+    if (!seen.first_error.empty()) server.fail("refuses " + seen.first_error);
+    if (seen.is_switching_over) server.fail("is in a FAILOVER");
+    if (&server == &primary() && seen.is_replica) server.fail("is no primary any more");
+    if (!server.plan.is_replica) return;
+    // A link replaces all data of the replica, so that data must not be the only copy of anything.
+    const failover::ServerState& source = primary().seen;
+    if (!primary().problem().empty()) return server.fail("has no primary that could be released");
+    const bool is_copy = seen.is_replica && seen.replid == source.replid;
+    const bool is_older =
+        source.run_id == shard_.primary_run_id && origin && seen.mark.view <= shard_.view;
+    if (is_copy || is_older || seen.keys == 0) return;
+    server.fail(
+        fmt::format("may have keys that {} lacks: send REPLICAOF to the one of the two whose data "
+                    "you do not need, and set its masteruser and masterauth",
+                    primary().plan.address.text()));
+  }
+
+  void set_role(ServerInRelease& server) {
+    const bool is_ours = server.seen.settings.is_ours;
+    const bool is_primary = &server == &primary();
+    if (!is_ours && !server.plan.is_replica) return;
+    if (!server.plan.is_replica) server.run({"REPLICAOF", "NO", "ONE"});
+    if (server.plan.replicate_from.text() == server.plan.address.text()) {
+      server.set("replica-announce-ip", "");
+      server.set("replica-announce-port", "0");
+    }
+    // The primary gets a login too, for the day on which somebody makes it a replica.
+    const config::Login& login = (is_primary ? servers_.back() : primary()).plan.login;
+    server.set("masterauth", login.password);
+    server.set("masteruser", login.user);
+    if (!server.plan.is_replica) return;
+    const config::Address& source = primary().plan.replicate_from;
+    server.run({"REPLICAOF", source.host, std::to_string(source.port)});
+    server.run({"CLIENT", "KILL", "TYPE", "master"});  // only a new link tests the login
+  }
+
+  void await_link(ServerInRelease& server) {
+    const base::Instant deadline = common::monotonic_now() + kTimeToLink;
+    while (server.info("replication", "master_link_status") == "down") {
+      if (common::monotonic_now() > deadline) {
+        return server.fail(server.info("replication", "master_sync_in_progress") == "1"
+                               ? "is still syncing"
+                               : "has no link to its primary yet: its log tells why");
+      }
+      std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    }
+  }
+
+  void delete_keys(ServerInRelease& server, base::Instant end_of_scans) {
+    if (server.info("replication", "role") != "master") return;
+    if (server.plan.own) server.set("min-replicas-to-write", "0");
+    const std::string keyspace = server.run({"INFO", "keyspace"});
+    const redis::Info databases(keyspace);
+    for (const auto& [name, counts] : databases.fields()) {
+      if (!name.starts_with("db")) continue;
+      const std::string_view database = name.substr(2);
+      const auto& only = server.plan.only_database;
+      if (only && database != std::to_string(*only)) continue;
+      server.run({"SELECT", database});
+      server.run({"DEL", cluster::kViewKey, redis::kMigrationFenceKey});
+      if (!delete_canaries(server, end_of_scans)) {
+        note(server, fmt::format("is too large to search database {} for the keys of a drill ({}); "
+                                 "these expire by themselves",
+                                 database, cluster::kCanaryPrefix));
+      }
+    }
+    if (&server != &primary()) return;
+    const auto replicas = std::ranges::count_if(
+        servers_, [](const auto& one) { return one.plan.is_replica && one.problem().empty(); });
+    if (replicas > 0) server.ask({"WAIT", std::to_string(replicas), "1000"});
+  }
+
+  /// Returns false if the time is over.
+  static bool delete_canaries(ServerInRelease& server, base::Instant deadline) {
+    const std::string pattern = std::string(cluster::kCanaryPrefix) + "*";
+    std::string cursor = "0";
+    do {
+      const std::string reply = server.ask({"SCAN", cursor, "MATCH", pattern, "COUNT", "1000"});
+      const auto page = wire::parse_resp_tree(reply);
+      if (!page.ok() || page.value().elements.size() != 2) return true;
+      cursor = page.value().elements[0].text;
+      std::vector<std::string_view> words = {"DEL"};
+      for (const wire::RespTree& key : page.value().elements[1].elements) words.push_back(key.text);
+      if (words.size() > 1) server.run(std::move(words));
+    } while (cursor != "0" && common::monotonic_now() < deadline);
+    return cursor == "0";
+  }
+
+  void delete_user(ServerInRelease& server) {
+    if (!server.ask({"ACL", "DELUSER", failover::kReplicaUser}).starts_with('-')) return;
+    server.run({"ACL", "SETUSER", failover::kReplicaUser, "reset"});
+    note(server, fmt::format("refuses ACL DELUSER, so the user {} is only turned off: delete it",
+                             failover::kReplicaUser));
+  }
+
+  /// Returns why the server's file must not or cannot be rewritten, or "".
+  std::string why_no_rewrite(ServerInRelease& server) {
+    if (!plan_.rewrites) return "of --no-rewrite";
+    const std::string file = server.info("server", "config_file");
+    if (file.empty()) return "it has no file";
+    for (ServerInRelease& other : servers_) {
+      if (&other != &server && other.plan.address.host == server.plan.address.host &&
+          other.info("server", "config_file") == file) {
+        return "it shares its file with " + other.plan.address.text();
+      }
+    }
+    return {};
+  }
+
+  void rewrite_file(ServerInRelease& server) {
+    std::string why = why_no_rewrite(server);
+    if (why.empty()) {
+      const std::string reply = server.ask({"CONFIG", "REWRITE"});
+      if (!reply.starts_with('-')) return;
+      why = "CONFIG REWRITE fails (" + ServerInRelease::error_in(reply) + ")";
+    }
+    if (!server.plan.is_replica) return;
+    const ReleasedServer& source = primary().plan;
+    std::string lines =
+        fmt::format("`replicaof {} {}`", source.replicate_from.host, source.replicate_from.port);
+    if (!source.login.user.empty()) lines += ", `masteruser " + source.login.user + "`";
+    if (!source.login.password.empty()) lines += " and `masterauth`";
+    note(server, fmt::format("forgets its role at a restart, because {}: start it with {}, and {} "
+                             "without `replicaof`",
+                             why, lines, source.address.text()));
+  }
+
+  const ReleasePlan& plan_;
+  const ReleasedShard& shard_;
+  ReleaseReport& report_;
+  std::list<ServerInRelease> servers_;
+};
+
+template <class Action>
+ReleaseReport for_each_shard(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled,
+                             base::Duration time, Action action) {
+  const base::Instant deadline = common::monotonic_now() + time;
+  ReleaseReport report;
+  for (const ReleasedShard& shard : plan.shards) {
+    report.is_late = is_cancelled || common::monotonic_now() > deadline;
+    if (report.is_late) break;
+    ShardRelease release(plan, shard, report);
+    action(release);
+    release.report_problems();
+  }
+  return report;
+}
+
+}  // namespace
+
+ReleaseReport check_release(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled) {
+  return for_each_shard(plan, is_cancelled, kTimeToCheck, [](const ShardRelease&) {});
+}
+
+ReleaseReport release_servers(const ReleasePlan& plan, const std::atomic<bool>& is_cancelled) {
+  const base::Instant end_of_scans = common::monotonic_now() + kTimeToScan;
+  return for_each_shard(plan, is_cancelled, kTimeToRelease,
+                        [&](ShardRelease& shard) { shard.release(end_of_scans); });
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,190 @@
+#include "proxy/control/release/release_plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/config/address.h"
+
+namespace quorate::control {
+
+namespace {
+
+/// Returns why a pool of this kind has no release, or "".
+std::string why_no_release(const cluster::PoolSpec& spec) {
+  if (spec.is_quorum()) {
+    return fmt::format(
+        "pool {0} is a quorum pool: no server has all keys, and only quorate can read them. Copy "
+        "the keys into another pool with quorate import redis, or with quorate backup -p {0} and "
+        "quorate restore; then release that pool",
+        spec.name);
+  }
+  if (spec.protocol == cluster::Protocol::kRedis) return {};
+  return fmt::format(
+      "memcached has no replication and no settings to give back. Run quorate pool set -p {} "
+      "--consistency none if the pool has replicas, and use the primaries",
+      spec.name);
+}
+
+/// Returns why the shard would not become a primary with replicas now, or "".
+std::string why_not_settled(const cluster::ClusterMap& map, const cluster::Pool& pool,
+                            const cluster::Shard& shard) {
+  if (shard.failover_target != cluster::BackendSerial{}) return "a switchover is under way";
+  const std::vector<const cluster::Backend*> servers = servers_of(map, pool, shard);
+  for (const cluster::ManagedServer& one : shard.managed) {
+    if (std::ranges::count(servers, one.server.backend, &cluster::Backend::serial) != 0) continue;
+    return one.address + " was removed, and has not got its settings back yet";
+  }
+  if (!has_shard_replicas(pool.spec.consistency)) return {};
+  for (const cluster::Backend* server : servers) {
+    const cluster::ShardReplica* replica = shard.find_replica(server->serial);
+    if (server->serial != shard.primary.backend &&
+        (replica == nullptr || replica->stage != cluster::ReplicaStage::kInSync)) {
+      return server->spec.address + " is not in sync (quorate backend list tells why)";
+    }
+  }
+  return {};
+}
+
+ReleasedServer released_server(const cluster::ClusterMap& map, const cluster::Backend& backend,
+                               const config::PoolSettings& file) {
+  const auto parsed = [](const std::string& text) {
+    const auto address = config::parse_address(text);
+    return address.ok() ? address.value() : config::Address{.host = "invalid."};
+  };
+  const cluster::BackendSpec& spec = backend.spec;
+  const config::Address address = parsed(spec.address);
+  ReleasedServer server{
+      .address = config::with_tls(file, address, spec.name),
+      .login = config::login_for(file, address, spec.name),
+      .replicate_from = spec.replicate_from.empty() ? address : parsed(spec.replicate_from),
+      .origins = {origin_of(map, backend), backend.adopted}};
+  if (const cluster::Shard* shard = shard_of(map, backend)) {
+    server.is_replica = shard->find_replica(backend.serial) != nullptr;
+    if (const auto* managed = shard->find_managed(backend.serial)) server.own = managed->own;
+  }
+  const bool is_shared = std::ranges::any_of(map.backends, [&](const auto& entry) {
+    const cluster::Backend& other = entry.second;
+    return other.pool != backend.pool && other.spec.address == spec.address &&
+           other.state != cluster::BackendState::kRemoved &&
+           !map.pools.at(other.pool).is_released();
+  });
+  if (is_shared) {
+    const auto listed = std::ranges::find(file.backends, spec.name, &config::BackendSettings::name);
+    server.only_database = (listed != file.backends.end() ? *listed : file.backends.front()).db;
+  }
+  return server;
+}
+
+std::vector<ReleasedShard> released_shards(const cluster::ClusterMap& map,
+                                           const cluster::Pool& pool,
+                                           const config::PoolSettings& file) {
+  std::vector<ReleasedShard> shards;
+  for (const auto& [serial, backend] : map.backends) {
+    if (backend.pool != pool.serial || backend.state == cluster::BackendState::kRemoved) continue;
+    const cluster::Shard* shard = shard_of(map, backend);
+    if (shard != nullptr && shard->primary.backend != serial) continue;
+    ReleasedShard& released = shards.emplace_back();
+    released.servers.push_back(released_server(map, backend, file));
+    if (shard == nullptr) continue;
+    released.primary_run_id = shard->primary.run_id;
+    released.view = shard->view;
+    for (const cluster::Backend* other : servers_of(map, pool, *shard)) {
+      if (other != &backend) released.servers.push_back(released_server(map, *other, file));
+    }
+  }
+  return shards;
+}
+
+std::vector<std::string> describe_release(const ReleasePlan& plan) {
+  std::vector<std::string> lines;
+  for (const ReleasedShard& shard : plan.shards) {
+    const ReleasedServer& primary = shard.servers.front();
+    for (const ReleasedServer& server : shard.servers) {
+      if (&server == &primary) continue;
+      std::string role = "keeps its keys, and is no replica";
+      if (server.is_replica) {
+        role = "stays a replica of " + primary.replicate_from.text();
+        if (!primary.login.password.empty()) role += ", and gets this proxy's login for it";
+      }
+      lines.push_back(server.address.text() + " " + role);
+    }
+  }
+  if (plan.has_shards) {
+    lines.emplace_back("nothing fails over any more, and no reply waits for a replica");
+    lines.emplace_back(
+        "the servers get their own settings back, and lose the user quorate-replica");
+  }
+  if (plan.has_shards && plan.rewrites) {
+    lines.emplace_back(
+        "CONFIG REWRITE writes each server's settings, role and login into its file (--no-rewrite "
+        "leaves the files alone)");
+  }
+  lines.emplace_back("quorate's own keys (~q:) are deleted; all other keys stay where they are");
+  lines.emplace_back(
+      plan.shards.size() > 1
+          ? fmt::format("the keys stay spread over {} primaries: only the proxies, or clients with "
+                        "the same ring, find them",
+                        plan.shards.size())
+          : "clients can use " + plan.shards.front().servers.front().address.text() + " directly");
+  lines.emplace_back(
+      "the proxies go on passing commands to these primaries, and the pool takes no more changes");
+  return lines;
+}
+
+}  // namespace
+
+OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluster::ClusterMap& map,
+                                    const config::Settings& settings) {
+  if (request.error) return base::Failure{*request.error};
+  ReleasePlan plan{.command = {.dry_run = request.dry_run},
+                   .rewrites = request.rewrites,
+                   .force = request.force};
+  const auto named = pool_named(map, request.pool);
+  const std::string name = named.ok()                  ? named.value()->spec.name
+                           : !request.pool.empty()     ? request.pool
+                           : settings.pools.size() > 1 ? ""
+                                                       : settings.pools.front().name;
+  const auto file = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
+  if (file != settings.pools.end() &&
+      (!settings.cluster.grouped() || file->discovery != config::Discovery::kNone)) {
+    plan.command.text = "nothing to release: quorate does not manage the servers of pool " + name;
+    return plan;
+  }
+  if (!named.ok()) return base::Failure{named.error()};
+  const cluster::Pool& pool = *named.value();
+  if (std::string why = why_no_release(pool.spec); !why.empty()) return base::Failure{why};
+  if (pool.release == cluster::ReleaseStage::kReleased) {
+    plan.command.text = "pool " + name + " is released already";
+    return plan;
+  }
+  if (file == settings.pools.end()) {
+    return base::Failure{"this proxy's file lacks pool " + name +
+                         ", and so its passwords: use a proxy that has the pool"};
+  }
+  if (map.drill() != nullptr) {
+    return base::Failure{std::string("a drill runs: wait for its end, or run quorate drill stop")};
+  }
+  cluster::ReleasePool change{.pool = pool.serial, .epoch = pool.epoch};
+  for (const cluster::Shard& shard : pool.shards) change.shard_indexes.push_back(shard.index);
+  if (const auto refusal = cluster::refusal_for(map, change)) return base::Failure{refusal->text};
+  for (const cluster::Shard& shard : pool.shards) {
+    const std::string why = why_not_settled(map, pool, shard);
+    if (why.empty() || request.force || pool.is_released()) continue;
+    return base::Failure{"nothing was changed, because " + why +
+                         ": wait and try again; --force releases the other servers now"};
+  }
+  plan.pool = pool.serial;
+  plan.shards = released_shards(map, pool, *file);
+  if (plan.shards.empty()) return base::Failure{"pool " + name + " has no servers"};
+  plan.has_shards = !pool.shards.empty();
+  plan.names.lines = file->rename_commands;
+  plan.command.text = "release pool " + name;
+  plan.command.pool = name;
+  plan.command.consequences = describe_release(plan);
+  plan.command.steps.emplace_back(cluster::Change(std::move(change)));
+  return plan;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,49 @@
+// Plans `quorate pool release`: what the cluster stops doing, and what each server gets back. Pure.
+//
+//   check the servers ─► ReleasePool(kReleasing) ─► change the servers ─► ReleasePool(kReleased)
+//
+// Between the two changes the map keeps the roles and the servers' own settings, and nothing alters
+// them. So any proxy can repeat the command, and gets the same plan.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backends/redis/command_names.h"
+#include "proxy/config/login.h"
+#include "proxy/control/changes/operator_plan.h"
+
+namespace quorate::control {
+
+struct ReleasedServer {
+  config::Address address;  ///< with its TLS
+  config::Login login;
+  config::Address replicate_from;        ///< where the other servers reach this one
+  std::vector<cluster::Origin> origins;  ///< a server with the mark of any other is left alone
+  bool is_replica = false;
+  std::optional<cluster::ServerLimits> own{};  ///< set if the cluster has changed these settings
+  /// Set if another pool has the server, too. The keys of the other databases are then not touched.
+  std::optional<uint32_t> only_database{};
+};
+
+struct ReleasedShard {
+  std::vector<ReleasedServer> servers{};  ///< the primary comes first
+  std::string primary_run_id{};
+  uint32_t view = 0;
+};
+
+struct ReleasePlan {
+  OperatorCommand command{};  ///< its step begins the release; it has none if the release is over
+  cluster::PoolSerial pool{};
+  std::vector<ReleasedShard> shards{};  ///< in a pool without shards, one for each backend
+  bool has_shards = false;              ///< false if the cluster has changed no setting
+  redis::CommandNames names{};
+  bool rewrites = true;  ///< CONFIG REWRITE
+  bool force = false;    ///< a server that fails does not stop the release
+};
+
+OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluster::ClusterMap& map,
+                                    const config::Settings& settings);
+
+}  // namespace quorate::control
