@@ -21,6 +21,7 @@
 #include "proxy/cli/debug/debug_zip_command.h"
 #include "proxy/cli/drill/drill_options.h"
 #include "proxy/cli/import_command.h"
+#include "proxy/cli/init/init_options.h"
 #include "proxy/cli/manual/manual_commands.h"
 #include "proxy/cli/old_names.h"
 #include "proxy/cli/output_form.h"
@@ -322,6 +323,15 @@ void add_pool_commands(CLI::App& pool, ChangeOptions& change, int& result) {
              "use the data of servers that have swapped addresses,\nor whose cluster is lost", true,
              change, result)
       ->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  auto* release =
+      add_change(pool, "release",
+                 "give the servers back as plain primaries with replicas,\nand stop managing them",
+                 true, change, result);
+  release->add_option("-p,--pool", change.pool, "the pool; needed if there are several");
+  release->add_flag("--no-rewrite", change.skips_rewrite,
+                    "send no CONFIG REWRITE; the servers' files then need `replicaof`");
+  release->add_flag("--force", change.force,
+                    "go on although a server is down, fails, or is not in sync");
   add_change(pool, "remove", "make the cluster forget a pool that no configuration file has", true,
              change, result)
       ->add_option("-p,--pool", change.pool, "the pool")
@@ -607,6 +617,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   app.set_version_flag("--version", version_line);
   app.require_subcommand(1);
   int result = kExitOk;
+
+  add_init_command(app, result);
 
   process::RunOptions run_options;
   auto* run = app.add_subcommand("run", "start a proxy");

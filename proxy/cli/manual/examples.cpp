@@ -9,6 +9,10 @@ namespace {
 /// Each command needs a row. tests/integration/manual_test.py checks that, and each row's flags.
 // clang-format off
 constexpr Example kExamples[] = {
+    {"quorate init 10.0.1.1:6379 10.0.2.1:6379",
+     "Write quorate.toml for a Redis server and an empty replica."},
+    {"quorate init 10.0.9.1:26379 --proxy 10.0.0.1,10.0.0.2,10.0.0.3 --consistency all",
+     "Write the files of three proxies that replace these Sentinels."},
     {"quorate run /etc/quorate/quorate.toml",
      "Start a proxy in the foreground."},
     {"quorate playground",
@@ -87,6 +91,8 @@ constexpr Example kExamples[] = {
      "Serve again from the remaining copies, after two servers are lost for good."},
     {"quorate pool adopt --pool sessions",
      "Accept the data that the pool's servers have now."},
+    {"quorate pool release --pool sessions",
+     "Leave quorate: the servers go on as a primary with replicas."},
     {"quorate pool remove --pool legacy",
      "Forget a pool, after it was deleted from every configuration file."},
     {"quorate pool set --pool orders --consistency all",

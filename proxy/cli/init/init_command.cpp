@@ -1,0 +1,375 @@
+#include "proxy/cli/init/init_command.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <termios.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <cstring>
+#include <filesystem>
+#include <istream>
+#include <map>
+#include <ostream>
+
+#include "consensus/base/format.h"
+#include "consensus/failover/admission.h"
+#include "consensus/raft/configuration.h"
+#include "proxy/cli/backup/pool_access.h"
+#include "proxy/cli/init/init_files.h"
+#include "proxy/cli/init/survey.h"
+#include "proxy/cli/table.h"
+#include "proxy/common/descriptor.h"
+#include "proxy/config/address.h"
+#include "proxy/config/load.h"
+#include "proxy/config/text_of.h"
+#include "proxy/config/utf8.h"
+#include "proxy/control/inspection/io/shard_inspection.h"
+#include "proxy/exit_code.h"
+#include "proxy/process/random_hex.h"
+
+namespace quorate::cli {
+
+namespace {
+
+/// The folders of the packages.
+constexpr const char* kPackageFolder = "/etc/quorate";
+constexpr const char* kPackageDataDir = "/var/lib/quorate";
+
+std::string absolute_path(const std::string& path) {
+  if (path.empty()) return {};
+  std::string text = std::filesystem::absolute(path).lexically_normal();
+  if (text.ends_with('/')) text.pop_back();
+  return text;
+}
+
+/// Without `default_port`, the text must have a port.
+config::Address address_in_option(const char* option, const std::string& text,
+                                  uint16_t default_port = 0) {
+  auto address = config::parse_address(text);
+  if (!address && default_port != 0)
+    address = config::parse_address(text + ":" + std::to_string(default_port));
+  if (!address) throw backup::Error(std::string(option) + ": " + address.error(), kExitUsage);
+  return address.value();
+}
+
+std::string role_text(const SurveyedServer& server) {
+  switch (server.kind) {
+    case ServerKind::kSentinel: return "sentinel";
+    case ServerKind::kClusterNode: return "cluster node";
+    case ServerKind::kMemcached: return "memcached";
+    case ServerKind::kRedis: break;
+  }
+  return server.is_replica ? "replica of " + server.source : "primary";
+}
+
+/// Returns what `quorate check --online` would find, except Sentinels, of which the proposal tells.
+std::vector<control::Inspection> inspect_new_pool(const config::PoolSettings& pool) {
+  std::vector<control::Inspection> found;
+  for (const config::BackendSettings& backend : pool.backends) {
+    control::Inspection& one = found.emplace_back(
+        pool.discovery == config::Discovery::kNone ? control::inspect_server(pool, backend)
+                                                   : control::inspect_seed(pool, backend.address));
+    if (one.ok() && one.servers != found.front().servers && found.front().ok() &&
+        pool.discovery == config::Discovery::kCluster) {
+      one.problem = "names other nodes than " + pool.backends.front().address.text();
+    }
+    auto& seen = one.shard.seen;
+    if (!seen || !seen->has_sentinel) continue;
+    if (one.problem == failover::refusal_for_role(*seen)) one.problem.clear();
+    seen->has_sentinel = false;
+  }
+  if (pool.protocol != config::Protocol::kRedis || !pool.has_shards()) return found;
+  std::map<std::string, std::vector<control::Inspection*>> shards;
+  for (size_t i = 0; i < found.size(); ++i)
+    shards[pool.backends[i].shard_name()].push_back(&found[i]);
+  for (const auto& [name, servers] : shards) control::compare_servers_of_shard(servers);
+  return found;
+}
+
+/// One run of the command. A step that fails throws backup::Error.
+class InitCall {
+ public:
+  InitCall(const InitOptions& options, std::istream& in, std::ostream& out, std::ostream& err)
+      : options_(options), in_(in), out_(out), err_(err) {}
+
+  void run() {
+    survey();
+    auto proposed = propose_pool(servers_, options_.consistency, sentinel_name_);
+    if (!proposed) throw backup::Error(proposed.error());
+    proposal_ = std::move(proposed).value();
+    plan_deployment();
+    files_ = files_of(proposal_, deployment_);
+    check_files();
+    const bool discovers = proposal_.discovery != config::Discovery::kNone;
+    out_ << fmt::format(
+        "\npool {}, {} = \"{}\". {}\n", options_.pool, discovers ? "discovery" : "consistency",
+        discovers ? config::text_of(proposal_.discovery) : config::text_of(proposal_.consistency),
+        proposal_.summary);
+    for (const std::string& note : proposal_.notes) out_ << "  - " << note << "\n";
+    if (options_.dry_run) {
+      for (const NewFile& file : files_) {
+        if (!file.is_secret) out_ << "\n# ---- " << file.name << "\n" << file.text;
+      }
+      return;
+    }
+    write_files();
+    show_next_steps();
+  }
+
+ private:
+  std::optional<std::string> ask(const std::string& question, bool is_secret) {
+    if (!options_.may_ask) return std::nullopt;
+    termios usual{};
+    const bool hides = is_secret && ::tcgetattr(STDIN_FILENO, &usual) == 0;
+    termios hidden = usual;
+    hidden.c_lflag = (hidden.c_lflag & ~static_cast<tcflag_t>(ECHO)) | ECHONL;
+    if (hides) ::tcsetattr(STDIN_FILENO, TCSANOW, &hidden);
+    err_ << question << std::flush;
+    std::string answer;
+    std::getline(in_, answer);
+    if (hides) ::tcsetattr(STDIN_FILENO, TCSANOW, &usual);
+    return answer.empty() ? std::nullopt : std::optional(answer);
+  }
+
+  Survey::Options survey_options() {
+    Survey::Options survey{.user = options_.user, .ask_password = [this](const std::string& text) {
+                             return ask(text, true);
+                           }};
+    for (const std::string& file : options_.password_files)
+      survey.passwords.push_back(backup::password_of({.password_file = file}, nullptr));
+    for (const char* variable : {"QUORATE_PASSWORD", "REDISCLI_AUTH"})
+      survey.passwords.push_back(backup::password_of({}, variable));
+    std::erase(survey.passwords, "");
+    if (options_.tls != TlsFlags{}) {
+      const auto choice = choice_of(options_.tls);
+      if (!choice) throw backup::Error(choice.error(), kExitUsage);
+      survey.tls = choice.value();
+    }
+    return survey;
+  }
+
+  /// Returns the address of the primary that the operator means.
+  std::string choose_primary(const SurveyedServer& sentinel) {
+    std::vector<std::string> names;
+    for (const MonitoredPrimary& one : sentinel.monitored) names.push_back(one.name);
+    const std::string list =
+        fmt::format("{} monitors: {}", sentinel.address.text(),
+                    names.empty() ? "nothing" : fmt::to_string(fmt::join(names, ", ")));
+    sentinel_name_ = options_.sentinel_name;
+    if (sentinel_name_.empty() && names.size() == 1) sentinel_name_ = names.front();
+    if (sentinel_name_.empty() && !names.empty())
+      sentinel_name_ = ask(list + "\nwhich primary? ", false).value_or("");
+    const auto primary =
+        std::ranges::find(sentinel.monitored, sentinel_name_, &MonitoredPrimary::name);
+    if (primary == sentinel.monitored.end())
+      throw backup::Error("name a primary with --sentinel-name; " + list, kExitUsage);
+    return primary->address;
+  }
+
+  void survey() {
+    Survey survey(survey_options());
+    const auto add = [&survey](const std::string& address) {
+      const std::string why = survey.add(address);
+      if (why.empty()) return;
+      const bool is_away = why.find("cannot connect") != std::string::npos;
+      throw backup::Error(why, is_away ? kExitUnreachable : kExitFailed);
+    };
+    for (const std::string& text : options_.addresses)
+      add(address_in_option("address", text, 6379).text());
+    if (survey.servers().size() < options_.addresses.size())
+      throw backup::Error("two of the addresses lead to the same server", kExitUsage);
+    const auto sentinel =
+        std::ranges::find(survey.servers(), ServerKind::kSentinel, &SurveyedServer::kind);
+    if (sentinel != survey.servers().end()) add(choose_primary(*sentinel));
+    for (const std::string& why : survey.add_relatives())
+      err_ << "warning: left out: " << config::printable(why) << "\n";
+    servers_ = survey.servers();
+    Table table({"SERVER", "VERSION", "ROLE", "KEYS", "LOGIN"});
+    for (const SurveyedServer& one : servers_) {
+      table.add({one.address.text(), one.version, role_text(one),
+                 one.kind == ServerKind::kSentinel ? "-" : base::format_count(one.keys),
+                 one.login.password.empty() ? "-"
+                 : one.login.user.empty()   ? "password"
+                                            : "user " + one.login.user});
+    }
+    table.write(OutputForm::kTable, out_);
+  }
+
+  /// Returns the first port from that of `address` on which no other listener of `host` has.
+  config::Address free_address(config::Address address, const std::string& host, bool probes) {
+    if (address.is_unix()) return address;
+    const auto is_taken = [&] {
+      const config::Address at_host{host, address.port};
+      return std::ranges::count(taken_, at_host.text()) != 0 ||
+             (probes && is_loopback(at_host) &&
+              client::BlockingSocket::connect(address, std::chrono::seconds(1)).ok());
+    };
+    while (address.port < UINT16_MAX && is_taken()) ++address.port;
+    taken_.push_back(config::Address{host, address.port}.text());
+    return address;
+  }
+
+  void plan_deployment() {
+    const config::Address& first = servers_.front().address;
+    const std::string loopback = first.host.starts_with("127.") ? first.host : "127.0.0.1";
+    const std::vector<std::string> hosts =
+        options_.proxies.empty() ? std::vector{loopback} : options_.proxies;
+    if (hosts.size() > raft::kMaxVoters)
+      throw backup::Error("--proxy: name three or five; further proxies can be observers",
+                          kExitUsage);
+    is_local_ = std::ranges::all_of(hosts, [](const std::string& host) {
+      return is_loopback(address_in_option("--proxy", host, 7400));
+    });
+    for (const SurveyedServer& one : servers_) {
+      taken_.push_back(one.address.text());
+      if (is_local_ || hosts.size() == 1 || !is_loopback(one.address)) continue;
+      throw backup::Error("proxies on other hosts cannot reach " + one.address.text(), kExitUsage);
+    }
+    TlsFlags tls = options_.tls;
+    tls.tls = tls != TlsFlags{};
+    for (std::string* path : {&tls.cacert, &tls.cert, &tls.key}) *path = absolute_path(*path);
+    deployment_ = {.pool = options_.pool,
+                   .folder = is_local_ ? absolute_path(options_.folder) : kPackageFolder,
+                   .secret = process::random_hex(64),
+                   .tls = tls};
+    const uint16_t port = proposal_.protocol == config::Protocol::kRedis ? 6380 : 11311;
+    for (const std::string& host : hosts) {
+      const config::Address peer = address_in_option("--proxy", host, 7400);
+      const auto place = [&](const char* option, const std::string& given, uint16_t usual) {
+        return free_address(given.empty()
+                                ? config::Address{is_local_ ? peer.host : "127.0.0.1", usual}
+                                : address_in_option(option, given),
+                            peer.host, given.empty());
+      };
+      const std::string name(1, static_cast<char>('a' + deployment_.proxies.size()));
+      const bool shares_host =
+          hosts.size() > 1 && (is_local_ || std::ranges::count(hosts, host) > 1);
+      const bool is_package = deployment_.folder == kPackageFolder;
+      std::string data_dir = is_package ? kPackageDataDir : deployment_.folder + "/data";
+      if (shares_host) data_dir += (is_package ? "/" : "-") + name;
+      deployment_.proxies.push_back({.name = name,
+                                     .peer = free_address(peer, peer.host, peer.text() != host),
+                                     .admin = place("--admin-listen", options_.admin, 9180),
+                                     .listen = place("--listen", options_.listen, port),
+                                     .data_dir = data_dir});
+    }
+  }
+
+  void check_files() {
+    config::Environment environment = config::process_environment();
+    environment.file = [this](const std::string& path) -> base::Result<std::string, std::string> {
+      return std::ranges::find(files_, path.substr(path.rfind('/') + 1), &NewFile::name)->text;
+    };
+    const auto loaded = config::load(files_.front().text, files_.front().name, environment);
+    if (!loaded) {
+      err_ << config::render(loaded.error(), config::Colour::kNever);
+      throw backup::Error("these options give no valid configuration", kExitUsage);
+    }
+    err_ << config::render(loaded.value().warnings, config::Colour::kNever);
+    const config::PoolSettings& pool = loaded.value().settings.pools.front();
+    const std::vector<control::Inspection> found = inspect_new_pool(pool);
+    std::vector<std::string> problems;
+    for (size_t i = 0; i < found.size(); ++i) {
+      const std::string server = pool.backends[i].address.text() + " ";
+      if (!found[i].ok()) problems.push_back(server + found[i].problem);
+      for (const std::string& note : {found[i].note, found[i].warning()}) {
+        if (!note.empty()) proposal_.notes.push_back(server + config::printable(note));
+      }
+    }
+    if (!problems.empty()) throw backup::Error(fmt::to_string(fmt::join(problems, "; and ")));
+    if (!proposal_.login.user.empty())
+      proposal_.notes.emplace_back(
+          "clients send the same password, but no user; `users` defines users");
+  }
+
+  std::string path_of(const NewFile& file) const {
+    return (std::filesystem::path(options_.folder) / file.name).lexically_normal();
+  }
+
+  void write_files() {
+    std::error_code error;
+    for (const NewProxy& proxy : deployment_.proxies) {
+      // The cluster in that folder would override the new file.
+      if (is_local_ && std::filesystem::exists(proxy.data_dir + "/member", error))
+        throw backup::Error(proxy.data_dir + " has the data of a cluster: choose another --dir");
+    }
+    std::filesystem::create_directories(options_.folder, error);
+    for (size_t done = 0; done < files_.size(); ++done) {
+      const NewFile& file = files_[done];
+      const common::Descriptor created(::open(path_of(file).c_str(),
+                                              O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                                              file.is_secret ? 0600 : 0644));
+      if (created.is_open() &&
+          ::write(created.number(), file.text.data(), file.text.size()) == std::ssize(file.text)) {
+        continue;
+      }
+      const std::string why = errno == EEXIST
+                                  ? "exists already: choose another --dir, or move it away"
+                                  : std::string("cannot be written: ") + std::strerror(errno);
+      for (size_t i = 0; i < done + (created.is_open() ? 1 : 0); ++i)
+        ::unlink(path_of(files_[i]).c_str());
+      throw backup::Error(path_of(file) + " " + why);
+    }
+  }
+
+  void show_next_steps() {
+    std::vector<std::string> paths;
+    std::string secrets;
+    for (const NewFile& file : files_) {
+      paths.push_back(path_of(file));
+      if (file.is_secret) secrets += " " + paths.back();
+    }
+    out_ << fmt::format("\nwrote {}\n", fmt::join(paths, ", "));
+    if (!secrets.empty() && deployment_.folder == kPackageFolder)
+      out_ << "the proxy's user must be able to read" << secrets << "\n";
+    out_ << "\nnext:\n";
+    for (size_t i = 0; i < deployment_.proxies.size(); ++i) {
+      const NewProxy& proxy = deployment_.proxies[i];
+      if (!is_local_)
+        out_ << fmt::format("  on {}: copy {}{} into {}, then\n", proxy.peer.host, paths[i],
+                            secrets, kPackageFolder);
+      out_ << fmt::format("  quorate run {}    # clients connect to {}\n",
+                          is_local_ ? paths[i] : deployment_.folder + "/" + files_[i].name,
+                          proxy.listen.text());
+    }
+    const std::string admin = deployment_.proxies.front().admin.text();
+    const std::string option = admin == "127.0.0.1:9180" ? "" : " --admin " + admin;
+    const std::vector<SurveyedServer>& node = proposal_.nodes.front();
+    if (node.size() > 1 || cluster::is_quorum(proposal_.consistency)) {
+      out_ << fmt::format("  quorate drill backend {}{}    # rehearses the loss of this server\n",
+                          node.front().address.text(), option);
+    } else {
+      out_ << "  quorate status" << option << "\n";
+    }
+  }
+
+  const InitOptions& options_;
+  std::istream& in_;
+  std::ostream& out_;
+  std::ostream& err_;
+  std::vector<SurveyedServer> servers_;
+  std::string sentinel_name_;
+  Proposal proposal_;
+  bool is_local_ = true;            ///< all proxies run on this host
+  std::vector<std::string> taken_;  ///< "host:port" of the servers, and of the listeners so far
+  Deployment deployment_;
+  std::vector<NewFile> files_;
+};
+
+}  // namespace
+
+int run_init(const InitOptions& options, std::istream& in, std::ostream& out, std::ostream& err) {
+  try {
+    InitCall(options, in, out, err).run();
+    return kExitOk;
+  } catch (const backup::Error& error) {
+    out << std::flush;
+    err << "quorate: " << config::printable(error.what()) << "\nnothing was written\n";
+    return error.exit_code();
+  }
+}
+
+}  // namespace quorate::cli

@@ -1,0 +1,62 @@
+// Proposal: the pool that `quorate init` proposes for the servers that it has seen. Pure.
+//
+// A proposal neither hides nor overwrites a key. So keys never get a ring that they did not have,
+// and only an empty server, or a copy of the primary, becomes a replica.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "consensus/base/result.h"
+#include "proxy/config/login.h"
+
+namespace quorate::cli {
+
+enum class ServerKind : uint8_t { kRedis, kSentinel, kClusterNode, kMemcached };
+
+/// A primary that a Sentinel monitors.
+struct MonitoredPrimary {
+  std::string name;
+  std::string address;
+  uint64_t sentinels = 0;
+};
+
+struct SurveyedServer {
+  config::Address address{};
+  ServerKind kind = ServerKind::kRedis;
+  config::Login login{};
+  std::string version{};
+  std::string run_id{};
+  uint64_t keys = 0;  ///< in all databases
+  bool is_replica = false;
+  std::string source{};                 ///< the address of a replica's primary
+  std::string replid{};                 ///< a replica has that of its primary
+  std::vector<std::string> replicas{};  ///< the addresses of the connected ones
+  uint16_t tcp_port = 0;
+  bool evicts = false;  ///< it may evict any key, as a cache does
+  bool has_sentinel = false;
+  std::string marked{};  ///< whose data the mark of a cluster names; empty without a mark
+  std::vector<MonitoredPrimary> monitored{};
+};
+
+struct Proposal {
+  config::Protocol protocol = config::Protocol::kRedis;
+  config::Consistency consistency = config::Consistency::kNone;
+  config::Discovery discovery = config::Discovery::kNone;
+  std::string sentinel_name{};
+  /// The entries of `backends`. Each list is a shard, with its primary first, or else one server.
+  std::vector<std::vector<SurveyedServer>> nodes{};
+  config::Login login{};  ///< of the servers that have the keys; clients get the same password
+  std::string summary{};  ///< one sentence: what the pool does
+  std::vector<std::string> notes{};
+};
+
+/// Returns the proposal, or why there is no safe one. `servers` also has the primaries and replicas
+/// that the given servers have named. `sentinel_name` is the primary that Sentinels are asked for.
+base::Result<Proposal, std::string> propose_pool(const std::vector<SurveyedServer>& servers,
+                                                 std::optional<config::Consistency> wanted,
+                                                 const std::string& sentinel_name = {});
+
+}  // namespace quorate::cli

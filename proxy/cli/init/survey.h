@@ -1,0 +1,42 @@
+// Survey: looks at running servers for `quorate init`. It only reads, and it blocks.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/cli/init/proposal.h"
+#include "proxy/client/blocking_client.h"
+
+namespace quorate::cli {
+
+class Survey {
+ public:
+  struct Options {
+    tls::Choice tls{};
+    std::string user{};
+    std::vector<std::string> passwords{};  ///< each server is offered these in turn
+    /// Asks the operator, or returns nullopt if nobody can answer.
+    std::function<std::optional<std::string>(const std::string& question)> ask_password{};
+  };
+
+  explicit Survey(Options options) : options_(std::move(options)) {}
+
+  /// Returns why the server cannot be surveyed, or "". A server is added only once, also if it has
+  /// several addresses.
+  std::string add(const std::string& address);
+  /// Adds the primaries and the replicas of the servers. Returns a line for each that fails.
+  std::vector<std::string> add_relatives();
+
+  const std::vector<SurveyedServer>& servers() const { return servers_; }
+
+ private:
+  std::string look_at(SurveyedServer& server);
+  std::string log_in(client::BlockingClient& connection, bool is_required, SurveyedServer& server);
+
+  Options options_;
+  std::vector<SurveyedServer> servers_;
+};
+
+}  // namespace quorate::cli
