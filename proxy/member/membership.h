@@ -41,6 +41,7 @@ struct NewServer {
 struct MarkSearch {
   std::string found{};  ///< a server with the mark of a cluster, and whose data it has; or empty
   bool is_complete = true;  ///< false if a server has not answered
+  bool is_early = false;    ///< a server is loading or busy, and will tell its mark later
 };
 
 /// Callbacks from the membership to the process.

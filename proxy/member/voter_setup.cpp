@@ -180,7 +180,7 @@ void Voter::search_marks() {
     next_mark_search_ = common::monotonic_now() + std::chrono::seconds(2);
     // A server that is silent now still has the mark that it has shown.
     if (search.is_complete || !search.found.empty()) founder_.mark = search.found;
-    founder_.has_searched = true;
+    founder_.has_searched = !search.is_early;
     ask_founders();
   });
 }

@@ -95,7 +95,7 @@ class Faults(MigrationTest):
         self.assertEqual(self.missing(a), [])
 
     @slow
-    def test_a_server_that_has_lost_its_fence_gets_it_again(self):
+    def test_a_server_that_has_lost_its_fence_gets_it_again_unless_its_pool_is_released(self):
         first, second = self.nodes(2)
         a, = self.found_with_nodes([first])
         self.ok(a.cli("backend", "add", second[0].address, "--yes"))
@@ -103,6 +103,9 @@ class Faults(MigrationTest):
             fence = server.ask("ZRANGE", "~q:fence", 0, -1, "WITHSCORES")
             self.assertEqual(server.ask("DEL", "~q:fence"), 1)
             wait_until(lambda: server.ask("ZRANGE", "~q:fence", 0, -1, "WITHSCORES") == fence, "the fence")
+            self.ok(a.cli("pool", "release", "--yes"))
+            time.sleep(11)  # the leader looks every 10 s
+            self.assertEqual(server.ask("EXISTS", "~q:fence"), 0)
 
 
 def add_case(consistency, state, victim, kills):

@@ -261,6 +261,7 @@ class Plans(MigrationTest):
         third.kill()
         self.assertIn("when the new server answers", a.cli("backend", "add", third.address, "--yes").stderr)
         self.assertIn("are migrating", a.cli("backend", "weight", first.address, "2", "--yes").stderr)
+        self.assertIn("migrat", a.cli("pool", "release", "--yes").stderr)
         self.ok(a.cli("backend", "remove", third.address, "--yes"))
         second.kill()
         self.assertIn("--no-migrate", self.refusal(a, "remove", second.address))

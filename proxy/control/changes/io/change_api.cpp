@@ -142,6 +142,10 @@ ServerCheck::Survey ChangeApi::survey_of(const OperatorCommand& command,
 
 /// The first half of `pool adopt` after all members have lost their data.
 void ChangeApi::found_despite_marks(const OperatorRequest& request, OperatorSteps::Answer answer) {
+  if (!request.pool.empty() &&
+      std::ranges::count(settings_.pools, request.pool, &config::PoolSettings::name) == 0) {
+    return answer(409, outcome_json({}, "invalid", "there is no pool \"" + request.pool + "\""));
+  }
   OperatorCommand command{
       .text = "found a new cluster",
       .consequences = {membership_->member_status().problem,

@@ -159,7 +159,8 @@ void MigrationDriver::restore_fences() {
   };
   std::vector<Fence> fences;
   for (const auto& [serial, pool] : topology_.map().pools) {
-    if (pool.migration_fence == 0 || !may_serve(pool) || !membership_->member_status().leads)
+    if (pool.migration_fence == 0 || pool.is_released() || !may_serve(pool) ||
+        !membership_->member_status().leads)
       continue;
     const relay::PoolPlan& served = *topology_.plan().pool_named(pool.spec.name);
     for (const cluster::BackendId id : served.nodes) {

@@ -2,12 +2,19 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "proxy/common/background.h"
 #include "proxy/control/changes/io/outcome_page.h"
 
 namespace quorate::control {
+
+namespace {
+
+std::string server_in(const std::string& problem) { return problem.substr(0, problem.find(' ')); }
+
+}  // namespace
 
 void PoolRelease::run(ReleasePlan plan, OperatorSteps::Answer answer) {
   if (plan.command.steps.empty()) return steps_.carry_out(plan.command, std::move(answer));
@@ -33,8 +40,11 @@ void PoolRelease::begin(const ReleaseReport& check) {
     return reply(409, outcome_json({}, "invalid", text));
   }
   OperatorCommand command = plan_.command;
-  for (const std::string& problem : check.problems)
+  given_up_.clear();
+  for (const std::string& problem : check.problems) {
     command.consequences.push_back("not released: " + problem);
+    given_up_.insert(server_in(problem));
+  }
   steps_.carry_out(std::move(command), [this](int status, std::string json) {
     if (status != 200 || plan_.command.dry_run) return reply(status, std::move(json));
     at_servers(release_servers, &PoolRelease::end);
@@ -42,7 +52,11 @@ void PoolRelease::begin(const ReleaseReport& check) {
 }
 
 void PoolRelease::end(const ReleaseReport& report) {
-  if (report.is_late || (!report.problems.empty() && !plan_.force)) {
+  // --force excuses only the servers that the plan has named.
+  const auto is_excused = [this](const std::string& problem) {
+    return given_up_.contains(server_in(problem));
+  };
+  if (report.is_late || !std::ranges::all_of(report.problems, is_excused)) {
     const std::string text = fmt::format(
         "the release is not finished, because {}. Nothing fails over any more; run the command "
         "again",

@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <memory>
+#include <set>
 
 #include "proxy/control/changes/io/operator_steps.h"
 #include "proxy/control/release/io/release_servers.h"

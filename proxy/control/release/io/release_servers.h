@@ -11,9 +11,10 @@
 namespace quorate::control {
 
 struct ReleaseReport {
-  std::vector<std::string> problems{};  ///< each names a server that is not released
-  std::vector<std::string> notes{};     ///< what is left for the operator to do
-  bool is_late = false;                 ///< the time was over before the last shard
+  std::vector<std::string>
+      problems{};  ///< each begins with the address of a server that is not released
+  std::vector<std::string> notes{};  ///< what is left for the operator to do
+  bool is_late = false;              ///< the time was over before the last shard
 };
 
 /// Changes nothing.
