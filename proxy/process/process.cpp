@@ -118,11 +118,14 @@ Process::Process(RunOptions options)
       upgrader_(&loop_, mailbox_, options_.command, phase_, settings_, workers_, sockets_,
                 listeners_, admin_port_, membership_, service_, state_transfer_,
                 takeover_.predecessor(), upgrader_upcalls()),
-      reloader_(
-          mailbox_, options_.config_file, phase_, settings_, facts_, topology_, queries_, sockets_,
-          listeners_, admin_port_, service_, upgrader_,
-          {.apply_settings = [this](config::Settings next) { apply_settings(std::move(next)); },
-           .renew_ready_file = [this] { renew_ready_file(); }}),
+      reloader_(mailbox_, options_.config_file, phase_, settings_, facts_, topology_, queries_,
+                sockets_, listeners_, admin_port_, service_, upgrader_,
+                {.apply_settings =
+                     [this](config::Settings next, std::map<std::string, std::string> refused) {
+                       topology_.set_refused_pools(std::move(refused));
+                       apply_settings(std::move(next));
+                     },
+                 .renew_ready_file = [this] { renew_ready_file(); }}),
       signals_([this](int number) { on_signal(number); }) {
   mailbox_.open(&loop_);
   stats_.subscribe([this](const std::vector<relay::WorkerReport>& reports) {
@@ -391,7 +394,10 @@ void Process::check_new_pools() {
   for (const auto& backend : takeover_.predecessor().offer().backends)
     started.insert(backend.name.substr(0, backend.name.find('\n')));
   std::map<std::string, std::string> refused;
-  for (const auto& [pool, verdict] : control::check_first_starts(settings_, started)) {
+  // A proxy without a cluster keeps no state, so it cannot know which pools it has served.
+  const bool may_have_served = !settings_.cluster.grouped();
+  for (const auto& [pool, verdict] :
+       control::check_first_starts(settings_, started, may_have_served)) {
     if (verdict.refuses && !options_.allows_hidden_keys) {
       refused[pool] = verdict.text;
     } else {
@@ -506,7 +512,6 @@ void Process::apply_settings(config::Settings next) {
   }
   memory_monitor_.set_limit(max_memory_of(settings_));
   discoverer_.set_pools(settings_);
-  topology_.set_refused_pools({});  // the reload has checked them again
   membership_.define_pools();
   membership_.get().renew_tls(settings_.cluster.tls);
   publish_plan();

@@ -55,7 +55,7 @@ void ReloadReader::read(std::string config_file, config::LogSettings log, bool r
       const config::Settings& wanted = files->loaded.value().settings;
       if (!(wanted.log == log)) files->log_problem = problem_with_log_file(wanted.log.file);
       files->listen_hosts = resolve_new_sockets(wanted, sockets);
-      files->first_starts = control::check_first_starts(wanted, started);
+      files->first_starts = control::check_first_starts(wanted, started, /*may_have_served=*/false);
     }
     const std::lock_guard lock(shared->mutex);
     if (shared->mailbox == nullptr) return;

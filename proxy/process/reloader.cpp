@@ -5,6 +5,7 @@
 
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
+#include "proxy/config/diff.h"
 #include "proxy/config/reload.h"
 #include "proxy/control/apply/drift.h"
 #include "proxy/control/apply/reload_lines.h"
@@ -16,25 +17,44 @@ namespace {
 
 constexpr base::Duration kLongestReloadRead = std::chrono::seconds(3);
 
-/// Returns why a new pool must not start, or "". Adds the warnings about the others.
-std::string refusal_for_first_starts(const ReloadFiles& files, bool allows_hidden_keys,
-                                     std::string& warnings) {
+struct FirstStarts {
+  std::string refusal;  ///< of the whole reload
+  std::string warnings;
+  std::map<std::string, std::string> refused_pools;
+};
+
+/// A pool that was refused before, and that the reload does not change, stops no other change.
+FirstStarts decide_first_starts(const ReloadFiles& files, const config::Settings& running,
+                                bool allows_hidden_keys) {
+  FirstStarts result;
   for (const auto& [pool, verdict] : files.first_starts) {
-    if (verdict.refuses && !allows_hidden_keys) {
-      return "pool " + pool + " does not start: " + verdict.text +
-             ". Correct the file; --allow-hidden-keys starts the pool anyway";
+    if (!verdict.refuses || allows_hidden_keys) {
+      result.warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
+      continue;
     }
-    warnings += "warning: pool " + pool + ": " + verdict.text + "\n";
+    std::string text = "pool " + pool + std::string(control::kDoesNotStart) + verdict.text +
+                       ". Correct the file; --allow-hidden-keys starts the pool anyway";
+    const auto is_of_pool = [path = "pool." + pool + "."](const config::Change& change) {
+      return (change.path + ".").starts_with(path);
+    };
+    if (std::ranges::any_of(config::diff(running, files.loaded.value().settings), is_of_pool)) {
+      result.refusal = std::move(text);
+    } else {
+      result.warnings += "warning: " + text + "\n";
+      result.refused_pools[pool] = verdict.text;
+    }
   }
-  return {};
+  return result;
 }
 
 /// Returns a line for each difference between the file and the cluster.
-std::string cluster_warnings(const config::Settings& next, const cluster::ClusterMap& map) {
+std::string cluster_warnings(const config::Settings& next, const cluster::ClusterMap& map,
+                             const std::map<std::string, std::string>& refused_pools) {
   if (!map.cluster) return {};
   std::string text;
   config::Settings known = next;
   std::erase_if(known.pools, [&](const config::PoolSettings& pool) {
+    if (refused_pools.contains(pool.name)) return true;
     const bool proposes =
         next.cluster.grouped() && next.cluster.role != config::MemberRole::kObserver &&
         pool.discovery == config::Discovery::kNone && map.find_pool(pool.name) == nullptr &&
@@ -139,8 +159,9 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
     why = "too many removed pools still have clients; try again after drain_timeout";
   }
   if (why.empty()) why = files.log_problem;
-  if (why.empty())
-    why = refusal_for_first_starts(files, flags.allows_hidden_keys, outcome.diagnostics);
+  FirstStarts first_starts = decide_first_starts(files, settings_, flags.allows_hidden_keys);
+  outcome.diagnostics += first_starts.warnings;
+  if (why.empty()) why = first_starts.refusal;
   if (why.empty() && !files.listen_hosts) why = files.listen_hosts.error();
   if (why.empty()) sockets_.set_resolved(files.listen_hosts.value());
   if (why.empty()) why = listeners_.prepare(next, facts_.workers, is_dry_run);
@@ -151,7 +172,9 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
     listeners_.abandon();
     admin_port_.abandon();
     outcome.diagnostics +=
-        outcome.ok ? (next.cluster.grouped() ? cluster_warnings(next, topology_.map()) : "")
+        outcome.ok ? (next.cluster.grouped()
+                          ? cluster_warnings(next, topology_.map(), first_starts.refused_pools)
+                          : "")
                    : "error: " + why + "\n";
     if (!is_dry_run)
       common::log_error("reload refused, the old configuration stays", {{"why", why}});
@@ -160,9 +183,9 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
 
   for (const std::string& line : outcome.changes) common::log_info("reload", {{"change", line}});
   listeners_.commit();
-  upcalls_.apply_settings(std::move(next));
+  upcalls_.apply_settings(std::move(next), std::move(first_starts.refused_pools));
   admin_port_.commit();
-  outcome.diagnostics += cluster_warnings(settings_, topology_.map());
+  outcome.diagnostics += cluster_warnings(settings_, topology_.map(), topology_.refused_pools());
   upcalls_.renew_ready_file();
   common::log_info("reloaded", {{"changes", outcome.changes.size()}});
   return outcome;

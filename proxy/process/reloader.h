@@ -4,6 +4,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <optional>
 #include <string>
 #include <utility>
@@ -23,8 +24,9 @@ class Reloader final : public control::Component {
  public:
   using Answer = std::function<void(admin::ReloadOutcome)>;
   struct Upcalls {
-    /// Makes `next` the settings of the process.
-    std::function<void(config::Settings next)> apply_settings;
+    /// Makes `next` the settings of the process. Its `refused` pools still do not start.
+    std::function<void(config::Settings next, std::map<std::string, std::string> refused)>
+        apply_settings;
     std::function<void()> renew_ready_file;
   };
 

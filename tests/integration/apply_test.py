@@ -3,6 +3,7 @@
 import json
 import os
 import pty
+import re
 import subprocess
 
 import applying
@@ -89,6 +90,43 @@ class InCluster(ApplyTest):
         self.assertEqual(self.found_keys(member.proxy), len(KEYS))
 
     @slow
+    def test_a_new_name_does_not_conceal_a_new_database(self):
+        member, server = self.one_server()
+        self.edit([member], backends=[{"address": server.address, "name": "x", "db": 3}])
+        self.assertIn("--allow-hidden-keys", self.refused(member))
+        self.assertIn(".db: 0 -> 3", self.ok(member.proxy.reload()))
+        self.assertIn("--allow-hidden-keys", self.refused(member))
+        self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+        self.edit([member], backends=[{"address": server.address, "name": "x"}])
+        self.applied(member, "--allow-hidden-keys")
+        self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+
+    def test_a_backend_that_has_left_the_file_keeps_its_database(self):
+        address = self.redis().address
+        entries = [{"address": address, "name": "a"}, {"address": address, "name": "b", "db": 1}]
+        member, = self.found("a", {"backends": entries})
+        self.fill(member.proxy)
+        self.edit([member], backends=entries[:1])
+        for _ in range(2):
+            self.assertNotIn(".db", self.ok(member.proxy.reload()))
+            self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+
+    def test_the_hint_for_the_probes_of_one_pool_ends_the_drift(self):
+        self.other_pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}}
+        member, _ = self.one_server()
+        wait_until(lambda: member.cli("pool", "set", "--pool", "q", "--probe-interval", "70ms", "--yes").returncode == 0, "pool q")
+        self.assertIn("one value for all pools", wait_until(lambda: self.drift(member.proxy), "the drift")["next"])
+        self.assertEqual(self.applied(member), ["pool set --probe-interval 20ms --pool q"])
+
+    def test_a_secret_address_is_not_shown(self):
+        self.env = dict(self.env, SECOND=f"{HOST}:{free_port()}")
+        member, server = self.one_server()
+        self.edit([member], backends=[server.address, "${env:SECOND}"])
+        reload = member.proxy.reload()
+        self.assertIn("+ (secret)", self.drift(member.proxy)["why"])
+        self.assertNotIn(self.env["SECOND"], reload.stdout + reload.stderr + member.cli("diff").stdout)
+
+    @slow
     def test_apply_takes_what_export_prints(self):
         shards = self.shard_servers()
         member, = self.found_with_shards(shards)
@@ -151,6 +189,16 @@ class WithoutCluster(ApplyTest):
         self.ok(cli("apply", "--yes", "--allow-hidden-keys"))
         self.assertEqual((cli("diff").returncode, self.drift(proxy)), (0, None))
 
+    def test_a_key_that_needs_a_restart_is_a_difference(self):
+        proxy, _ = self.redis_pool(1)
+        with open(proxy.config) as file:
+            self.write(proxy.config, "workers = 7\n" + re.sub(r"(?m)^workers = .*\n", "", file.read()))
+        diff = run(QUORATE, "diff", proxy.config, env=self.env)
+        self.assertEqual((diff.returncode, diff.stdout.split(":")[0]), (1, "workers"))
+        result = json.loads(self.ok(run(QUORATE, "apply", proxy.config, "--yes", "-o", "json", env=self.env)))
+        self.assertEqual((result["outcome"], result["changed"]), ("needs_restart", False))
+        self.assertIn("not compared", run(QUORATE, "diff", proxy.config, "--pool", "p", env=self.env).stderr)
+
 
 class FirstStart(ApplyTest):
     def refusal(self, proxy):
@@ -171,7 +219,12 @@ class FirstStart(ApplyTest):
         member = self.lone_member(consistency="all", backends=[full.address, empty.address])
         self.assertRegex(self.refusal(member.proxy), rf"hide 1\d\d of the 300 keys that were sampled on {full.address}.*\[\[A, B\]\]")
         self.leader([member])
-        self.assertIn("does not start", member.proxy.reload().stderr)
+        reload = member.proxy.reload()
+        self.assertEqual((reload.returncode, "does not start" in reload.stderr), (0, True))
+        self.assertIn("does not start", self.refused(member))
+        self.refusal(member.proxy)
+        self.edit([member], max_pipeline=77)
+        self.assertIn("nothing was changed", member.proxy.reload().stderr)
         self.edit([member], backends=[[full.address, empty.address]])
         self.applied(member)
         self.assertEqual((self.found_keys(member.proxy), len(self.counting(member))), (len(KEYS), 2))
@@ -207,6 +260,26 @@ class FirstStart(ApplyTest):
         proxy.end()
         again = self.quorate_with(proxy.config)
         self.assertEqual((self.found_keys(again), len(again.events("pool hides keys"))), (len(KEYS), 1))
+
+    def test_a_proxy_without_a_cluster_starts_unless_a_server_answers_and_is_empty(self):
+        full, used = self.redis(), self.redis()
+        store(full)
+        store(used)
+        for other in (used.address, f"{HOST}:{free_port()}"):
+            proxy = self.quorate({"p": {"backends": [full.address, other]}}, ready=False)
+            wait_until(lambda: proxy.events("pool hides keys"), "the warning")
+            wait_until(lambda: self.found_keys(proxy) > 0, "the pool to serve")
+
+    @slow
+    def test_a_member_serves_each_pool_of_its_cluster(self):
+        full, empty = self.redis(), self.redis()
+        pool = {"backends": [full.address, empty.address]}
+        member, = self.found("a", pool)
+        store(full)
+        member.proxy.end()
+        for one in (member.start(), self.join("l", [member], pool, role="learner")):
+            wait_until(lambda: self.found_keys(one.proxy) > 0, "the pool to serve")
+            self.assertNotIn("does not start", one.proxy.reload().stderr)
 
     def test_a_cache_that_rehashes_only_warns(self):
         servers = [self.memcached(), self.memcached()]

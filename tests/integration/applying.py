@@ -7,6 +7,7 @@ from collections import Counter as Tally
 
 from counting_load import Counter
 from harness import QUORATE, run, wait_until
+from migrations import MigrationTest
 from resp import Resp
 from shards import ShardsTest
 
@@ -16,6 +17,8 @@ PASSWORD = "the password of the servers"
 
 
 class ApplyTest(ShardsTest):
+    TIMES = MigrationTest.TIMES
+
     def fill(self, proxy, pool="p", keys=KEYS):
         def works():
             with Resp(proxy.address(pool)) as client:

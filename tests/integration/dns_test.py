@@ -100,6 +100,22 @@ class Dns(ClusterTest):
         self.wait_for([proxy], [NAME])
 
     @slow
+    def test_apply_compares_the_entries_and_marks_a_new_name(self):
+        self.start_servers()
+        member, = self.found("a", self.pool)
+        self.wait_for([member.proxy], self.ips[:2])
+        entry = {"address": f"{NAME}:{self.port}", "weight": 2, "zone": "z"}
+        member.pools["p"]["backends"] = [entry]
+        member.write_config()
+        self.assertIn(f"backends[{self.ips[0]}:{self.port}].weight: 1 -> 2", member.cli("diff").stdout)
+        self.assertIn("--allow-hidden-keys", member.cli("apply", "--yes").stderr)
+        self.ok(member.cli("apply", "--yes", "--allow-hidden-keys"))
+        self.ok(member.cli("diff"))
+        member.pools["p"]["backends"] = [entry, f"other.invalid:{self.port}"]
+        member.write_config()
+        self.assertIn("HIDES KEYS", member.cli("apply", "--dry-run").stdout)
+
+    @slow
     def test_a_cluster_follows_what_its_leader_sees_also_after_a_change_of_leader(self):
         self.start_servers()
         members = self.found("abc", self.pool)

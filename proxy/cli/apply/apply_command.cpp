@@ -53,6 +53,12 @@ class Applier {
 
   int run() {
     const int code = plan_and_apply();
+    if (code == kExitOk && !sides_.needs_restart.empty()) {
+      if (!options_.change.dry_run) outcome_ = "needs_restart";
+      progress_ << "this proxy still needs quorate upgrade, or a restart, for:\n";
+      for (const std::string& line : sides_.needs_restart)
+        progress_ << "  " << config::printable(line) << "\n";
+    }
     if (is_json()) write_json(code);
     return code;
   }
@@ -65,7 +71,7 @@ class Applier {
     for (const std::string& note : sides_.notes) err_ << "note: " << note << "\n";
     if (plan_.steps.empty()) {
       outcome_ = "unchanged";
-      progress_ << "nothing to do\n";
+      if (sides_.needs_restart.empty()) progress_ << "nothing to do\n";
       return kExitOk;
     }
     id_ = id_of_plan(plan_);
@@ -231,7 +237,7 @@ class Applier {
       progress_ << fmt::format("[{}/{}] {}\n", i + 1, plan_.steps.size(),
                                config::printable(control::command_line_of(step.request)))
                 << std::flush;
-      code = is_reload(step) ? reload() : change(step);
+      code = is_reload(step) ? reload(step) : change(step);
     }
     if (code == kExitOk && !plan_.fingerprint.empty()) code = await_map(plan_.fingerprint, {});
     for (const control::AwaitedServers& servers : plan_.results) {
@@ -254,7 +260,8 @@ class Applier {
     return code;
   }
 
-  int reload() {
+  int reload(const ApplyStep& step) {
+    if (const int problem = await_map(step.fingerprint, {}); problem != kExitOk) return problem;
     const auto reply = ask_for_reload(
         {.admin = sides_.admin, .allows_hidden_keys = options_.allows_hidden_keys}, err_);
     if (!reply.ok()) return reply.error();
@@ -311,8 +318,10 @@ class Applier {
                        {"done", steps.size() < done_}});
     }
     const nlohmann::ordered_json result{
-        {"ok", code == kExitOk},     {"outcome", outcome_}, {"changed", done_ > 0}, {"plan", id_},
-        {"steps", std::move(steps)}, {"text", text_},       {"notes", sides_.notes}};
+        {"ok", code == kExitOk},     {"outcome", outcome_},
+        {"changed", done_ > 0},      {"plan", id_},
+        {"steps", std::move(steps)}, {"text", text_},
+        {"notes", sides_.notes},     {"needs_restart", sides_.needs_restart}};
     out_ << result.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
   }
 

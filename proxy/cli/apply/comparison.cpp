@@ -33,13 +33,17 @@ int compare_running_settings(const ApplyOptions& options, FileAndCluster& sides,
       {.admin = sides.admin, .dry_run = true, .allows_hidden_keys = options.allows_hidden_keys},
       err);
   if (!reply.ok()) return reply.error();
+  if (reply.value().diagnostics.find(control::kDoesNotStart) != std::string::npos) {
+    err << reply.value().diagnostics << "quorate: nothing was changed\n";
+    return kExitConfiguration;
+  }
   // A reload also starts a pool that was refused before.
   bool needs_reload = std::ranges::any_of(sides.file.pools, [&](const config::PoolSettings& pool) {
     return control::has_seed(pool) && sides.map.find_pool(pool.name) == nullptr;
   });
   for (const std::string& line : reply.value().changes) {
     if (line.find(control::kNeedsNewProcess) != std::string::npos) {
-      sides.notes.push_back(line);
+      sides.needs_restart.push_back(line);
     } else if (line.ends_with(control::kLeftToApply)) {
       needs_reload = true;
     } else {
@@ -105,6 +109,9 @@ OrExitCode<FileAndCluster> read_file_and_cluster(const ApplyOptions& options, st
   if (!context.only_pool.empty()) {
     if (std::ranges::count(sides.file.pools, context.only_pool, &config::PoolSettings::name) != 0 ||
         sides.map.find_pool(context.only_pool) != nullptr) {
+      sides.notes.emplace_back(
+          "with --pool, the keys that only a proxy's file has are not compared, such as db, "
+          "password and listen");
       return sides;
     }
     err << "quorate: there is no pool \"" << context.only_pool << "\"\n";

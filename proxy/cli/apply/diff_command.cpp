@@ -24,6 +24,7 @@ std::vector<std::string> lines_of_diff(const FileAndCluster& sides) {
     if (line == kNotReloaded ? !has_differences : !paths.contains(path_of(line)))
       lines.push_back(line);
   }
+  lines.insert(lines.end(), sides.needs_restart.begin(), sides.needs_restart.end());
   return lines;
 }
 

@@ -11,6 +11,7 @@
 #include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
 #include "proxy/control/apply/plan_simulator.h"
+#include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
 
 namespace quorate::control {
@@ -396,9 +397,10 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
 /// the keys are.
 bool hides_keys_by_reload(const std::string& line) {
   const std::string path = line.substr(0, line.find(": "));
-  return std::ranges::any_of(
-      std::array{"].db", ".protocol", ".discovery", ".sentinel_name", ".resolve"},
-      [&](const char* key) { return path.ends_with(key); });
+  return line.ends_with(kNewDnsName) ||
+         std::ranges::any_of(
+             std::array{"].db", ".protocol", ".discovery", ".sentinel_name", ".resolve"},
+             [&](const char* key) { return path.ends_with(key); });
 }
 
 bool has_other_ring(const PoolComparison& pool) {

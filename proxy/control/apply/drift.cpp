@@ -68,6 +68,25 @@ bool has_own_name(const PoolNode& node, ring::Distribution distribution) {
   });
 }
 
+std::set<std::string> secrets_of(const config::PoolSettings& pool) {
+  std::set<std::string> secrets;
+  for (const config::BackendSettings& entry : pool.backends) {
+    const cluster::BackendSpec spec = spec_of(entry);
+    for (const auto& [key, value] : {std::pair{"address", spec.address},
+                                     {"name", spec.name},
+                                     {"zone", spec.zone},
+                                     {"shard", spec.shard},
+                                     {"replicate_from", spec.replicate_from}}) {
+      if (entry.secrets.contains(key)) secrets.insert(value);
+    }
+  }
+  for (const config::RuleSettings& rule : pool.rules) {
+    if (!rule.secrets.names.empty())
+      secrets.insert(to_string(cluster::PrefixRule{rule.prefix, rule.consistency, rule.pool}));
+  }
+  return secrets;
+}
+
 /// Collects the differences of one pool.
 class DifferenceList {
  public:
@@ -87,10 +106,15 @@ class DifferenceList {
     found_.push_back({pool_.wanted.name, std::move(key), std::move(what)});
   }
 
+  std::string shown(const std::string& value) const {
+    return pool_.secrets.contains(value) ? "(secret)" : value;
+  }
+
   template <class Value>
   void compare(std::string key, const Value& current, const Value& wanted) {
     if (current != wanted)
-      add(std::move(key), config::text_of(current) + " -> " + config::text_of(wanted));
+      add(std::move(key),
+          shown(config::text_of(current)) + " -> " + shown(config::text_of(wanted)));
   }
 
   void compare_settings(const cluster::PoolSpec& current, const cluster::PoolSpec& wanted) {
@@ -116,7 +140,7 @@ class DifferenceList {
   void compare_rules(const char* sign, const cluster::PoolSpec& in,
                      const cluster::PoolSpec& other) {
     for (const cluster::PrefixRule& rule : in.prefixes) {
-      if (std::ranges::count(other.prefixes, rule) == 0) add("rule", sign + to_string(rule));
+      if (std::ranges::count(other.prefixes, rule) == 0) add("rule", sign + shown(to_string(rule)));
     }
   }
 
@@ -125,11 +149,11 @@ class DifferenceList {
     if (!in) return;
     for (const cluster::BackendSpec& server : in->servers) {
       if (other && other->find(server.address) != nullptr) continue;
-      std::string what = sign + server.address;
+      std::string what = sign + shown(server.address);
       if (pool_.has_shards) {
-        what += " (shard " + cluster::shown_shard_name(name) + ")";
+        what += " (shard " + shown(cluster::shown_shard_name(name)) + ")";
       } else if (name != server.address) {
-        what += " (name " + name + ")";
+        what += " (name " + shown(name) + ")";
       }
       add("backends", std::move(what));
     }
@@ -140,8 +164,8 @@ class DifferenceList {
     list_servers("- ", node.current, node.wanted, name);
     list_servers("+ ", node.wanted, node.current, name);
     if (!node.current || !node.wanted) return;
-    const auto key = [](const cluster::BackendSpec& server, const char* field) {
-      return fmt::format("backends[{}].{}", server.address, field);
+    const auto key = [this](const cluster::BackendSpec& server, const char* field) {
+      return fmt::format("backends[{}].{}", shown(server.address), field);
     };
     const cluster::BackendSpec& first = node.wanted->servers.front();
     if (node.is_renamed) compare(key(first, "name"), name, node.wanted->name);
@@ -179,15 +203,25 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
   PoolComparison result{.current = agreed.spec,
                         .wanted = seed.spec,
                         .has_shards = !agreed.shards.empty() || pool.has_shards(),
-                        .nodes = {}};
+                        .nodes = {},
+                        .secrets = secrets_of(pool)};
   if (!file.cluster.grouped() || file.cluster.role == config::MemberRole::kObserver) {
     // Only a voter's file has the settings of the probes.
     result.wanted.detection = agreed.spec.detection;
     result.wanted.detection.readmit_count = pool.readmit_after;
   }
   std::vector<cluster::BackendSpec> backends = definition_of(map, agreed).backends;
-  std::erase_if(backends,
-                [&](const auto& one) { return config::origin_of(pool, one.name) != nullptr; });
+  // DNS decides which addresses an entry has. The file decides the rest.
+  std::vector<NodeMatch> from_dns;
+  std::erase_if(backends, [&](const cluster::BackendSpec& one) {
+    const config::BackendSettings* entry = config::origin_of(pool, one.name);
+    if (entry == nullptr) return false;
+    cluster::BackendSpec by_file = spec_of(*entry);
+    by_file.name = one.name;
+    by_file.address = one.address;
+    from_dns.push_back({PoolNode{one.name, {one}}, PoolNode{one.name, {by_file}}});
+    return true;
+  });
   std::vector<PoolNode> current = nodes_of_backends(backends);
   if (!agreed.shards.empty()) {
     std::map<std::string_view, size_t> places;
@@ -212,6 +246,7 @@ PoolComparison compare_pool(const config::Settings& file, const config::PoolSett
   for (size_t i = 0; i < current.size(); ++i) {
     if (!stays[i]) result.nodes.push_back({.current = current[i], .wanted = {}});
   }
+  std::ranges::move(from_dns, std::back_inserter(result.nodes));
   result.is_reordered =
       distribution == ring::Distribution::kModula && !std::ranges::is_sorted(order);
   return result;

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -37,6 +38,7 @@ struct PoolComparison {
   std::vector<NodeMatch> nodes;  ///< in the file's order; then those that the file lacks
   /// True if the order decides about keys, and adding and removing cannot give the file's order.
   bool is_reordered = false;
+  std::set<std::string> secrets{};  ///< the values of the file that no difference may show
 };
 
 /// Compares one of the pools of `file` with the pool of that name in `map`.

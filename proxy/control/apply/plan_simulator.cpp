@@ -98,7 +98,8 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   }
   request.dry_run = true;
   request.is_alone = context_.is_alone;
-  request.no_migrate = request.no_migrate || context_.no_migrate;
+  const bool cannot_migrate = request.no_migrate;
+  request.no_migrate = cannot_migrate || context_.no_migrate;
   const auto planned = plan_operator_command(request, map_, {});
   if (!planned.ok()) return refuse(line + " would be refused: " + planned.error());
   const OperatorCommand& command = planned.value();
@@ -120,7 +121,8 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
       .migrates = command.migrates,
       .removes_pool = !command.removed_pool.empty(),
       .is_valid_now = planned_now.ok() && planned_now.value().migrates == command.migrates};
-  step.request.no_migrate = request.no_migrate && (step.changes_ring || command.hides_keys);
+  step.request.no_migrate =
+      cannot_migrate || (context_.no_migrate && (step.changes_ring || command.hides_keys));
   step.hides_keys =
       (step.changes_ring && !step.migrates) || removes_drained_keys(map_, pool, request);
   if (!request.prefix.empty()) {

@@ -1,10 +1,16 @@
 #include "proxy/control/apply/reload_lines.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
-#include <set>
+#include <map>
+#include <utility>
 
+#include "proxy/config/address.h"
 #include "proxy/config/diff.h"
+#include "proxy/config/dns_names.h"
+#include "proxy/config/login.h"
 #include "proxy/control/apply/drift.h"
 
 namespace quorate::control {
@@ -45,6 +51,62 @@ std::string line_in_cluster(const config::Change& change, const cluster::Cluster
   return change.text() + std::string(differs ? kLeftToApply : "  (the cluster has this already)");
 }
 
+/// Returns true if the change gives a pool with resolve = "all" another DNS name.
+bool adds_dns_name(const config::Change& change, const config::Settings& wanted) {
+  for (const config::PoolSettings& pool : wanted.pools) {
+    const std::string path = "pool." + pool.name + ".backends";
+    for (const config::BackendSettings& entry : pool.backends) {
+      if (!config::is_expanded(pool, entry)) continue;
+      const std::string added =
+          "+ " + (entry.secrets.contains("address") ? "(secret)" : entry.address.text()) + " ";
+      if (change.path == path ? (change.what + " ").starts_with(added)
+                              : change.path == fmt::format("{}[{}].address", path, entry.name)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
+uint32_t database_of(const config::PoolSettings& pool, const std::string& address,
+                     const std::string& name) {
+  const auto parsed = config::parse_address(address);
+  return parsed.ok() ? config::database_for(pool, parsed.value(), name) : 0;
+}
+
+/// The two files alone do not show all: a backend may get a new name, or have no entry.
+void add_database_lines(const config::PoolSettings& old, const config::PoolSettings& next,
+                        const PoolComparison& pool, std::vector<std::string>& lines) {
+  for (const NodeMatch& node : pool.nodes) {
+    if (!node.current) continue;
+    for (const cluster::BackendSpec& server : node.current->servers) {
+      const uint32_t was = database_of(old, server.address, server.name);
+      const uint32_t is =
+          database_of(next, server.address, node.is_renamed ? node.wanted->name : server.name);
+      const std::string line =
+          fmt::format("pool.{}.backends[{}].db: {} -> {}", next.name,
+                      pool.secrets.contains(server.name) ? "(secret)" : server.name, was, is);
+      const auto is_the_same = [&line](const std::string& one) { return one.starts_with(line); };
+      if (was == is || std::ranges::any_of(lines, is_the_same)) continue;
+      lines.push_back(line + (node.is_renamed ? "  (when quorate apply changes its name)" : ""));
+    }
+  }
+}
+
+/// Returns true if `next` has no entry for the backend of the entry `old`. An entry with another
+/// name will do, if it has the same address and database.
+bool has_left(const config::BackendSettings& old, const cluster::BackendSpec& backend,
+              const config::PoolSettings& next) {
+  bool has_address = false;
+  for (const config::BackendSettings& entry : next.backends) {
+    if (entry.address.text() != backend.address) continue;
+    if (entry.name == backend.name) return false;
+    has_address = true;
+  }
+  return !has_address ||
+         (old.name == backend.name && config::database_for(next, old.address, old.name) != old.db);
+}
+
 }  // namespace
 
 std::vector<std::string> reload_lines(const config::Settings& running,
@@ -53,8 +115,22 @@ std::vector<std::string> reload_lines(const config::Settings& running,
   const bool is_grouped = running.cluster.grouped();
   const std::vector<Difference> drift = drift_of(wanted, map);
   std::vector<std::string> lines;
-  for (const config::Change& change : config::diff(running, wanted))
-    lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
+  for (const config::Change& change : config::diff(running, wanted)) {
+    if (adds_dns_name(change, wanted)) {
+      lines.push_back(change.text() + std::string(kNewDnsName));
+    } else {
+      lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
+    }
+  }
+  if (!is_grouped) return lines;
+  config::Settings next = wanted;
+  keep_leaving_backends(running, map, next);
+  for (const config::PoolSettings& pool : next.pools) {
+    const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    if (old != running.pools.end() && agreed != nullptr)
+      add_database_lines(*old, pool, compare_pool(next, pool, map, *agreed), lines);
+  }
   return lines;
 }
 
@@ -65,17 +141,21 @@ void keep_leaving_backends(const config::Settings& running, const cluster::Clust
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (old == running.pools.end() || agreed == nullptr) continue;
-    std::set<std::string> leaving;
+    std::multimap<std::string_view, const cluster::BackendSpec*> used;  // by address
     for (const auto& [serial, backend] : map.backends) {
       if (backend.pool == agreed->serial && backend.state != cluster::BackendState::kRemoved)
-        leaving.insert(backend.spec.address);
+        used.emplace(backend.spec.address, &backend.spec);
     }
-    for (const config::BackendSettings& entry : pool.backends) leaving.erase(entry.address.text());
+    std::vector<config::BackendSettings> leaving;
     for (const auto* entries : {&old->backends, &old->leaving_backends}) {
       for (const config::BackendSettings& entry : *entries) {
-        if (leaving.contains(entry.address.text())) pool.leaving_backends.push_back(entry);
+        const auto [first, end] = used.equal_range(entry.address.text());
+        if (std::any_of(first, end,
+                        [&](const auto& one) { return has_left(entry, *one.second, pool); }))
+          leaving.push_back(entry);
       }
     }
+    pool.leaving_backends = std::move(leaving);
   }
 }
 

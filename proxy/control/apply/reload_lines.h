@@ -14,8 +14,14 @@ namespace quorate::control {
 /// The marks of the lines that a reload does not apply.
 inline constexpr std::string_view kLeftToApply = "  (not applied: run quorate apply)";
 inline constexpr std::string_view kNeedsNewProcess = "  (not applied: needs quorate upgrade";
+/// The mark of a line with which a reload changes a ring, also in a cluster.
+inline constexpr std::string_view kNewDnsName =
+    "  (a new DNS name: moves keys, which do not migrate)";
+/// Follows the name of a pool in the diagnostics of a reload.
+inline constexpr std::string_view kDoesNotStart = " does not start: ";
 
-/// Returns one line for each change from `running` to `wanted`.
+/// Returns one line for each change from `running` to `wanted`, and one for each backend of the
+/// map that gets another database.
 std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
                                       const cluster::ClusterMap& map);

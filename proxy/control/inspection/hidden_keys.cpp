@@ -14,6 +14,8 @@ namespace {
 constexpr size_t kMaxSampledServers = 16;
 /// A server fits the ring if less than one in this many of its keys is hidden.
 constexpr size_t kKeysForOneOrphan = 10;
+/// So many keys that an empty server should have show that the pool has never served.
+constexpr size_t kKeysOfUnusedServer = 5;
 
 /// Returns true if another backend may have written keys into the same database.
 bool shares_database(const config::Settings& settings, const config::BackendSettings& server) {
@@ -46,7 +48,7 @@ std::vector<config::BackendSettings> servers_to_sample(const config::Settings& s
   return servers;
 }
 
-FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_alone,
+FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples) {
   // Marked data is never served in a wrong place, and `pool adopt` gives it its old ring.
   if (std::ranges::any_of(samples, &KeySample::has_mark)) return {};
@@ -56,6 +58,11 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_al
   FirstStartVerdict verdict;
   size_t max_hidden = 0;
   bool has_served = false;
+  std::set<std::string> empty_nodes;
+  for (const KeySample& sample : samples) {
+    if (sample.is_empty) empty_nodes.insert(sample.server.shard_name());
+  }
+  size_t missed_at_empty = 0;
   for (const KeySample& sample : samples) {
     size_t hidden = 0;
     std::string cause;
@@ -65,6 +72,7 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_al
       if (rule != nullptr && !rule->pool.empty()) {
         cause = "a rule sends them to pool " + rule->pool;
       } else if (owner && nodes[*owner].name != sample.server.shard_name()) {
+        missed_at_empty += empty_nodes.count(nodes[*owner].name);
         cause =
             "the ring looks for them at other servers. A primary and its replica are written "
             "backends = [[A, B]]; a former proxy or client needs the same hash, distribution and "
@@ -86,8 +94,8 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_al
                                base::format_count(hidden), base::counted(sample.keys.size(), "key"),
                                is_secret ? "a server" : sample.server.address.text(), cause);
   }
-  verdict.refuses =
-      max_hidden != 0 && pool.on_eject != config::OnEject::kRehash && !(is_alone && has_served);
+  const bool is_first = !may_have_served || (!has_served && missed_at_empty >= kKeysOfUnusedServer);
+  verdict.refuses = max_hidden != 0 && pool.on_eject != config::OnEject::kRehash && is_first;
   return verdict;
 }
 

@@ -17,6 +17,7 @@ struct KeySample {
   config::BackendSettings server;
   bool has_mark = false;    ///< a cluster has marked the server's data
   bool is_replica = false;  ///< of any server
+  bool is_empty = false;    ///< the server has answered that it has no key at all
   std::vector<std::string> keys{};
   /// Those of `keys` that the first server with keys in the same shard lacks.
   std::set<std::string> only_here{};
@@ -31,10 +32,10 @@ struct FirstStartVerdict {
 std::vector<config::BackendSettings> servers_to_sample(const config::Settings& settings,
                                                        const config::PoolSettings& pool);
 
-/// A cache whose ring changes with each ejection only gets a warning. So does a pool without a
-/// cluster that seems to have served before, because nothing else tells its first start from
-/// others.
-FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool is_alone,
+/// A cache whose ring changes with each ejection only gets a warning. So does a pool that
+/// `may_have_served`, unless the ring looks for several keys at an empty server, and no server fits
+/// the ring.
+FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
 
 }  // namespace quorate::control

@@ -36,12 +36,17 @@ std::vector<cluster::BackendSpec> exported_entries(const cluster::ClusterMap& ma
                                                    const cluster::Pool& pool,
                                                    const config::PoolSettings& own) {
   std::vector<cluster::BackendSpec> entries = control::definition_of(map, pool).backends;
-  std::erase_if(entries,
-                [&](const auto& one) { return config::origin_of(own, one.name) != nullptr; });
   for (const config::BackendSettings& entry : own.backends) {
-    if (config::is_expanded(own, entry) && map.find_backend(pool.serial, entry.name) == nullptr) {
-      entries.push_back(control::spec_of(entry));
+    if (!config::is_expanded(own, entry)) continue;
+    const auto is_its = [&](const auto& one) { return config::origin_of(own, one.name) == &entry; };
+    cluster::BackendSpec spec = control::spec_of(entry);
+    if (const auto first = std::ranges::find_if(entries, is_its); first != entries.end()) {
+      spec.weight = first->weight;
+      spec.zone = first->zone;
+      spec.spare = first->spare;
     }
+    std::erase_if(entries, is_its);
+    if (map.find_backend(pool.serial, entry.name) == nullptr) entries.push_back(std::move(spec));
   }
   // The order of the shards matters to some distributions.
   std::ranges::stable_sort(entries, {}, [&](const cluster::BackendSpec& one) {
@@ -113,8 +118,8 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
   if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||
       probes.count != seeded.count) {
     text += fmt::format(
-        "# In [cluster]: probe_interval = \"{}ms\", probe_timeout = \"{}ms\", probe_failures = "
-        "{}\n",
+        "# This pool has probe_interval = \"{}ms\", probe_timeout = \"{}ms\", probe_failures = "
+        "{}.\n# A file has these in [cluster], and `quorate apply` gives them to ALL pools.\n",
         probes.interval_ms, probes.deadline_ms, probes.count);
   }
   for (const cluster::PrefixRule& rule : spec.prefixes) {

@@ -46,7 +46,10 @@ void sample_redis(KeySample& sample) {
   client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kRedis);
   const std::string text = server.ask({"INFO"});
   const redis::Info info(text);
-  if (text.starts_with('$') && info.keys() == 0) return;
+  if (text.starts_with('$') && info.keys() == 0) {
+    sample.is_empty = info["loading"] != "1";
+    return;
+  }
   sample.is_replica = info["role"] == "slave";
   std::string request;
   redis::ask_for_mark(request);
@@ -71,9 +74,10 @@ void sample_memcached(KeySample& sample) {
   const std::string reply = server.receive();
   sample.has_mark = reply.starts_with("VALUE ");
   if (reply != "END\r\n") return;
-  keys::dump_keys(
+  const auto refusal = keys::dump_keys(
       server, [&sample](std::string key) { return add_to_sample(sample, std::move(key)); },
       /*may_miss_keys=*/true);
+  sample.is_empty = !refusal && sample.keys.empty();
 }
 
 /// Fills `only_here`. The primary answers first, so a key that has expired meanwhile does not
@@ -103,9 +107,12 @@ std::vector<KeySample> sample_node(const std::vector<config::BackendSettings>& s
   for (const config::BackendSettings& server : servers) {
     KeySample sample{.server = server};
     protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
-    if (sample.keys.empty() && !sample.has_mark) continue;
-    if (!samples.empty() && protocol == config::Protocol::kRedis && !sample.is_replica)
-      compare_with_first(sample, samples.front().server);
+    const auto has_keys = [](const KeySample& one) { return !one.keys.empty(); };
+    const auto first = std::ranges::find_if(samples, has_keys);
+    if (first != samples.end() && has_keys(sample) && protocol == config::Protocol::kRedis &&
+        !sample.is_replica) {
+      compare_with_first(sample, first->server);
+    }
     samples.push_back(std::move(sample));
   }
   return samples;
@@ -154,7 +161,8 @@ class PoolSampling {
 }  // namespace
 
 std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settings& settings,
-                                                            const std::set<std::string>& started) {
+                                                            const std::set<std::string>& started,
+                                                            bool may_have_served) {
   std::map<std::string, FirstStartVerdict> verdicts;
   // An observer creates no pool.
   if (settings.cluster.role == config::MemberRole::kObserver) return verdicts;
@@ -164,7 +172,7 @@ std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settin
     for (PoolSampling& one : running) {
       const std::vector<KeySample> samples = one.collect(deadline);
       if (samples.empty()) continue;
-      auto verdict = judge_first_start(one.pool(), !settings.cluster.grouped(), samples);
+      auto verdict = judge_first_start(one.pool(), may_have_served, samples);
       if (!verdict.text.empty()) verdicts[one.pool().name] = std::move(verdict);
     }
     running.clear();

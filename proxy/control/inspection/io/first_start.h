@@ -1,5 +1,5 @@
 // Looks for hidden keys (hidden_keys.h) before pools start for the first time. It only reads from
-// the servers. A server that does not answer within two seconds counts as empty.
+// the servers. A server that does not answer within two seconds is left out.
 //
 // Blocks for that long at most. Called at the start of the process, and on the thread of a reload.
 #pragma once
@@ -12,8 +12,10 @@
 
 namespace quorate::control {
 
-/// Returns the verdicts that have a text, by pool. Leaves out the pools of `started`.
+/// Returns the verdicts that have a text, by pool. Leaves out the pools of `started`. With
+/// `may_have_served`, the other pools may have started before, too.
 std::map<std::string, FirstStartVerdict> check_first_starts(const config::Settings& settings,
-                                                            const std::set<std::string>& started);
+                                                            const std::set<std::string>& started,
+                                                            bool may_have_served);
 
 }  // namespace quorate::control
