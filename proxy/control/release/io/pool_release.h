@@ -33,8 +33,9 @@ class PoolRelease {
 
   uv_loop_t* loop_;
   OperatorSteps& steps_;
-  ReleasePlan plan_;              ///< does not change while a thread reads it
-  OperatorSteps::Answer answer_;  ///< set while a release runs
+  ReleasePlan plan_;                ///< does not change while a thread reads it
+  std::set<std::string> given_up_;  // the addresses that have failed the check
+  OperatorSteps::Answer answer_;    ///< set while a release runs
   std::atomic<bool> is_closed_{false};
 };
 
