@@ -259,9 +259,8 @@ void add_orphans_command(CLI::App& backend, ChangeOptions& change, std::string& 
   auto* deletes = orphans->add_flag("--delete,--delete-orphans", change.delete_orphans,
                                     "delete these keys, so that their old values cannot come back");
   auto* ignores =
-      orphans
-          ->add_flag("--ignore",
-                     "keep these keys, and end their incident until the ring\nchanges again")
+      orphans->add_flag("--ignore")
+          ->description("keep these keys, and end their incident until the ring\nchanges again")
           ->excludes(deletes);
   add_admin_option(*orphans, change.admin);
   add_output_option(*orphans, form);

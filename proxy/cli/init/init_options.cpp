@@ -48,7 +48,8 @@ void add_init_command(CLI::App& app, int& result) {
       "a password of the servers or Sentinels; may be repeated\n"
       "(default: QUORATE_PASSWORD, REDISCLI_AUTH, or a question)");
   init->add_flag("--dry-run", options->dry_run, "print the configuration, and write nothing");
-  const CLI::Option* yes = init->add_flag("-y,--yes", "never ask; fail if an answer is missing");
+  const CLI::Option* yes =
+      init->add_flag("-y,--yes")->description("never ask; fail if an answer is missing");
   add_tls_flags(*init, options->tls, "", "the servers");
   init->footer("The command changes no server, and overwrites no file.");
   init->callback([options, yes, &result] {
