@@ -218,6 +218,7 @@ class FirstStart(ApplyTest):
         store(full)
         member = self.lone_member(consistency="all", backends=[full.address, empty.address])
         self.assertRegex(self.refusal(member.proxy), rf"hide 1\d\d of the 300 keys that were sampled on {full.address}.*\[\[A, B\]\]")
+        self.assertIn("is new, it would hide", harness.run(harness.QUORATE, "check", "--online", member.config).stderr)
         self.leader([member])
         reload = member.proxy.reload()
         self.assertEqual((reload.returncode, "does not start" in reload.stderr), (0, True))

@@ -66,7 +66,9 @@ class Init(ShardsTest):
         ask(other, "REPLICAOF", HOST, free_port())
         self.assert_refused("no copy of a primary", one, other)
         ask(one, "SET", "~q:view", f"1 1 0 {'1' * 32} 1 p s")
-        self.assert_refused("of another cluster", one, empty)
+        self.assert_refused("Use the files of that cluster", one, empty)
+        ask(empty, "SET", "~q:view", f"1 1 0 {'1' * 32} 1 p s")
+        self.assert_refused("FLUSHALL deletes the mark", empty)
 
     def test_a_primary_and_its_replica_are_found_from_either(self):
         primary = self.full()

@@ -21,8 +21,9 @@ namespace {
 OrExitCode<config::Settings> read_wanted_file(const std::string& path, std::ostream& err) {
   auto loaded =
       config::load_file(path, config::environment_without_certificates(), config::Scope::kPools);
+  err << config::render(loaded.ok() ? loaded.value().warnings : loaded.error(),
+                        config::Colour::kNever);
   if (loaded.ok()) return std::move(loaded).value().settings;
-  err << config::render(loaded.error(), config::Colour::kNever);
   return base::Failure{int{kExitConfiguration}};
 }
 

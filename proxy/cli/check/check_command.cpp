@@ -17,6 +17,7 @@
 #include "proxy/config/print.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/discovery/io/lookup.h"
+#include "proxy/control/inspection/io/first_start.h"
 #include "proxy/control/inspection/io/inspect_backend.h"
 #include "proxy/control/inspection/io/shard_inspection.h"
 
@@ -227,7 +228,11 @@ int check_online(const config::Settings& settings, const CheckOptions& options, 
   (options.table ? write_table : write_lines)(rows, out);
   const bool all_ok = std::all_of(checks.begin(), checks.end(),
                                   [](const BackendCheck& check) { return check.found.ok(); });
-  return all_ok ? kExitOk : kExitFailed;
+  if (!all_ok) return kExitFailed;
+  for (const auto& [pool, found] : control::check_first_starts(settings, {}, false)) {
+    err << options.file << ": warning: if pool " << pool << " is new, " << found.text << "\n";
+  }
+  return kExitOk;
 }
 
 }  // namespace

@@ -185,6 +185,11 @@ Proposed propose_pool(const Servers& servers, std::optional<Consistency> wanted,
   const Servers sentinels = of_kind(servers, ServerKind::kSentinel);
   const Servers redis = of_kind(servers, ServerKind::kRedis);
   for (const SurveyedServer& one : servers) {
+    if (!one.marked.empty() && one.keys == 0) {
+      return base::Failure{fmt::format(
+          "{} has no keys, but the mark of {}. If it has left that pool, FLUSHALL deletes the mark",
+          one.address.text(), one.marked)};
+    }
     if (!one.marked.empty()) {
       return base::Failure{fmt::format(
           "{} has the data of {}. Use the files of that cluster; quorate pool release gives its "

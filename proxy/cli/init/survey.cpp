@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <chrono>
 
+#include "backends/redis/connection_names.h"
 #include "backends/redis/info.h"
 #include "backends/redis/pipeline.h"
 #include "proxy/config/address.h"
@@ -55,6 +56,12 @@ std::string note_mark(client::BlockingClient& connection, config::Protocol proto
                       SurveyedServer& server) {
   const auto mark = control::read_mark(connection, protocol);
   if (mark && mark->origin) server.marked = to_string(mark->origin, {});
+  if (mark && protocol == config::Protocol::kRedis) {
+    const std::string own =
+        connection.ask({"EXISTS", cluster::kViewKey, redis::kMigrationFenceKey});
+    if (own.starts_with(':'))
+      server.keys -= std::min(server.keys, redis::info_number(own.substr(1, 1)));
+  }
   return connection.ok() ? "" : connection.problem();
 }
 

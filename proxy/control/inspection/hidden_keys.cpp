@@ -75,7 +75,8 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
         missed_at_empty += empty_nodes.count(nodes[*owner].name);
         cause =
             "the ring looks for them at other servers. A primary and its replica are written "
-            "backends = [[A, B]]; a former proxy or client needs the same hash, distribution and "
+            "backends = [[A, B]], with consistency = \"all\" or \"async\"; a former proxy or "
+            "client needs the same hash, distribution and "
             "names";
       } else if (sample.only_here.contains(key)) {
         cause =
