@@ -134,8 +134,8 @@ void Connection::on_hello(std::string_view payload, base::Instant now) {
   remote_ = std::move(decoded).value();
   if (side_ == Side::kListener) restricted_ = (remote_.flags & kRestrictedFlag) != 0;
   // Founders take their ids at different moments. One without an id is no impostor.
-  if (certified_ && raft::number(certified_->second) != 0 && raft::number(remote_.member) == 0 &&
-      names_member(certified_->first, remote_.name)) {
+  if (certified_ && raft::number(certified_->wanted) != 0 && raft::number(remote_.member) == 0 &&
+      names_member(certified_->certificate, remote_.name)) {
     return end("member " + remote_.name + " has no id yet");
   }
   if (std::string why = problem_with_name(); !why.empty()) {
