@@ -491,7 +491,7 @@ class Members(HintsTest):
         silent = self.redis()
         silent.freeze()
         self.addCleanup(silent.thaw)
-        self.ok(members[0].cli("backend", "add", silent.address, "--skip-check", "--yes"))
+        self.ok(members[0].cli("backend", "add", silent.address, "--skip-check", "--yes", "--no-wait"))
         self.assertEqual([one.get("/readyz")[0] for one in members], [200] * 3)
         for member in members:
             member.pools["q"] = {"listen": f"{HOST}:{free_port()}", "protocol": "redis", "discovery": "cluster",

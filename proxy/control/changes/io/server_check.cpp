@@ -27,7 +27,11 @@ struct CheckResults {
 
   void end_part(ServerCheck::Failure failure = {}) {
     if (!failure.text.empty()) failures.push_back(std::move(failure));
-    if (--parts_left == 0 && !*is_closed) on_done(failures);
+    if (--parts_left != 0 || *is_closed) return;
+    // The inspection of a server tells its fault better than the survey does.
+    std::stable_partition(failures.begin(), failures.end(),
+                          [](const auto& one) { return !one.is_final; });
+    on_done(failures);
   }
 };
 
