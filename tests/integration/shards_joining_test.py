@@ -147,7 +147,6 @@ class Refusing(FaultsTest):
         (primary, other), = self.shard_servers()
         ask(primary, "SET", "k", "v")
         ask(other, "SET", "precious", 1)
-        self.run_flags = ["--allow-hidden-keys"]
         member = self.refused(primary, other, "keys")
         ask(other, "SET", VIEW, f"1 0 0 {1:032} 1 p other")
         self.wait_for_refusal(member, other, "has the data of other of pool p of another cluster")

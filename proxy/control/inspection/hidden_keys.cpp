@@ -16,6 +16,9 @@ constexpr size_t kMaxSampledServers = 16;
 constexpr size_t kKeysForOneOrphan = 10;
 /// So many keys that an empty server should have show that the pool has never served.
 constexpr size_t kKeysOfUnusedServer = 5;
+/// A replica with fewer keys of its own does not stop the pool: it is not admitted, and `status`
+/// says so.
+constexpr size_t kKeysOfOwnShard = 5;
 
 /// Returns true if another backend may have written keys into the same database.
 bool shares_database(const config::Settings& settings, const config::BackendSettings& server) {
@@ -78,7 +81,7 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
             "backends = [[A, B]], with consistency = \"all\" or \"async\"; a former proxy or "
             "client needs the same hash, distribution and "
             "names";
-      } else if (sample.only_here.contains(key)) {
+      } else if (sample.only_here.size() >= kKeysOfOwnShard && sample.only_here.contains(key)) {
         cause =
             "the primary of its shard lacks them. Servers with different keys are written "
             "backends = [A, B]";
