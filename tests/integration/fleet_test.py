@@ -58,7 +58,7 @@ class ChangingBackends(ClusterTest):
         member, = self.found("a", {"backends": [first.address]})
 
         def change(what, **fields):
-            status, reply = member.change(do=f"backend {what}", force=True, skip_check=True, **fields)
+            status, reply = member.change(do=f"backend {what}", force=True, skip_check=True, no_migrate=True, **fields)
             self.assertEqual(status, 200, reply)
 
         with Resp(member.proxy.address()) as client:

@@ -140,7 +140,8 @@ class Steady(ShardsTest, DrillCommandTest):
         member, address = self.members[0], f"{HOST}:{free_port()}"
         for number in itertools.count():
             name = f"pod-{number:07}"
-            added, _ = member.change(do="backend add", pool="p", address=address, name=name, skip_check=True)
+            added, _ = member.change(do="backend add", pool="p", address=address, name=name, skip_check=True,
+                                     no_migrate=True)
             self.rounds["changes", added == 200] += 1
             while (removed := member.change(do="backend remove", pool="p", name=name))[0] != 200:
                 print(f"{name} is not removed: {removed}", flush=True)
