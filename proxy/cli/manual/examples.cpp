@@ -105,7 +105,7 @@ constexpr Example kExamples[] = {
      "Show what the cluster lacks of this file, and exit with 1 if there is anything."},
     {"quorate apply /etc/quorate/quorate.toml",
      "Show the steps from the running pools to this file, ask, and carry them out."},
-    {"quorate apply /etc/quorate/quorate.toml --yes -o json",
+    {"quorate apply /etc/quorate/quorate.toml --yes --output json",
      "The same for a script; the field \"changed\" tells whether there was a step."},
     {"quorate pool unpause --pool cache",
      "End a CLIENT PAUSE before its time is over."},
