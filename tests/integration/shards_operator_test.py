@@ -74,7 +74,7 @@ class Operating(ShardsTest):
         self.assertEqual(counter.surprises(), [])
         self.primary_of(a, shards[1]).kill()
         wait_until(lambda: self.found_keys_or_none(a) == len(KEYS), "every key after a failover")
-        self.assertIn('the cluster uses consistency "all"', a.cli("status").stderr)
+        self.assertIn("not applied: pool.p.consistency: all -> none", a.cli("status").stderr)
 
     def found_keys_or_none(self, member):
         with Resp(member.proxy.address()) as client:
@@ -98,7 +98,7 @@ class Operating(ShardsTest):
         self.wait_for_copies(b, [new])
         self.assertEqual([shard["name"] for shard in self.shards(b)], [name])
         self.assertEqual(self.found_keys(b), len(KEYS))
-        self.assertIn(f'shard = "{old[0].address}" }}', b.cli("status").stderr)
+        self.assertIn(f'shard = "{old[0].address}"', self.ok(b.cli("pool", "export")))
 
     @slow
     def test_the_plan_of_a_change_without_migration_counts_the_keys_that_it_hides(self):
