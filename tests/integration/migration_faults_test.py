@@ -89,7 +89,7 @@ class Faults(MigrationTest):
         second[0].start()
         wait_until(lambda: "has restarted since the cutover" in self.migration(a).get("problem", ""), "the problem")
         self.assertEqual(len(keys_on(first[0])), 1000)
-        self.assertEqual(a.change(do="pool migration", cancel=True, force=True)[0], 200)
+        self.ok(a.cli("pool", "migration", "--cancel", "--force", "--yes"))
         self.begin(a, "remove", second[0].address, "--keep-orphans")
         self.wait_for_state(a, "cleaning")
         self.assertEqual(self.missing(a), [])
