@@ -105,6 +105,9 @@ class Abuse(harness.Test):
                 speaks = language(chance)
                 stream = b"".join(speaks.next() for _ in range(chance.choice([1, 3, 20, 60])))
                 with connect(address) as client:
+                    # After SHUT_RDWR a full window never opens again. The kernel keeps answering for the
+                    # closed socket for a minute, and so the proxy would see a client that does not read.
+                    client.setsockopt(socket.IPPROTO_TCP, socket.TCP_LINGER2, 1)
                     reader = threading.Thread(target=self.swallow, args=(client, chance.random() < 0.7))
                     reader.start()
                     try:
