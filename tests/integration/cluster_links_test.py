@@ -78,23 +78,22 @@ class Cuts(ClusterTest):
         self.lose_leader(mute)
 
     @slow
-    def test_a_leader_that_reaches_a_majority_goes_on_leading(self):
+    def test_one_cut_link_causes_one_election_which_the_member_that_reaches_all_wins(self):
         members = self.found_on_links("abc")
         leader = self.leader(members)
         one, other = [member for member in members if member is not leader]
         term = leader.member_status()["term"]
         load = Load([leader, other])
         try:
-            # Member `one` loses the leader, but the only voter that `one` can reach still has a
-            # leader.
+            # Member `one` loses the leader, but gets no vote: the only voter that it reaches still has
+            # a leader. So the only election is that of the leader's own transfer.
             self.links.cut_both(leader.name, one.name)
-            wait_until(lambda: not one.member_status()["has_leader"], "it to miss the leader")
+            wait_until(lambda: one.member_status()["leader"] == other.name, "it to follow the new leader")
+            self.assertTrue(leader.proxy.events("leadership transfer"))
             wait_until(load.goes_on(40), "changes to go on")
-            self.assertTrue(leader.member_status()["is_leader"])
-            self.assertEqual(other.member_status()["term"], term)
             self.links.heal()
-            wait_until(lambda: one.member_status()["leader"] == leader.name, "it to follow again")
-            self.assertEqual(leader.member_status()["term"], term)
+            wait_until(load.goes_on(), "changes to go on")
+            self.assertEqual([member.member_status()["term"] for member in members], [term + 1] * 3)
         finally:
             self.links.heal()
             load.end()
