@@ -183,8 +183,8 @@ void add_migration_flags(CLI::App& command, ChangeOptions& change) {
 }
 
 void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result) {
-  auto* add =
-      add_change(backend, "add", "add a backend, and migrate its keys to it", true, change, result);
+  auto* add = add_change(backend, "add", "add a backend; the plan says whether keys migrate to it",
+                         true, change, result);
   add->add_option("address", change.address, "host:port or unix:/path")->required();
   add->add_option("replicas", change.shard_replicas, "further servers of the same shard");
   add->add_option("--shard", change.shard,
@@ -210,7 +210,7 @@ void add_backend_commands(CLI::App& backend, ChangeOptions& change, int& result)
                         "or the only copy of a shard would be given up");
     return command;
   };
-  named("remove", "migrate a backend's keys to the others, and remove it", true, true)
+  named("remove", "remove a backend; the plan says whether its keys migrate", true, true)
       ->add_flag("--whole-shard", change.whole_shard, "remove all servers of the backend's shard");
   named("drain",
         "take a backend out of service, until `backend ready`;\na primary first switches over to "
