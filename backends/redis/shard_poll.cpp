@@ -189,6 +189,11 @@ std::optional<cluster::DataMark> mark_in(std::string_view reply) {
   return cluster::parse_mark(value.text);
 }
 
+bool is_transient_error(std::string_view reply) {
+  return reply.starts_with("-BUSY ") || reply.starts_with("-LOADING ") ||
+         reply.starts_with("-MASTERDOWN ");
+}
+
 void ask_for_migration_fence(Pipeline& commands) { commands.add({"eXISTS", kMigrationFenceKey}); }
 
 bool has_migration_fence(std::string_view reply) { return reply == ":1\r\n"; }

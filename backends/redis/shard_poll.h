@@ -34,6 +34,9 @@ base::Result<Seen, std::string> read_poll(const failover::Poll& poll,
 void ask_for_mark(std::string& out);
 /// Returns nullopt if the reply is an error, or if the key holds no mark.
 std::optional<cluster::DataMark> mark_in(std::string_view reply);
+/// Returns true for -BUSY, -LOADING and -MASTERDOWN. Such a reply does not show that a mark or a
+/// fence is missing, and the server may run commands a moment later.
+bool is_transient_error(std::string_view reply);
 
 /// Adds the command whose reply has_migration_fence() reads. It must run in database 0.
 void ask_for_migration_fence(Pipeline& commands);

@@ -8,8 +8,10 @@ import time
 
 import harness
 from harness import slow, wait_until
+from links import Links
 from migrations import CheckedLoad, MigrationTest, keys_on
 from resp import Error, Resp
+from shard_faults import busy, loading
 
 STATES = ("copying", "paused", "cleaning")
 VICTIMS = ("runner", "proxy", "source", "target")
@@ -76,6 +78,50 @@ class Faults(MigrationTest):
         self.assertFalse(keys_on(first[0]) & set(moved))
         self.assertEqual([reply for key, reply in zip(moved, replies)
                           if not isinstance(reply, Error) and reply != len(key) - len("key:") + 1], [])
+
+    def meets_fence_behind(self, refusal):
+        """A proxy misses a whole migration, and connects to the source within `refusal(source)`."""
+        links = Links()
+        self.addCleanup(links.close)
+        source = self.redis("--enable-debug-command", "yes", "--busy-reply-threshold", "10")
+        target = self.redis()
+        pool = {"backends": [source.address], "busy_timeout": "2s", "reconnect_backoff_max": "50ms"}
+        a, = self.found("a", pool, links=links)
+        late = self.member("late", pool, role="observer", join=[links.front("a", a.peer)])
+        late.start()
+        late.proxy.wait_until_ready()
+        self.fill(late)
+        links.isolate("late", ["a"])
+        late.proxy.freeze()
+        self.ok(a.cli("backend", "add", target.address, "--yes"))
+        key = min(keys_on(target))
+        with Resp(late.proxy.address()) as client:
+            with refusal(source):
+                late.proxy.thaw()
+                self.assertIsInstance(client.ask("GET", key), Error)
+
+            def is_fenced():
+                reply = client.ask("SET", key, "lost")
+                self.assertFalse(key in keys_on(source), f"the source took the write: {reply}")
+                return b"this proxy lacks the new map" in reply
+            wait_until(is_fenced, "the proxy to read the fence")
+
+    @slow
+    def test_a_cut_off_proxy_does_not_miss_the_fence_of_a_busy_source(self):
+        self.meets_fence_behind(busy)
+
+    @slow
+    def test_a_cut_off_proxy_does_not_miss_the_fence_of_a_loading_source(self):
+        self.meets_fence_behind(loading)
+
+    def test_a_client_can_kill_a_script_although_no_new_connection_can_read_the_fence(self):
+        server = self.redis("--busy-reply-threshold", "10")
+        a, = self.found("a", {"backends": [server.address], "reconnect_backoff_max": "50ms"})
+        with Resp(a.proxy.address()) as client:
+            with busy(server, killer=client):
+                client.ask("HELLO", 3)  # RESP3 needs a connection of its own
+                self.assertIsInstance(client.ask("GET", "k"), Error)
+            wait_until(lambda: client.ask("SET", "k", "v") == b"OK", "the pool to serve")
 
     @slow
     def test_the_sources_keep_their_copies_if_a_target_loses_its_data_after_the_cutover(self):

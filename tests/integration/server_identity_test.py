@@ -9,7 +9,7 @@ import harness
 from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from memcached_shards_test import Cache
 from resp import Error, Resp
-from shard_faults import VIEW, FaultsTest, ask, info, restart_empty
+from shard_faults import VIEW, FaultsTest, ask, busy, info, restart_empty
 
 KEYS = [f"k{n}" for n in range(200)]
 APPENDS = ("--appendonly", "yes")
@@ -263,6 +263,23 @@ class Shards(IdentityTest):
                 return "delete its key ~q:view" in " ".join(other.cli("status").stdout.split())
             wait_until(is_told, "the reason")
         self.assertEqual(keys_at(primary), set(KEYS))
+
+    @slow
+    def test_a_cache_does_not_serve_the_server_of_another_cluster_that_was_too_busy_to_show_its_mark(self):
+        (primary, _), = shards = self.shard_servers()
+        self.found_with_shards(shards)
+        copy = self.redis("--busy-reply-threshold", "10")
+        ask(copy, "MSET", VIEW, ask(primary, "GET", VIEW), "k", "v")
+        other = self.found_anew("z", backends=[copy.address], on_eject="rehash", busy_timeout="200ms",
+                                reconnect_backoff_max="50ms")
+        other.proxy.wait_until_ready()
+        with Resp(other.proxy.address()) as client:
+            with busy(copy):
+                wait_until(lambda: client.ask("GET", "k").startswith(b"BUSY")
+                           or "BUSY" in other.proxy.status()["pools"][0]["backends"][0].get("last_refusal", ""),
+                           "a new connection")
+            self.assertIsInstance(client.ask("DEL", "k"), Error)
+        self.assertEqual(keys_at(copy), {"k"})
 
     def test_a_missing_mark_does_not_make_a_server_foreign(self):
         (primary, replica), = shards = self.shard_servers()

@@ -5,6 +5,7 @@ On a slow machine a replica can be dropped and join again at any time. So a test
 copies directly before each fault, and checks the data, not the steps.
 """
 
+import contextlib
 import glob
 import os
 import shutil
@@ -34,6 +35,30 @@ def info(server):
 
 def setting(server, name):
     return ask(server, "CONFIG", "GET", name)[1].decode()
+
+
+@contextlib.contextmanager
+def busy(server, killer=None):
+    """The server answers -BUSY meanwhile. At the end, the client `killer` kills the script."""
+    with Resp(server.address) as script, Resp(server.address) as client:
+        script.send("EVAL", "while true do end", 0)
+        wait_until(lambda: isinstance(client.ask("PING"), Error), "the server to be busy")
+        yield
+        assert (killer or client).ask("SCRIPT", "KILL") == b"OK"
+        script.read()
+
+
+@contextlib.contextmanager
+def loading(server):
+    """The server answers -LOADING meanwhile."""
+    with Resp(server.address) as loader, Resp(server.address) as client:
+        loader.ask_all([("DEBUG", "POPULATE", 3000, "filler"),
+                        ("CONFIG", "SET", "key-load-delay", 10_000, "loading-process-events-interval-bytes", 1024)])
+        loader.send("DEBUG", "RELOAD")
+        wait_until(lambda: isinstance(client.ask("PING"), Error), "the server to load")
+        yield
+        client.ask("CONFIG", "SET", "key-load-delay", 0)
+        assert loader.read() == b"OK"
 
 
 def view_at(server):

@@ -65,7 +65,8 @@ void Handshakes::begin(Link& link) {
 std::string Handshakes::judge_mark(Backend& backend, const Link& link, std::string_view reply) {
   const cluster::MarkCheck& check = backends_.plan_of(link.backend()).mark_check;
   if (!check) return {};
-  if (check.needs_mark && reply.starts_with('-') && !reply.starts_with("-WRONGTYPE")) {
+  if (redis::is_transient_error(reply) ||
+      (check.needs_mark && reply.starts_with('-') && !reply.starts_with("-WRONGTYPE"))) {
     return std::string(reply.substr(1, reply.find('\r') - 1));
   }
   auto verdict =
@@ -134,9 +135,9 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     verdict.refusal = judge_mark(backend, link, reply);
   } else if (!link.awaits_migration_fence()) {
     verdict = dialects_.of(link.flavor()).judge_greeting(link, reply);
-  } else if (backends_.migration_of(backend).state &&
-             (reply.starts_with("-BUSY ") || reply.starts_with("-LOADING "))) {
-    verdict.refusal = reply.substr(1, reply.find('\r') - 1);  // the server may have a fence
+  } else if (redis::is_transient_error(reply)) {
+    // The server may have the fence of a migration that this proxy has never heard of.
+    verdict.refusal = reply.substr(1, reply.find('\r') - 1);
   } else if (!passes_fence(backend, link, redis::migration_fence_in(reply))) {
     return;
   }

@@ -92,7 +92,9 @@ std::string refusal_by_mark(const relay::BackendPlan& server, const SweepOptions
   if (order.protocol == cluster::Protocol::kRedis) {
     redis::ask_for_mark(request);
     connection.send(request);
-    mark = redis::mark_in(connection.receive());
+    const std::string reply = connection.receive();
+    if (redis::is_transient_error(reply)) return reply.substr(1, reply.find('\r') - 1);
+    mark = redis::mark_in(reply);
   } else {
     memcached::append_get(request, memcached::CommandSet::kText, memcached::kOriginMark);
     connection.send(request);
