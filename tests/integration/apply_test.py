@@ -159,6 +159,7 @@ class InCluster(ApplyTest):
 
     @slow
     def test_an_apply_that_is_killed_in_a_migration_goes_on(self):
+        self.TIMES = {**self.TIMES, "probe_interval": "100ms"}  # so the cleanup waits for 5 s
         member, server = self.one_server()
         self.edit([member], backends=[server.address, self.redis().address], consistency="async")
         first = self.spawn([QUORATE, "apply", member.config, "--yes"], self.path("apply.log"), env=self.env)

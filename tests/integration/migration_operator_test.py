@@ -25,7 +25,7 @@ class Operator(MigrationTest):
         members = self.found_with_nodes([[source]], names=names, **self.SLOW)
         self.fill(members[0], MANY)
         self.begin(members[0], "add", target.address)
-        wait_until(lambda: self.migration(members[-1]).get("keys_copied"), "some copies")
+        wait_until(lambda: all(self.migration(one).get("keys_copied") for one in members), "some copies")
         return members, source, target
 
     def test_a_pool_without_a_migration_says_so(self):
@@ -91,7 +91,8 @@ class Operator(MigrationTest):
     @slow
     def test_the_runbook_brings_the_keys_back_when_a_target_loses_them_after_the_cutover(self):
         (source,), (target,) = self.nodes(2)
-        a, = self.found_with_nodes([[source]], probe_interval="200ms")  # so the cleanup waits for 10 s
+        self.TIMES = {**self.TIMES, "probe_interval": "200ms"}  # so the cleanup waits for 10 s
+        a, = self.found_with_nodes([[source]])
         self.fill(a)
         self.begin(a, "add", target.address)
         self.wait_for_state(a, "cleaning")
