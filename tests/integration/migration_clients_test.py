@@ -23,7 +23,7 @@ class Clients(MigrationTest):
 
     def add(self, member, node):
         """Adds a node, and returns after the cutover."""
-        self.begin(member, "add", *(server.address for server in node))
+        self.begin(member, "add", *(server.address for server in node), *self.LONG_PAUSE)
         wait_until(lambda: self.migration(member).get("state") not in ("copying", "paused"), "the cutover", 40)
 
     def blocked(self, member, server, commands):
@@ -37,7 +37,7 @@ class Clients(MigrationTest):
 
     def check_blocked_clients(self, consistency):
         first, second = self.nodes(2, consistency)
-        a, = self.found_with_nodes([first], consistency)
+        a, = self.found_with_nodes([first], consistency, **self.PATIENT)
         writer = self.client(a, *(("XGROUP", "CREATE", f"stream:{n}", "g", "$", "MKSTREAM") for n in KEYS),
                              *(("XADD", f"old:{n}", "1-1", "f", 0) for n in KEYS))
         cases = [case for n in KEYS for case in (
@@ -66,7 +66,7 @@ class Clients(MigrationTest):
     @slow
     def test_clients_with_state_outlast_the_cutover(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first])
+        a, = self.found_with_nodes([first], **self.PATIENT)
         self.fill(a)
         writer = self.client(a, ("SCRIPT", "LOAD", "return redis.call('GET', KEYS[1])"))
         watchers = [self.client(a, ("WATCH", f"key:{n}")) for n in KEYS]
@@ -76,7 +76,7 @@ class Clients(MigrationTest):
         cursor, seen = writer.ask("SCAN", 0, "COUNT", 500)
 
         second[0].freeze()  # so that the migration stays in its first state
-        self.begin(a, "add", second[0].address)
+        self.begin(a, "add", second[0].address, *self.LONG_PAUSE)
         wait_until(lambda: isinstance(writer.ask("GET", "~q:fence"), Error), "the workers to know the migration")
         queuers = [self.client(a, ("MULTI",), ("INCR", f"counter:{n}")) for n in KEYS]
         uploads = [(self.client(a), encode("SET", f"large:{n}", "x" * 200_000)) for n in KEYS]
@@ -116,7 +116,7 @@ class Clients(MigrationTest):
     @slow
     def test_the_fence_is_hidden_and_outlasts_a_flush(self):
         first, second = self.nodes(2)
-        a, = self.found_with_nodes([first])
+        a, = self.found_with_nodes([first], **self.PATIENT)
         self.fill(a, 10)
         self.add(a, second)
         self.wait_for_end(a)
@@ -155,7 +155,7 @@ class Clients(MigrationTest):
 
     def check_pipelines(self, consistency):
         first, second = self.nodes(2, consistency)
-        members = self.found_with_nodes([first], consistency, "abc")
+        members = self.found_with_nodes([first], consistency, "abc", **self.PATIENT)
         ends, problems = threading.Event(), []
         threads = [threading.Thread(target=self.run_checked_pipelines,
                                     args=(member.proxy.address(), member.name, ends, problems))

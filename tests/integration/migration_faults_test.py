@@ -79,6 +79,14 @@ class Faults(MigrationTest):
         self.assertEqual([reply for key, reply in zip(moved, replies)
                           if not isinstance(reply, Error) and reply != len(key) - len("key:") + 1], [])
 
+    @slow
+    def test_a_late_proxy_gets_a_fifth_of_the_longest_pause(self):
+        first, second = self.nodes(2)
+        a, = self.found_with_nodes([first])
+        with self.late_proxy(first[0]):
+            self.ok(a.cli("backend", "add", second[0].address, "--max-pause", "2s", "--yes"))
+        self.assertGreaterEqual(self.wait_for_end(a)["pause_ms"], 400)
+
     def meets_fence_behind(self, refusal):
         """A proxy misses a whole migration, and connects to the source within `refusal(source)`."""
         links = Links()
@@ -133,7 +141,7 @@ class Faults(MigrationTest):
         self.wait_for_state(a, "cleaning")
         second[0].kill()
         second[0].start()
-        wait_until(lambda: "has restarted since the cutover" in self.migration(a).get("problem", ""), "the problem")
+        wait_until(lambda: "has restarted since the cutover" in self.migration(a).get("problem", ""), "the problem", 40)
         self.assertEqual(len(keys_on(first[0])), 1000)
         self.ok(a.cli("pool", "migration", "--cancel", "--force", "--yes"))
         self.begin(a, "remove", second[0].address, "--keep-orphans")

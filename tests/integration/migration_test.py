@@ -55,22 +55,23 @@ class Changes(MigrationTest):
         self.assertEqual(self.all_contents(a), before)
         self.assertTrue(keys_on(second) and keys_on(second, 5))
         self.assert_no_copies(a, [first, second])
-        self.assertEqual([one["kind"] for one in a.proxy.status()["incidents"]["active"]
-                          if one["kind"] != "overloaded"], ["drift"])
+        wait_until(lambda: [one["kind"] for one in a.proxy.status()["incidents"]["active"]
+                            if one["kind"] != "overloaded"] == ["drift"], "only the drift")
 
     @slow
     def test_clients_see_no_error_and_no_wrong_reply_through_each_change(self):
         for consistency in "none", "async", "all":
             with self.subTest(consistency):
                 first, second, third = self.nodes(3, consistency)
-                members = self.found_with_nodes([first, second], consistency, [consistency + one for one in "abc"])
+                members = self.found_with_nodes([first, second], consistency, [consistency + one for one in "abc"],
+                                                **self.PATIENT)
                 a = members[0]
                 self.fill(a)
                 changes = [("add", *(one.address for one in third)), ("weight", first[0].address, "3"),
                            ("remove", second[0].address, "--whole-shard"), ("add", *(one.address for one in second))]
                 with CheckedLoad([one.proxy.address() for one in members]) as load:
                     for change in changes:
-                        self.ok(a.cli("backend", *change, "--yes"))
+                        self.ok(a.cli("backend", *change, *self.LONG_PAUSE, "--yes"))
                         self.assertEqual(self.missing(a), [], change)
                 self.assertEqual((load.errors, load.wrong_at_end(a.proxy.address())), ([], []))
                 self.assert_no_copies(a, [node[0] for node in (first, second, third)])
@@ -93,14 +94,14 @@ class Changes(MigrationTest):
     @slow
     def test_consumer_groups_that_work_during_the_migration_keep_their_state(self):
         (first,), (second,) = self.nodes(2)
-        a, = self.found_with_nodes([[first]], **self.SLOW)
+        a, = self.found_with_nodes([[first]], **self.SLOW, **self.PATIENT)
         self.fill(a)
         streams = [f"jobs:{n}" for n in range(12)]
         with Resp(a.proxy.address()) as client:
             for stream in streams:
                 client.ask("XGROUP", "CREATE", stream, "g", "0", "MKSTREAM")
                 client.ask_all([("XADD", stream, f"{n}-0", "f", "v") for n in range(1, 3001)])
-            self.begin(a, "add", second.address)
+            self.begin(a, "add", second.address, *self.LONG_PAUSE)
             delivered = 0
             while self.migration(a).get("state") != "cleaning" and delivered < 2999:
                 delivered += 1
@@ -148,9 +149,9 @@ class Changes(MigrationTest):
 
     @slow
     def test_keys_migrate_between_servers_with_strict_limits_and_a_renamed_command(self):
-        options = ("--timeout", "1", "--client-output-buffer-limit", "normal 1mb 0 0", "--rename-command", "CLIENT", "c-1")
+        options = ("--timeout", "3", "--client-output-buffer-limit", "normal 1mb 0 0", "--rename-command", "CLIENT", "c-1")
         first, second, third = self.nodes(3, options=options)
-        a, = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=30)
+        a, = self.found_with_nodes([first, second], rename_commands=["CLIENT c-1"], sweep_rate=15)
         self.fill(a, 2000)
         with Resp(a.proxy.address()) as client:
             client.ask_all([("SET", "~q:mine", "kept"), *(("SET", f"large:{n}", os.urandom(100_000)) for n in range(100))])

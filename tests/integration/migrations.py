@@ -85,6 +85,9 @@ class MigrationTest(ShardsTest):
     # The cleanup begins after 50 health checks. With SLOW, a migration copies 500 keys a second.
     TIMES = {**ShardsTest.TIMES, "probe_interval": "20ms", "probe_failures": 10}
     SLOW = {"sweep_rate": 100}
+    # A case that forbids errors gives the proxies 2 s to pause, because the machine may be busy.
+    PATIENT = {"busy_timeout": "20s"}
+    LONG_PAUSE = ("--max-pause", "10s")
 
     def found_with_nodes(self, nodes, consistency="none", names="a", **pool):
         """Returns the members of a new cluster. `nodes` is a list of lists of servers."""

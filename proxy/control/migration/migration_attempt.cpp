@@ -17,7 +17,7 @@ using cluster::MigrationMutation;
 using cluster::MigrationState;
 using cluster::mutated;
 
-/// The time that proxies get to pause by themselves.
+/// Proxies get this time to pause by themselves, or a fifth of the longest pause if that is more.
 constexpr std::chrono::milliseconds kProxyGrace{100};
 /// A further round would not make the pause noticeably shorter.
 constexpr std::chrono::milliseconds kShortRound{5};
@@ -189,7 +189,7 @@ CopierTask MigrationAttempt::task_for(CopierStep step, const cluster::ClusterMap
   task_began_ = now;
   CopierTask task{.step = step, .epoch = epoch_};
   if (step == CopierStep::kAwaitProxies) {
-    task.timeout = std::min<base::Duration>(kProxyGrace, max_pause_ / 2);
+    task.timeout = std::min(std::max<base::Duration>(kProxyGrace, max_pause_ / 5), max_pause_ / 2);
   }
   for (auto& [node, used] : servers_) {
     if (step == CopierStep::kConnect) task.servers[node] = used.server.backend;
