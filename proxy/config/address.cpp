@@ -86,7 +86,10 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
 std::string hint(std::string_view text) {
   if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
     const bool means_tls = text.starts_with("rediss:");
-    return quote(text) + " is a URL; write only host:port" +
+    const bool has_login = text.find('@') != std::string_view::npos;  // it must not be shown
+    return (has_login ? "the address is a URL; write only host:port, and the login in \"user\" and "
+                        "\"password\""
+                      : quote(text) + " is a URL; write only host:port") +
            (means_tls ? ", and name a [tls.NAME] in \"tls\" or \"backend_tls\"" : "");
   }
   if (text.starts_with('/')) return "write \"unix:" + std::string(text) + "\" for a unix socket";

@@ -76,6 +76,16 @@ bool is_pem(const std::vector<Glyph>& glyphs, size_t at) {
   return text.find("-----BEGIN") != std::string::npos;
 }
 
+// Returns the "@" that ends the login of a URL whose "://" ends before `at`, or else `at`.
+size_t login_end(const std::vector<Glyph>& glyphs, size_t at) {
+  if (at < 3 || glyphs[at - 3].text + glyphs[at - 2].text + glyphs[at - 1].text != "://") return at;
+  size_t end = at;
+  for (size_t i = at; i < glyphs.size() && glyphs[i].text != "\"" && glyphs[i].text != "'"; ++i) {
+    if (glyphs[i].text == "@") end = i;
+  }
+  return end;
+}
+
 // Replaces the value of every password on the line by a mask of fixed width.
 std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
   std::vector<Glyph> shown;
@@ -84,7 +94,10 @@ std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
   for (size_t i = 0; i < glyphs.size();) {
     const std::string& text = glyphs[i].text;
     shown.push_back(glyphs[i++]);
-    if (is_key_character(text)) {
+    if (const size_t at_sign = login_end(glyphs, i); at_sign != i) {
+      for (char c : kMask) shown.push_back({std::string(1, c), glyphs[i].column});
+      i = at_sign;
+    } else if (is_key_character(text)) {
       if (key_ended) key.clear();
       key_ended = false;
       key += text;
