@@ -99,6 +99,11 @@ class Init(ShardsTest):
         self.assertEqual(stat.S_IMODE(os.stat(self.path("password")).st_mode), 0o600)
         self.ok(run(QUORATE, "check", "--online", self.path("quorate.toml")))
 
+    def test_a_user_that_cannot_log_in_is_not_left_out_of_the_file(self):
+        server = self.shard_server("--user", "app", "on", ">right", "~*", "&*", "+@all")
+        self.assert_refused("does not accept the user app", server, "--user", "app", "--password-file", self.write("1", "wrong"))
+        self.ok(self.init(server, "--user", "app", "--password-file", self.write("2", "right")))
+
     def test_tls_and_different_passwords_reach_the_file(self):
         ca = Authority(self.folder)
         servers = [self.shard_server("--requirepass", word, "--tls-replication", "yes", tls=ca.issue(HOST))

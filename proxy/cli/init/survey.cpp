@@ -146,6 +146,10 @@ std::string Survey::look_at(SurveyedServer& server) {
   const redis::Info info(reply);
   take_info(info, server);
   if (server.kind != ServerKind::kRedis) return {};
+  if (!options_.user.empty() && server.login.user.empty() && server.login.password.empty()) {
+    return "does not accept the user " + options_.user +
+           ": give its password with --password-file or QUORATE_PASSWORD, or leave out --user";
+  }
   // Such a server must not be taken for an empty one.
   if (info["loading"] == "1") return "is loading its data: try again later";
   if (!info.fields().contains("# Keyspace")) return "does not tell its keys in INFO";
