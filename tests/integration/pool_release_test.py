@@ -97,7 +97,8 @@ class Release(FaultsTest):
         self.through(member, "SET", "k", "v")
         ask(replica, "ACL", "SETUSER", "proxy", "-replicaof")
         self.assertIn("is not finished", member.cli("pool", "release", "--yes").stderr)
-        self.assertIn("run quorate pool release", (lambda done: done.stdout + done.stderr)(member.cli("status")))
+        wait_until(lambda: any(one["command"].startswith("quorate pool release -p p")
+                               for one in member.proxy.status()["incidents"]["active"]), "the incident")
         member.kill()
         ask(replica, "SAVE")
         replica.kill()
@@ -111,6 +112,18 @@ class Release(FaultsTest):
         self.ok(member.cli("pool", "release", "--yes"))
         self.assert_replicates(primary, replica)
         self.assertEqual((ask(replica, "GET", "k"), setting(replica, "masteruser")), (b"v", "proxy"))
+
+    @slow
+    def test_a_replica_gets_no_login_that_may_not_replicate(self):
+        user = "user proxy on >word ~* &* +@all"
+        primary, replica = servers = self.with_password(user), self.with_password(user)
+        member, = self.found_shard(servers, user="proxy")
+        for command in "psync", "replconf":
+            ask(primary, "ACL", "SETUSER", "proxy", "+@all", f"-{command}")
+            self.assertRegex(member.cli("pool", "release", "--yes").stderr, r"nothing was changed.*\+psync \+replconf")
+        ask(primary, "ACL", "SETUSER", "proxy", "+@all")
+        self.assertIn("included files have no `replicaof`", self.ok(member.cli("pool", "release", "--yes")))
+        self.assert_replicates(primary, replica)
 
     @slow
     def test_each_shard_becomes_a_primary_with_replicas_and_the_ring_stays(self):

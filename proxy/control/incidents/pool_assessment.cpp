@@ -54,6 +54,7 @@ void PoolAssessment::run() {
     assess_members();
   }
   assess_write_errors();
+  assess_release();
   assess_setup();
   assess_other_backends();
   assess_failed_commands();
@@ -317,6 +318,17 @@ void PoolAssessment::assess_write_errors() {
   incident.advice =
       advice_on_write_error(situation_.workers.write_error(*refusers.begin()), pool_.protocol);
   incident.command.clear();
+}
+
+void PoolAssessment::assess_release() {
+  const cluster::Pool* agreed = situation_.map.find_pool(pool_.name);
+  if (agreed == nullptr || agreed->release != cluster::ReleaseStage::kReleasing) return;
+  Finding& finding = add(IncidentKind::kServerSetup, Severity::kDegraded,
+                         "does not fail over, and may have no replica", Ids());
+  finding.certainty = Certainty::kPassing;
+  finding.incident.why = "its release is not finished";
+  finding.incident.advice = "finish the release";
+  finding.incident.command = "quorate pool release -p " + pool_.name + situation_.admin_option;
 }
 
 void PoolAssessment::assess_setup() {

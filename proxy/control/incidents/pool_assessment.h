@@ -35,6 +35,7 @@ class PoolAssessment {
   void assess_write_errors();
   void assess_damage();
   void assess_gc();
+  void assess_release();
   void assess_setup();
   void assess_other_backends();
   void assess_failed_commands();

@@ -152,6 +152,12 @@ class ShardRelease {
     // A link replaces all data of the replica, so that data must not be the only copy of anything.
     const failover::ServerState& source = primary().seen;
     if (!primary().problem().empty()) return server.fail("has no primary that could be released");
+    if (!may_replicate_from(primary())) {
+      return server.fail(fmt::format(
+          "would get this proxy's login for {}, which may not replicate: give that user +psync "
+          "+replconf",
+          primary().plan.address.text()));
+    }
     const bool is_copy = seen.is_replica && seen.replid == source.replid;
     const bool is_older =
         source.run_id == shard_.primary_run_id && origin && seen.mark.view <= shard_.view;
@@ -160,6 +166,12 @@ class ShardRelease {
         fmt::format("may have keys that {} lacks: send REPLICAOF to the one of the two whose data "
                     "you do not need, and set its masteruser and masterauth",
                     primary().plan.address.text()));
+  }
+
+  /// A primary checks the rights, and then ignores or refuses these forms.
+  static bool may_replicate_from(ServerInRelease& source) {
+    return !source.ask({"REPLCONF", "capa", "eof"}).starts_with("-NOPERM") &&
+           !source.ask({"PSYNC", "no-id", "0", "failover"}).starts_with("-NOPERM");
   }
 
   void set_role(ServerInRelease& server) {
@@ -258,7 +270,14 @@ class ShardRelease {
     std::string why = why_no_rewrite(server);
     if (why.empty()) {
       const std::string reply = server.ask({"CONFIG", "REWRITE"});
-      if (!reply.starts_with('-')) return;
+      if (!reply.starts_with('-')) {
+        if (&server == &primary() && servers_.size() > 1) {
+          note(server,
+               "is the primary: make sure that its command line and its included files have no "
+               "`replicaof`, because CONFIG REWRITE does not change them");
+        }
+        return;
+      }
       why = "CONFIG REWRITE fails (" + ServerInRelease::error_in(reply) + ")";
     }
     if (!server.plan.is_replica && why.starts_with("CONFIG")) {
