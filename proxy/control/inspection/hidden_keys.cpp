@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "consensus/base/format.h"
 #include "proxy/control/plan/seed.h"
@@ -20,21 +21,29 @@ constexpr size_t kKeysOfUnusedServer = 5;
 /// says so.
 constexpr size_t kKeysOfOwnShard = 5;
 
-/// Returns true if another backend may have written keys into the same database.
-bool shares_database(const config::Settings& settings, const config::BackendSettings& server) {
-  return std::ranges::any_of(settings.pools, [&](const config::PoolSettings& pool) {
-    return std::ranges::any_of(pool.backends, [&](const config::BackendSettings& other) {
-      return &other != &server && other.db == server.db &&
-             other.address.port == server.address.port &&
-             other.address.text() == server.address.text();
-    });
-  });
+/// Returns the databases of `server` into which other backends may have written keys.
+std::set<uint32_t> foreign_databases_of(const config::Settings& settings,
+                                        const config::BackendSettings& server) {
+  std::set<uint32_t> databases;
+  for (const config::PoolSettings& pool : settings.pools) {
+    for (const config::BackendSettings& other : pool.backends) {
+      if (&other != &server && other.address.port == server.address.port &&
+          other.address.text() == server.address.text()) {
+        databases.insert(other.db);
+      }
+    }
+  }
+  return databases;
+}
+
+std::string shown_address_of(const KeySample& sample) {
+  return sample.server.secrets.contains("address") ? "a server" : sample.server.address.text();
 }
 
 }  // namespace
 
-std::vector<config::BackendSettings> servers_to_sample(const config::Settings& settings,
-                                                       const config::PoolSettings& pool) {
+std::vector<KeySample> servers_to_sample(const config::Settings& settings,
+                                         const config::PoolSettings& pool) {
   const bool routes_keys =
       std::ranges::any_of(pool.rules, [](const auto& rule) { return !rule.pool.empty(); });
   const auto used = std::ranges::count(pool.backends, false, &config::BackendSettings::spare);
@@ -43,12 +52,14 @@ std::vector<config::BackendSettings> servers_to_sample(const config::Settings& s
       (used < 2 && !routes_keys)) {
     return {};
   }
-  std::vector<config::BackendSettings> servers;
+  std::vector<KeySample> samples;
   for (size_t i = 0; i < std::min(pool.backends.size(), kMaxSampledServers); ++i) {
     const config::BackendSettings& server = pool.backends[i];
-    if (!server.spare && !shares_database(settings, server)) servers.push_back(server);
+    KeySample sample{.server = server, .foreign_databases = foreign_databases_of(settings, server)};
+    if (!server.spare && !sample.foreign_databases.contains(server.db))
+      samples.push_back(std::move(sample));
   }
-  return servers;
+  return samples;
 }
 
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
@@ -93,13 +104,19 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
     has_served = has_served || hidden * kKeysForOneOrphan < sample.keys.size();
     if (hidden <= max_hidden) continue;
     max_hidden = hidden;
-    const bool is_secret = sample.server.secrets.contains("address");
     verdict.text = fmt::format("it would hide {} of the {} that were sampled on {}, because {}",
                                base::format_count(hidden), base::counted(sample.keys.size(), "key"),
-                               is_secret ? "a server" : sample.server.address.text(), cause);
+                               shown_address_of(sample), cause);
+  }
+  const bool may_refuse = pool.on_eject != config::OnEject::kRehash;
+  const auto locked = std::ranges::find_if(samples, &KeySample::refuses_login);
+  if (max_hidden == 0 && may_refuse && !may_have_served && locked != samples.end()) {
+    return {"it may hide keys, because " + shown_address_of(*locked) +
+                " refuses the login, and so its keys cannot be checked",
+            true};
   }
   const bool is_first = !may_have_served || (!has_served && missed_at_empty >= kKeysOfUnusedServer);
-  verdict.refuses = max_hidden != 0 && pool.on_eject != config::OnEject::kRehash && is_first;
+  verdict.refuses = max_hidden != 0 && may_refuse && is_first;
   return verdict;
 }
 

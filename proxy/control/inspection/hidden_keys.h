@@ -15,10 +15,13 @@ namespace quorate::control {
 
 struct KeySample {
   config::BackendSettings server;
-  bool has_mark = false;    ///< a cluster has marked the server's data
-  bool is_replica = false;  ///< of any server
-  bool is_empty = false;    ///< the server has answered that it has no key at all
-  std::vector<std::string> keys{};
+  std::set<uint32_t> foreign_databases{};  ///< those of other backends at the same address
+  bool refuses_login = false;
+  bool has_mark = false;            ///< a cluster has marked the server's data
+  bool is_replica = false;          ///< of any server
+  bool is_empty = false;            ///< the server has answered that it has no key at all
+  std::vector<std::string> keys{};  ///< first those of the backend's `db`
+  size_t keys_of_own_database = 0;
   /// Those of `keys` that the first server with keys in the same shard lacks.
   std::set<std::string> only_here{};
 };
@@ -28,13 +31,14 @@ struct FirstStartVerdict {
   bool refuses = false;
 };
 
-/// Returns the servers of the pool whose keys tell something. Empty if no key can be hidden.
-std::vector<config::BackendSettings> servers_to_sample(const config::Settings& settings,
-                                                       const config::PoolSettings& pool);
+/// Returns an empty sample for each server of the pool whose keys tell something, or none if no key
+/// can be hidden.
+std::vector<KeySample> servers_to_sample(const config::Settings& settings,
+                                         const config::PoolSettings& pool);
 
 /// A cache whose ring changes with each ejection only gets a warning. So does a pool that
 /// `may_have_served`, unless the ring looks for several keys at an empty server, and no server fits
-/// the ring.
+/// the ring. Otherwise a refused login stops the pool too, because no later check would follow.
 FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_have_served,
                                     const std::vector<KeySample>& samples);
 

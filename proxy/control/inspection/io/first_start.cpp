@@ -42,8 +42,22 @@ bool add_to_sample(KeySample& sample, std::string key) {
   return sample.keys.size() < kSampledKeys;
 }
 
+/// Adds keys of the connection's database.
+void sample_database(client::BlockingClient& server, KeySample& sample) {
+  std::string cursor = "0";
+  for (size_t i = 0; i < kMaxSamplePages && sample.keys.size() < kSampledKeys; ++i) {
+    keys::ask_for_page(server, cursor);
+    const auto page = keys::receive_page(server, cursor);
+    if (!page) return;
+    for (const std::string& key : page.value()) add_to_sample(sample, key);
+    if (cursor == "0") return;
+  }
+}
+
 void sample_redis(KeySample& sample) {
   client::BlockingClient server = connect_for_sample(sample.server, config::Protocol::kRedis);
+  sample.refuses_login =
+      server.cause().starts_with("NOAUTH") || server.cause().find("password") != std::string::npos;
   const std::string text = server.ask({"INFO"});
   const redis::Info info(text);
   if (text.starts_with('$') && info.keys() == 0) {
@@ -56,13 +70,16 @@ void sample_redis(KeySample& sample) {
   server.send(request);
   sample.has_mark = redis::mark_in(server.receive()).has_value();
   if (!select_database(server, sample.server.db)) return;
-  std::string cursor = "0";
-  for (size_t i = 0; i < kMaxSamplePages && sample.keys.size() < kSampledKeys; ++i) {
-    keys::ask_for_page(server, cursor);
-    const auto page = keys::receive_page(server, cursor);
-    if (!page) return;
-    for (const std::string& key : page.value()) add_to_sample(sample, key);
-    if (cursor == "0") return;
+  sample_database(server, sample);
+  sample.keys_of_own_database = sample.keys.size();
+  if (sample.server.db != 0) return;  // clients cannot select another database then
+  for (const auto& [name, counts] : info.fields()) {
+    const auto database =
+        static_cast<uint32_t>(name.starts_with("db") ? redis::info_number(name.substr(2)) : 0);
+    if (database != 0 && !sample.foreign_databases.contains(database) &&
+        select_database(server, database)) {
+      sample_database(server, sample);
+    }
   }
 }
 
@@ -84,7 +101,7 @@ void sample_memcached(KeySample& sample) {
 /// count.
 void compare_with_first(KeySample& sample, const config::BackendSettings& first) {
   constexpr size_t kComparedKeysOfShard = 100;
-  sample.keys.resize(std::min(sample.keys.size(), kComparedKeysOfShard));
+  sample.keys.resize(std::min(sample.keys_of_own_database, kComparedKeysOfShard));
   client::BlockingClient primary = connect_for_sample(first, config::Protocol::kRedis);
   client::BlockingClient own = connect_for_sample(sample.server, config::Protocol::kRedis);
   if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;
@@ -101,16 +118,14 @@ void compare_with_first(KeySample& sample, const config::BackendSettings& first)
 }
 
 /// Samples the servers of one node of the ring.
-std::vector<KeySample> sample_node(const std::vector<config::BackendSettings>& servers,
+std::vector<KeySample> sample_node(const std::vector<KeySample>& servers,
                                    config::Protocol protocol) {
   std::vector<KeySample> samples;
-  for (const config::BackendSettings& server : servers) {
-    KeySample sample{.server = server};
+  for (KeySample sample : servers) {
     protocol == config::Protocol::kRedis ? sample_redis(sample) : sample_memcached(sample);
-    const auto has_keys = [](const KeySample& one) { return !one.keys.empty(); };
+    const auto has_keys = [](const KeySample& one) { return one.keys_of_own_database != 0; };
     const auto first = std::ranges::find_if(samples, has_keys);
-    if (first != samples.end() && has_keys(sample) && protocol == config::Protocol::kRedis &&
-        !sample.is_replica) {
+    if (first != samples.end() && has_keys(sample) && !sample.is_replica) {
       compare_with_first(sample, first->server);
     }
     samples.push_back(std::move(sample));
@@ -121,11 +136,10 @@ std::vector<KeySample> sample_node(const std::vector<config::BackendSettings>& s
 /// The samples of one pool. Each node has a thread, which owns all that it uses.
 class PoolSampling {
  public:
-  PoolSampling(const config::PoolSettings& pool,
-               const std::vector<config::BackendSettings>& servers)
+  PoolSampling(const config::PoolSettings& pool, const std::vector<KeySample>& servers)
       : pool_(pool) {
-    std::map<std::string, std::vector<config::BackendSettings>> nodes;
-    for (const config::BackendSettings& one : servers) nodes[one.shard_name()].push_back(one);
+    std::map<std::string, std::vector<KeySample>> nodes;
+    for (const KeySample& one : servers) nodes[one.server.shard_name()].push_back(one);
     for (auto& entry : nodes) {
       std::packaged_task<std::vector<KeySample>()> task(
           [node = std::move(entry.second), protocol = pool.protocol] {
