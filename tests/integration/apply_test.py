@@ -13,9 +13,9 @@ from harness import HOST, QUORATE, free_port, run, slow, wait_until
 from resp import Resp
 
 
-def store(server, keys=KEYS):
+def store(server, keys=KEYS, first=("PING",)):
     with Resp(server.address) as client:
-        client.ask_all([("SET", key, key) for key in keys])
+        client.ask_all([first, *(("SET", key, key) for key in keys)])
 
 
 class InCluster(ApplyTest):
@@ -51,6 +51,28 @@ class InCluster(ApplyTest):
         self.edit([member], backends=[[replica.address, primary.address]])
         self.assertEqual(self.applied(member), ["reload"])
         self.assertEqual(self.found_keys(member.proxy), len(KEYS))
+
+    @slow
+    def test_one_server_becomes_two_shards_with_replicas_in_one_apply(self):
+        member, first = self.one_server()
+        servers = [first.address] + [self.shard_server().address for _ in range(3)]
+        self.edit([member], consistency="all", backends=[servers[:2], servers[2:]])
+        self.applied(member)
+        self.assertEqual((self.found_keys(member.proxy), self.counting(member)), (len(KEYS), set(servers)))
+
+    def test_a_listener_goes_to_another_pool_only_with_a_flag(self):
+        member, _ = self.one_server()
+        member.pools["q"] = {"protocol": "redis", "listen": member.pools["p"]["listen"], "backends": [self.redis().address]}
+        self.edit([member], listen=f"{HOST}:{free_port()}")
+        self.assertIn("--allow-hidden-keys", self.refused(member))
+        self.assertEqual(self.applied(member, "--allow-hidden-keys"), ["reload"])
+
+    def test_a_released_pool_may_stay_in_the_file(self):
+        self.other_pools = {"q": {"protocol": "redis", "listen": f"{HOST}:{free_port()}", "backends": [self.redis().address]}}
+        member, = self.found_with_shards(self.shard_servers())
+        wait_until(lambda: member.cli("pool", "release", "-p", "p", "--yes").returncode == 0, "the release")
+        self.edit([member], "q", readmit_after=7)
+        self.assertEqual(self.applied(member), ["reload", "pool set --readmit-after 7 --pool q"])
 
     def test_a_plan_is_refused_if_the_cluster_has_changed(self):
         member, _ = self.one_server()
@@ -251,6 +273,21 @@ class FirstStart(ApplyTest):
         store(other, KEYS[50:100])
         member = self.lone_member(consistency="async", backends=[[one.address, other.address]])
         self.assertIn("the primary of its shard lacks them", self.refusal(member.proxy))
+
+    def test_each_database_that_clients_can_select_is_checked(self):
+        one, other = self.redis(), self.redis()
+        store(one, first=("SELECT", 3))
+        pool = {"backends": [one.address, other.address]}
+        self.assertIn("it would hide", self.refusal(self.quorate({"p": pool}, ready=False)))
+        self.quorate({"p": pool, "q": {"backends": [{"address": one.address, "db": 3}]}})
+
+    def test_a_wrong_password_does_not_let_a_pool_start_unchecked(self):
+        servers = [self.redis("--requirepass", "word") for _ in range(2)]
+        store(servers[0], first=("AUTH", "word"))
+        member = self.lone_member(backends=[{"address": one.address, "password": "typo"} for one in servers])
+        self.assertIn("refuses the login", self.refusal(member.proxy))
+        self.edit([member], backends=[{"address": one.address, "password": "word"} for one in servers])
+        self.assertIn("it would hide", member.proxy.reload().stderr)
 
     def test_a_flag_starts_the_pool_and_later_starts_only_warn(self):
         servers = [self.redis(), self.redis()]

@@ -32,6 +32,7 @@ class PoolSteps {
     set_health_checks(/*is_last=*/false);
     for_each_node(&PoolSteps::remove_spare);
     if (now_.current.is_quorum()) replace_quorum_servers();
+    if (needs_first_replicas()) set_consistency();
     for_each_node(&PoolSteps::add_node);
     if (now_.current.replicas > now_.wanted.replicas) set_replicas();
     for_each_node(&PoolSteps::replace_backend);
@@ -113,6 +114,14 @@ class PoolSteps {
     return std::ranges::any_of(now_.nodes, [&](const NodeMatch& node) {
       return node.wanted && node.wanted->find(address) != nullptr;
     });
+  }
+
+  /// Returns true if a new node comes with replicas, which the pool cannot have yet.
+  bool needs_first_replicas() const {
+    const auto has_replicas = [](const NodeMatch& node) {
+      return !node.current && node.wanted->servers.size() > 1;
+    };
+    return agreed().shards.empty() && std::ranges::any_of(now_.nodes, has_replicas);
   }
 
   /// An interrupted `apply` may have added these servers.
@@ -397,7 +406,7 @@ std::set<std::string> surplus_pools(const config::Settings& file, const cluster:
 /// the keys are.
 bool hides_keys_by_reload(const std::string& line) {
   const std::string path = line.substr(0, line.find(": "));
-  return line.ends_with(kNewDnsName) ||
+  return line.ends_with(kNewDnsName) || line.ends_with(kOtherPool) ||
          std::ranges::any_of(
              std::array{"].db", ".protocol", ".discovery", ".sentinel_name", ".resolve"},
              [&](const char* key) { return path.ends_with(key); });
@@ -481,6 +490,7 @@ std::vector<Difference> differences_to_apply(const config::Settings& file,
     if (agreed != nullptr && agreed->migration) {
       found.push_back({pool.name, "", "its keys are still migrating"});
     } else if (agreed != nullptr) {
+      if (agreed->is_released()) continue;
       std::ranges::move(differences_in(compare_pool(file, pool, map, *agreed)),
                         std::back_inserter(found));
     } else if (pool.discovery == config::Discovery::kNone) {
@@ -517,7 +527,8 @@ OrMessage<ApplyPlan> plan_apply(const config::Settings& file, const cluster::Clu
     }
   }
   for (const config::PoolSettings& pool : file.pools) {
-    if (is_in_scope(context, pool.name) && map.find_pool(pool.name) != nullptr)
+    const cluster::Pool* agreed = map.find_pool(pool.name);
+    if (is_in_scope(context, pool.name) && agreed != nullptr && !agreed->is_released())
       PoolSteps(simulator, file, pool).add_all();
   }
   // A pool with rules goes before the pools that its rules name.

@@ -55,7 +55,8 @@ struct ApplyPlan {
   std::vector<AwaitedServers> results;  ///< after all steps
 };
 
-/// Returns what `quorate diff` shows of the pools.
+/// Returns what `quorate diff` shows of the pools. A released pool takes no changes, and is left
+/// out.
 std::vector<Difference> differences_to_apply(const config::Settings& file,
                                              const cluster::ClusterMap& map,
                                              const ApplyContext& context);

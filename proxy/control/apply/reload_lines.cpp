@@ -68,6 +68,18 @@ bool adds_dns_name(const config::Change& change, const config::Settings& wanted)
   return false;
 }
 
+void add_listener_lines(const config::Settings& running, const config::PoolSettings& pool,
+                        std::vector<std::string>& lines) {
+  for (const config::PoolSettings& old : running.pools) {
+    const auto was_old = [&old](const config::Address& address) {
+      return std::ranges::count(old.listen, address.text(), &config::Address::text) != 0;
+    };
+    if (old.name == pool.name || std::ranges::none_of(pool.listen, was_old)) continue;
+    lines.push_back(fmt::format("pool.{}.listen: takes an address of pool {}{}", pool.name,
+                                old.name, kOtherPool));
+  }
+}
+
 uint32_t database_of(const config::PoolSettings& pool, const std::string& address,
                      const std::string& name) {
   const auto parsed = config::parse_address(address);
@@ -122,6 +134,7 @@ std::vector<std::string> reload_lines(const config::Settings& running,
       lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
     }
   }
+  for (const config::PoolSettings& pool : wanted.pools) add_listener_lines(running, pool, lines);
   if (!is_grouped) return lines;
   config::Settings next = wanted;
   keep_leaving_backends(running, map, next);

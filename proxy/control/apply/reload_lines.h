@@ -17,11 +17,13 @@ inline constexpr std::string_view kNeedsNewProcess = "  (not applied: needs quor
 /// The mark of a line with which a reload changes a ring, also in a cluster.
 inline constexpr std::string_view kNewDnsName =
     "  (a new DNS name: moves keys, which do not migrate)";
+/// The mark of a line with which a reload gives a listener to another pool.
+inline constexpr std::string_view kOtherPool = "  (new clients find the keys of another pool)";
 /// Follows the name of a pool in the diagnostics of a reload.
 inline constexpr std::string_view kDoesNotStart = " does not start: ";
 
-/// Returns one line for each change from `running` to `wanted`, and one for each backend of the
-/// map that gets another database.
+/// Returns one line for each change from `running` to `wanted`, for each listener that gets another
+/// pool, and for each backend of the map that gets another database.
 std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
                                       const cluster::ClusterMap& map);
