@@ -86,7 +86,7 @@ Parsed parse_unix(std::string_view text, std::string_view path) {
 std::string hint(std::string_view text) {
   if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
     const bool means_tls = text.starts_with("rediss:");
-    const bool has_login = text.find('@') != std::string_view::npos;  // it must not be shown
+    const bool has_login = text.find_first_of("@?") != std::string_view::npos;  // never shown
     return (has_login ? "the address is a URL; write only host:port, and the login in \"user\" and "
                         "\"password\""
                       : quote(text) + " is a URL; write only host:port") +

@@ -76,11 +76,16 @@ bool is_pem(const std::vector<Glyph>& glyphs, size_t at) {
   return text.find("-----BEGIN") != std::string::npos;
 }
 
-// Returns the "@" that ends the login of a URL whose "://" ends before `at`, or else `at`.
+// If "://" ends before `at`, returns the end of the URL's part that may have a password: its last
+// "@", or the end of a URL with a query. Otherwise returns `at`.
 size_t login_end(const std::vector<Glyph>& glyphs, size_t at) {
   if (at < 3 || glyphs[at - 3].text + glyphs[at - 2].text + glyphs[at - 1].text != "://") return at;
+  size_t quote = at - 1;
+  while (quote > 0 && glyphs[quote].text != "\"" && glyphs[quote].text != "'") --quote;
+  const size_t last = std::max(value_end(glyphs, quote), at + 1) - 1;
   size_t end = at;
-  for (size_t i = at; i < glyphs.size() && glyphs[i].text != "\"" && glyphs[i].text != "'"; ++i) {
+  for (size_t i = at; i < last; ++i) {
+    if (glyphs[i].text == "?") return last;
     if (glyphs[i].text == "@") end = i;
   }
   return end;
@@ -94,9 +99,9 @@ std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
   for (size_t i = 0; i < glyphs.size();) {
     const std::string& text = glyphs[i].text;
     shown.push_back(glyphs[i++]);
-    if (const size_t at_sign = login_end(glyphs, i); at_sign != i) {
+    if (const size_t login = login_end(glyphs, i); login != i) {
       for (char c : kMask) shown.push_back({std::string(1, c), glyphs[i].column});
-      i = at_sign;
+      i = login;
     } else if (is_key_character(text)) {
       if (key_ended) key.clear();
       key_ended = false;
