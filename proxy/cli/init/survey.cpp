@@ -146,7 +146,7 @@ std::string Survey::look_at(SurveyedServer& server) {
   const redis::Info info(reply);
   take_info(info, server);
   if (server.kind != ServerKind::kRedis) return {};
-  if (!options_.user.empty() && server.login.user.empty() && server.login.password.empty()) {
+  if (!options_.user.empty() && server.login.user.empty()) {
     return "does not accept the user " + options_.user +
            ": give its password with --password-file or QUORATE_PASSWORD, or leave out --user";
   }
