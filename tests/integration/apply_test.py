@@ -73,6 +73,8 @@ class InCluster(ApplyTest):
         wait_until(lambda: member.cli("pool", "release", "-p", "p", "--yes").returncode == 0, "the release")
         self.edit([member], "q", readmit_after=7)
         self.assertEqual(self.applied(member), ["reload", "pool set --readmit-after 7 --pool q"])
+        self.edit([member], readmit_after=9)
+        self.assertIn("not applied: the pool was released", self.ok(member.proxy.reload()))
 
     def test_a_plan_is_refused_if_the_cluster_has_changed(self):
         member, _ = self.one_server()
@@ -280,6 +282,15 @@ class FirstStart(ApplyTest):
         pool = {"backends": [one.address, other.address]}
         self.assertIn("it would hide", self.refusal(self.quorate({"p": pool}, ready=False)))
         self.quorate({"p": pool, "q": {"backends": [{"address": one.address, "db": 3}]}})
+
+    def test_a_database_of_another_program_does_not_stop_a_pool_that_has_served(self):
+        one, other = self.redis(), self.redis()
+        proxy = self.quorate({"p": {"backends": [one.address, other.address]}})
+        self.fill(proxy)
+        proxy.end()
+        store(one, first=("SELECT", 3))
+        store(other, [], first=("FLUSHALL",))
+        self.assertGreater(self.found_keys(self.quorate_with(proxy.config)), 0)
 
     def test_a_wrong_password_does_not_let_a_pool_start_unchecked(self):
         servers = [self.redis("--requirepass", "word") for _ in range(2)]

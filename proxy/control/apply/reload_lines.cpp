@@ -41,7 +41,9 @@ std::string line_in_cluster(const config::Change& change, const cluster::Cluster
     pool = key.substr(5, key.find('.', 5) - 5);
     key.remove_prefix(5 + pool.size() + 1);
     if (!is_agreed_key(key)) return config::render(change);
-    if (map.find_pool(pool) == nullptr) return change.text();
+    const cluster::Pool* agreed = map.find_pool(pool);
+    if (agreed == nullptr) return change.text();
+    if (agreed->is_released()) return change.text() + "  (not applied: the pool was released)";
   } else if (change.reload != config::Reload::kAgreed) {
     return config::render(change);
   }

@@ -79,8 +79,10 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
   size_t missed_at_empty = 0;
   for (const KeySample& sample : samples) {
     size_t hidden = 0;
+    size_t hidden_in_own = 0;
     std::string cause;
-    for (const std::string& key : sample.keys) {
+    for (size_t i = 0; i < sample.keys.size(); ++i) {
+      const std::string& key = sample.keys[i];
       const cluster::PrefixRule* rule = cluster::rule_for(rules, key);
       const auto owner = placement.explain(key).node;
       if (rule != nullptr && !rule->pool.empty()) {
@@ -100,8 +102,11 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
         continue;
       }
       ++hidden;
+      if (i < sample.keys_of_own_database) ++hidden_in_own;
     }
-    has_served = has_served || hidden * kKeysForOneOrphan < sample.keys.size();
+    // Another program may use another database of a server that has served.
+    has_served = has_served || hidden * kKeysForOneOrphan < sample.keys.size() ||
+                 hidden_in_own * kKeysForOneOrphan < sample.keys_of_own_database;
     if (hidden <= max_hidden) continue;
     max_hidden = hidden;
     verdict.text = fmt::format("it would hide {} of the {} that were sampled on {}, because {}",

@@ -21,7 +21,7 @@ struct KeySample {
   bool is_replica = false;          ///< of any server
   bool is_empty = false;            ///< the server has answered that it has no key at all
   std::vector<std::string> keys{};  ///< first those of the backend's `db`
-  size_t keys_of_own_database = 0;
+  size_t keys_of_own_database = 0;  ///< 0 for memcached
   /// Those of `keys` that the first server with keys in the same shard lacks.
   std::set<std::string> only_here{};
 };

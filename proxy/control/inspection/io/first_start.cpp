@@ -18,6 +18,8 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kSampledKeys = 1000;
+constexpr size_t kSampledKeysOfOtherDatabase = 100;
+constexpr uint32_t kMaxSampledDatabases = 16;
 constexpr size_t kMaxSamplePages = 20;
 constexpr size_t kMaxSampledPools = 16;  // at a time
 constexpr std::chrono::seconds kSampleReplyTimeout{1};
@@ -35,21 +37,22 @@ bool select_database(client::BlockingClient& connection, uint32_t database) {
   return database == 0 || connection.ask({"SELECT", std::to_string(database)}).starts_with('+');
 }
 
-/// Returns true while the sample has room.
-bool add_to_sample(KeySample& sample, std::string key) {
-  if (!key.starts_with(cluster::kReservedKeyPrefix) && sample.keys.size() < kSampledKeys)
+/// Returns true while the sample has fewer than `limit` keys.
+bool add_to_sample(KeySample& sample, std::string key, size_t limit) {
+  if (!key.starts_with(cluster::kReservedKeyPrefix) && sample.keys.size() < limit)
     sample.keys.push_back(std::move(key));
-  return sample.keys.size() < kSampledKeys;
+  return sample.keys.size() < limit;
 }
 
-/// Adds keys of the connection's database.
-void sample_database(client::BlockingClient& server, KeySample& sample) {
+/// Adds at most `count` keys of the connection's database.
+void sample_database(client::BlockingClient& server, KeySample& sample, size_t count) {
+  const size_t limit = sample.keys.size() + count;
   std::string cursor = "0";
-  for (size_t i = 0; i < kMaxSamplePages && sample.keys.size() < kSampledKeys; ++i) {
+  for (size_t i = 0; i < kMaxSamplePages && sample.keys.size() < limit; ++i) {
     keys::ask_for_page(server, cursor);
     const auto page = keys::receive_page(server, cursor);
     if (!page) return;
-    for (const std::string& key : page.value()) add_to_sample(sample, key);
+    for (const std::string& key : page.value()) add_to_sample(sample, key, limit);
     if (cursor == "0") return;
   }
 }
@@ -70,15 +73,15 @@ void sample_redis(KeySample& sample) {
   server.send(request);
   sample.has_mark = redis::mark_in(server.receive()).has_value();
   if (!select_database(server, sample.server.db)) return;
-  sample_database(server, sample);
+  sample_database(server, sample, kSampledKeys);
   sample.keys_of_own_database = sample.keys.size();
   if (sample.server.db != 0) return;  // clients cannot select another database then
   for (const auto& [name, counts] : info.fields()) {
     const auto database =
         static_cast<uint32_t>(name.starts_with("db") ? redis::info_number(name.substr(2)) : 0);
-    if (database != 0 && !sample.foreign_databases.contains(database) &&
-        select_database(server, database)) {
-      sample_database(server, sample);
+    if (database != 0 && database < kMaxSampledDatabases &&
+        !sample.foreign_databases.contains(database) && select_database(server, database)) {
+      sample_database(server, sample, kSampledKeysOfOtherDatabase);
     }
   }
 }
@@ -92,7 +95,8 @@ void sample_memcached(KeySample& sample) {
   sample.has_mark = reply.starts_with("VALUE ");
   if (reply != "END\r\n") return;
   const auto refusal = keys::dump_keys(
-      server, [&sample](std::string key) { return add_to_sample(sample, std::move(key)); },
+      server,
+      [&sample](std::string key) { return add_to_sample(sample, std::move(key), kSampledKeys); },
       /*may_miss_keys=*/true);
   sample.is_empty = !refusal && sample.keys.empty();
 }
