@@ -51,7 +51,7 @@ struct MigrationRing {
   bool operator==(const MigrationRing&) const = default;
 };
 
-/// What the runner has reported last. Only the length of some waits depends on it.
+/// What the runner has reported last. Only some waits and the incident `migration` depend on it.
 struct MigrationProgress {
   uint64_t keys_to_scan = 0;  ///< on the servers that the present attempt reads
   uint64_t keys_scanned = 0;

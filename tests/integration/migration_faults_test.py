@@ -128,7 +128,7 @@ class Faults(MigrationTest):
         with Resp(a.proxy.address()) as client:
             with busy(server, killer=client):
                 client.ask("HELLO", 3)  # RESP3 needs a connection of its own
-                self.assertIsInstance(client.ask("GET", "k"), Error)
+                self.assertIn(b"unavailable", client.ask("GET", "k"))
             wait_until(lambda: client.ask("SET", "k", "v") == b"OK", "the pool to serve")
 
     @slow

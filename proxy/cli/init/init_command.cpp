@@ -299,11 +299,13 @@ class InitCall {
     std::filesystem::create_directories(options_.folder, error);
     for (size_t done = 0; done < files_.size(); ++done) {
       const NewFile& file = files_[done];
+      errno = ENOSPC;  // a short write sets none
       const common::Descriptor created(::open(path_of(file).c_str(),
                                               O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
                                               file.is_secret ? 0600 : 0644));
       if (created.is_open() &&
-          ::write(created.number(), file.text.data(), file.text.size()) == std::ssize(file.text)) {
+          ::write(created.number(), file.text.data(), file.text.size()) == std::ssize(file.text) &&
+          ::fsync(created.number()) == 0) {
         continue;
       }
       const std::string why = errno == EEXIST

@@ -82,7 +82,8 @@ size_t login_end(const std::vector<Glyph>& glyphs, size_t at) {
   if (at < 3 || glyphs[at - 3].text + glyphs[at - 2].text + glyphs[at - 1].text != "://") return at;
   size_t quote = at - 1;
   while (quote > 0 && glyphs[quote].text != "\"" && glyphs[quote].text != "'") --quote;
-  const size_t last = std::max(value_end(glyphs, quote), at + 1) - 1;
+  const bool is_quoted = glyphs[quote].text == "\"" || glyphs[quote].text == "'";
+  const size_t last = is_quoted ? std::max(value_end(glyphs, quote), at + 1) - 1 : glyphs.size();
   size_t end = at;
   for (size_t i = at; i < last; ++i) {
     if (glyphs[i].text == "?") return last;

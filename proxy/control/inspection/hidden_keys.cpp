@@ -92,8 +92,7 @@ FirstStartVerdict judge_first_start(const config::PoolSettings& pool, bool may_h
         cause =
             "the ring looks for them at other servers. A primary and its replica are written "
             "backends = [[A, B]], with consistency = \"all\" or \"async\"; a former proxy or "
-            "client needs the same hash, distribution and "
-            "names";
+            "client needs the same hash, distribution and names";
       } else if (sample.only_here.size() >= kKeysOfOwnShard && sample.only_here.contains(key)) {
         cause =
             "the primary of its shard lacks them. Servers with different keys are written "

@@ -18,6 +18,7 @@ using cluster::MigrationState;
 using cluster::mutated;
 
 /// Proxies get this time to pause by themselves, or a fifth of the longest pause if that is more.
+/// They never get more than half of the longest pause.
 constexpr std::chrono::milliseconds kProxyGrace{100};
 /// A further round would not make the pause noticeably shorter.
 constexpr std::chrono::milliseconds kShortRound{5};

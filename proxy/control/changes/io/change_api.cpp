@@ -103,12 +103,12 @@ void ChangeApi::change(const std::string& body, OperatorSteps::Answer answer) {
                            needs_answer](const std::vector<ServerCheck::Failure>& failures) {
     auto command = command_of(body);  // the map may have changed during the check
     if (!command.ok()) return answer(409, outcome_json({}, "invalid", command.error()));
+    const bool is_final = std::ranges::any_of(failures, &ServerCheck::Failure::is_final);
     for (const ServerCheck::Failure& failure : failures) {
       if (failure.is_absent ? needs_answer : !failure.is_warning) {
-        return answer(
-            409, outcome_json({}, "invalid",
-                              "nothing was changed, because " + failure.text +
-                                  (failure.is_final ? "" : " (--skip-check changes it anyway)")));
+        return answer(409, outcome_json({}, "invalid",
+                                        "nothing was changed, because " + failure.text +
+                                            (is_final ? "" : " (--skip-check changes it anyway)")));
       }
       if (failure.is_absent) command.value().lacks_new_server = command.value().migrates;
       command.value().consequences.push_back(

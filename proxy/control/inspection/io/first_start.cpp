@@ -105,7 +105,8 @@ void sample_memcached(KeySample& sample) {
 /// count.
 void compare_with_first(KeySample& sample, const config::BackendSettings& first) {
   constexpr size_t kComparedKeysOfShard = 100;
-  sample.keys.resize(std::min(sample.keys_of_own_database, kComparedKeysOfShard));
+  sample.keys_of_own_database = std::min(sample.keys_of_own_database, kComparedKeysOfShard);
+  sample.keys.resize(sample.keys_of_own_database);
   client::BlockingClient primary = connect_for_sample(first, config::Protocol::kRedis);
   client::BlockingClient own = connect_for_sample(sample.server, config::Protocol::kRedis);
   if (!select_database(primary, first.db) || !select_database(own, sample.server.db)) return;

@@ -41,6 +41,7 @@ member::MarkSearch search_one(const config::PoolSettings& pool,
     return {backend.address.text() + " has the data of " + to_string(mark->origin, {})};
   }
   const std::string reply = pool.protocol == config::Protocol::kRedis ? server.ask({"PING"}) : "";
+  // -MASTERDOWN is not waited for, because it may last.
   return {.is_complete = false,
           .is_early = reply.starts_with("-LOADING") || reply.starts_with("-BUSY")};
 }
