@@ -100,7 +100,7 @@ quorate_library(quorate_consensus consensus/raft consensus/cluster consensus/fai
   consensus/group HEADERS cluster)
 target_link_libraries(quorate_consensus PUBLIC quorate_base)
 quorate_library(quorate_backends backends EXCEPT "io|tls|hiredis_reader" HEADERS cluster)
-target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto)
+target_link_libraries(quorate_backends PUBLIC quorate_consensus OpenSSL::Crypto ${ZSTD})
 quorate_library(quorate_hiredis backends/wire/hiredis_reader)
 target_link_libraries(quorate_hiredis PUBLIC quorate_base PRIVATE PkgConfig::HIREDIS)
 quorate_library(quorate_quorum proxy/quorum HEADERS cluster)
@@ -143,7 +143,7 @@ target_link_libraries(quorate_control_io PUBLIC quorate_admin quorate_member quo
 quorate_library(quorate_process proxy/process HEADERS control)
 target_link_libraries(quorate_process PUBLIC quorate_control_io)
 quorate_library(quorate_cli proxy/cli HEADERS control)
-target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP} ${ZSTD})
+target_link_libraries(quorate_cli PUBLIC quorate_process ${MINIZIP})
 
 add_executable(quorate proxy/main.cpp)
 target_link_libraries(quorate PRIVATE quorate_cli)

@@ -135,6 +135,10 @@ inline constexpr std::array<std::string_view, 6> kClientLimitKeys = {
     "max_client_output", "side_connections", "pinned_connections",
     "max_split",         "max_memory",       "unfinished_timeout"};
 
+/// The reasons why a stored value cannot be decoded, by codec::DecodeError.
+inline constexpr auto kDecodeErrorNames =
+    std::to_array<std::string_view>({"malformed", "not_authentic", "unknown_key", "not_encrypted"});
+
 struct PoolCounters {
   uint64_t clients = 0;  ///< gauge: connected clients
   uint64_t blocked = 0;  ///< gauge: clients in a blocking command
@@ -149,6 +153,9 @@ struct PoolCounters {
   uint64_t scripts_without_keys = 0;          ///< see redis::UndeclaredKeys
   uint64_t scripts_with_undeclared_keys = 0;  ///< see redis::UndeclaredKeys
   std::array<uint64_t, kClientLimitKeys.size()> limits_reached{};  ///< by ClientLimit
+  uint64_t compression_input_bytes = 0;   ///< the values that clients wrote under compress_prefixes
+  uint64_t compression_output_bytes = 0;  ///< the same values, as they were stored
+  std::array<uint64_t, kDecodeErrorNames.size()> decode_errors{};
   Failures failures{};
   /// As the clients see it, by CommandClass. relay/meter.h says how the commands are sampled.
   std::array<LatencyHistogram, kCommandClassNames.size()> latency_by_class;

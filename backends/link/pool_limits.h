@@ -5,6 +5,7 @@
 // conf/quorate.toml, which also explains every field.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "consensus/base/limits.h"
@@ -36,6 +37,8 @@ struct PoolLimits {
   uint64_t max_client_output = 64 * limits::kMiB;
   uint32_t sweep_rate = 20'000;  ///< keys per second and worker
 
+  /// Returns the size of the largest reply that is collected for a hook, or made by one.
+  uint64_t max_hooked_reply() const { return std::min(max_split, max_client_output / 2); }
   bool operator==(const PoolLimits&) const = default;
 
   /// Returns how long a command may wait for a side connection.

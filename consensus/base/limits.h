@@ -140,4 +140,7 @@ inline constexpr size_t kHeldRequestBytes = 64 * kMiB;
 /// Clients waiting for a side connection to one backend, per worker.
 inline constexpr size_t kSideWaiters = 10000;
 
+/// The most bytes around one value in a reply: the line of memcached has the key.
+inline constexpr size_t kReplyFraming = 512;
+
 }  // namespace quorate::limits

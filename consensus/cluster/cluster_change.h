@@ -350,6 +350,27 @@ struct NoteOrphans {  ///< a count of 0 says that no server has orphaned keys
   uint64_t count = 0;
 };
 
+// ---- Key policies (key_policies.h).
+
+/// Changes the key policies of a pool by one stage, and begins their rollout.
+struct SetPolicies {
+  PoolSerial pool{};
+  KeyPolicies from;  ///< refused unless these are the pool's policies
+  KeyPolicies policies;
+  bool force = false;  ///< also if some proxies or values are not ready for the stage
+};
+struct NotePolicies {  ///< sets Session::policies_epoch and Session::keys
+  SessionId session{};
+  uint64_t epoch = 0;
+  std::vector<PoolKeys> keys{};
+};
+struct AdvanceRollout {
+  PoolSerial pool{};
+  uint64_t epoch = 0;  ///< refused unless this is Rollout::epoch
+  RolloutState state{};
+  bool force = false;  ///< also if some proxies are neither known to have the change, nor fenced
+};
+
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.
 using Change =
     std::variant<FoundCluster, AddMember, DescribeMember, RemoveMember, OpenSession, EndSession,
@@ -359,7 +380,8 @@ using Change =
                  ThawSlots, RaiseVersion, NoteRelease, SetShard, RemoveShard, NoteLoss,
                  NoteJoinRefusal, BeginDrill, BeginFault, EndDrill, AdoptServers, NotePools,
                  NoteBusyScripts, AllowScript, ExcludeOwners, BeginMigration, SetMigrationState,
-                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool>;
+                 UpdateMigration, CancelMigration, EndMigration, NoteOrphans, ReleasePool,
+                 SetPolicies, NotePolicies, AdvanceRollout>;
 
 /// Returns the member's name, or its number if the map has no name yet.
 std::string name_of(const ClusterMap& map, MemberId id);

@@ -30,6 +30,9 @@ struct Format {
     io.choice(m, MigrationState::kCancelling);
   }
   static void fields(auto& io, Is<OrphanPolicy> auto& m) { io.choice(m, OrphanPolicy::kKeep); }
+  static void fields(auto& io, Is<Feature> auto& m) { io.choice(m, Feature::kEncrypt); }
+  static void fields(auto& io, Is<RolloutStage> auto& m) { io.choice(m, RolloutStage::kStrict); }
+  static void fields(auto& io, Is<RolloutState> auto& m) { io.choice(m, RolloutState::kRewritten); }
   static void fields(auto& io, Is<ring::HashKind> auto& m) {
     io.choice(m, ring::HashKind{ring::kHashKinds - 1});
   }
@@ -48,9 +51,10 @@ struct Format {
     if (io.version() >= 2) io(m.release);
     if (io.version() >= 3) io(m.zone, m.has_named_pools, m.pools);
   }
+  static void fields(auto& io, Is<PoolKeys> auto& m) { io(m.pool, m.ids); }
   static void fields(auto& io, Is<Session> auto& m) {
     io(m.id, m.nonce, m.member, m.name, m.address, m.coordinator, m.ttl_ms);
-    if (io.version() >= 3) io(m.zone);
+    if (io.version() >= 3) io(m.zone, m.policies_epoch, m.has_named_keys, m.keys);
   }
   static void fields(auto& io, Is<ring::PlacementSpec> auto& m) {
     io(m.hash, m.distribution, m.hash_tag, m.points);
@@ -60,10 +64,13 @@ struct Format {
        m.steady_ms);
   }
   static void fields(auto& io, Is<PrefixRule> auto& m) { io(m.prefix, m.consistency, m.pool); }
+  static void fields(auto& io, Is<ListedPrefix> auto& m) { io(m.feature, m.prefix, m.stage); }
+  static void fields(auto& io, Is<KeyPolicies> auto& m) { io(m.prefixes, m.key_ids); }
+  static void fields(auto& io, Is<Rollout> auto& m) { io(m.epoch, m.state, m.fence); }
   static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
-    if (io.version() >= 3) io(m.bounded_loss, m.prefixes);
+    if (io.version() >= 3) io(m.bounded_loss, m.prefixes, m.policies);
   }
   static void fields(auto& io, Is<SlotRun> auto& m) {
     io(m.first, m.count, m.configuration, m.owner, m.phase, m.replica_set, m.next, m.only_onward);
@@ -134,7 +141,7 @@ struct Format {
   static void fields(auto& io, Is<Pool> auto& m) {
     io(m.serial, m.spec, m.epoch, m.slots, m.replica_sets);
     if (io.version() >= 3) io(m.shards, m.losses);
-    if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release);
+    if (io.version() >= 3) io(m.is_plain_text, m.excluded_owners, m.release, m.rollout);
     if (io.version() >= 3) io(m.migration, m.last_migration, m.migration_fence, m.orphans);
   }
   static void fields(auto& io, Is<BackendSpec> auto& m) {
@@ -249,6 +256,11 @@ struct Format {
   static void fields(auto& io, Is<CancelMigration> auto& m) { io(m.pool, m.id, m.force, m.reason); }
   static void fields(auto& io, Is<EndMigration> auto& m) { io(m.pool, m.epoch, m.progress); }
   static void fields(auto& io, Is<NoteOrphans> auto& m) { io(m.pool, m.since, m.count); }
+  static void fields(auto& io, Is<SetPolicies> auto& m) { io(m.pool, m.from, m.policies, m.force); }
+  static void fields(auto& io, Is<NotePolicies> auto& m) { io(m.session, m.epoch, m.keys); }
+  static void fields(auto& io, Is<AdvanceRollout> auto& m) {
+    io(m.pool, m.epoch, m.state, m.force);
+  }
 };
 
 /// A map begins with its cluster version plus this number, because release 0.1.0 wrote a 3.

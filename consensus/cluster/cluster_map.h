@@ -22,6 +22,7 @@
 #include "consensus/cluster/busy_scripts.h"
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/key_policies.h"
 #include "consensus/cluster/loss.h"
 #include "consensus/cluster/migration.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -86,6 +87,14 @@ struct Member {
   bool operator==(const Member&) const = default;
 };
 
+/// The encryption keys that a process has for a pool that it serves.
+struct PoolKeys {
+  PoolSerial pool{};
+  std::vector<KeyId> ids{};
+
+  bool operator==(const PoolKeys&) const = default;
+};
+
 struct Session {
   SessionId id{};
   Nonce nonce;        ///< chosen by the process, so that a retry gets the same session
@@ -97,6 +106,10 @@ struct Session {
   /// timeout, which is below a second.
   uint32_t ttl_ms = 0;
   std::string zone{};  ///< may be empty
+  /// The process uses no key policies that were replaced at this epoch or before.
+  uint64_t policies_epoch = 0;
+  bool has_named_keys = false;
+  std::vector<PoolKeys> keys{};  ///< ascending by pool
 
   bool operator==(const Session&) const = default;
 };
@@ -134,6 +147,7 @@ struct PoolSpec {
   /// With kAsync: a primary refuses writes while the replica that is in sync is silent.
   bool bounded_loss = false;
   std::vector<PrefixRule> prefixes{};  ///< ascending by prefix
+  KeyPolicies policies{};
 
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   bool has_redis_cluster_slots() const { return placement.hash == ring::HashKind::kRedisCluster; }
@@ -217,6 +231,7 @@ struct Pool {
   uint64_t migration_fence = 0;
   Orphans orphans{};
   ReleaseStage release = ReleaseStage::kManaged;
+  Rollout rollout{};
 
   bool is_released() const { return release != ReleaseStage::kManaged; }
   const Shard* find_shard(std::string_view name) const;

@@ -101,6 +101,25 @@ std::span<const Choice<Reads>> choices<Reads>() {
 }
 
 template <>
+std::span<const Choice<Compress>> choices<Compress>() {
+  static constexpr std::array<Choice<Compress>, 2> kChoices{{
+      {"read", Compress::kRead},
+      {"on", Compress::kOn},
+  }};
+  return kChoices;
+}
+
+template <>
+std::span<const Choice<RolloutStage>> choices<RolloutStage>() {
+  static constexpr std::array<Choice<RolloutStage>, 3> kChoices{{
+      {"read", RolloutStage::kRead},
+      {"write", RolloutStage::kWrite},
+      {"strict", RolloutStage::kStrict},
+  }};
+  return kChoices;
+}
+
+template <>
 std::span<const Choice<Resolve>> choices<Resolve>() {
   static constexpr std::array<Choice<Resolve>, 2> kChoices{{
       {"one", Resolve::kOne},

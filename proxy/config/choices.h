@@ -40,6 +40,10 @@ std::span<const Choice<Discovery>> choices<Discovery>();
 template <>
 std::span<const Choice<Reads>> choices<Reads>();
 template <>
+std::span<const Choice<Compress>> choices<Compress>();
+template <>
+std::span<const Choice<RolloutStage>> choices<RolloutStage>();
+template <>
 std::span<const Choice<Resolve>> choices<Resolve>();
 template <>
 std::span<const Choice<tls::Clients>> choices<tls::Clients>();

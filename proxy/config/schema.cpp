@@ -88,6 +88,11 @@ std::string renamed_command(std::string_view text) {
   return {};
 }
 
+std::string encryption_key(std::string_view text) {
+  if (codec::parse_key(text)) return {};
+  return "must be 32 random bytes in base64, as `openssl rand -base64 32` prints them";
+}
+
 std::string acl_users(std::string_view text) {
   const auto read = wire::parse_acl_users(text);
   return read.ok() ? std::string() : read.error();
@@ -195,7 +200,7 @@ constexpr std::array<Key<C>, 22> kClusterKeys{{
 }};
 
 using P = PoolSettings;
-constexpr std::array<Key<P>, 54> kPoolKeys{{
+constexpr std::array<Key<P>, 59> kPoolKeys{{
     {"protocol", &P::protocol, {.reload = Reload::kDrain, .required = true}},
     {"consistency", &P::consistency, agreed()},
     {"replicas", &P::replicas, agreed({1, 5})},
@@ -268,6 +273,13 @@ constexpr std::array<Key<P>, 54> kPoolKeys{{
     {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.validator = acl_users, .secret = true}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},
+    {"compress_prefixes", &P::compress_prefixes, {.reload = Reload::kAgreed, .may_be_empty = true}},
+    {"compress", &P::compress, agreed()},
+    {"encrypt_prefixes", &P::encrypt_prefixes, {.reload = Reload::kAgreed, .may_be_empty = true}},
+    {"encrypt_keys",
+     &P::encrypt_keys,
+     {.validator = encryption_key, .may_be_empty = true, .secret = true}},
+    {"encrypt", &P::encrypt, agreed()},
     {"rule", &P::rules, {.moves_keys = true}},
 }};
 

@@ -27,6 +27,33 @@ std::optional<Address> ClusterSettings::own_address() const {
   return listen;
 }
 
+cluster::KeyPolicies PoolSettings::policies() const {
+  cluster::KeyPolicies policies;
+  for (const std::string& prefix : compress_prefixes) {
+    policies.prefixes.push_back(
+        {cluster::Feature::kCompress, prefix,
+         compress == Compress::kOn ? RolloutStage::kWrite : RolloutStage::kRead});
+  }
+  for (const std::string& prefix : encrypt_prefixes) {
+    policies.prefixes.push_back({cluster::Feature::kEncrypt, prefix, encrypt});
+  }
+  policies.sort();
+  for (const std::string& text : encrypt_keys) {
+    if (const auto key = codec::parse_key(text)) policies.key_ids.push_back(key->id);
+  }
+  return policies;
+}
+
+std::vector<codec::Key> PoolSettings::available_keys() const {
+  std::vector<codec::Key> keys;
+  for (const auto* list : {&encrypt_keys, &leaving_keys}) {
+    for (const std::string& text : *list) {
+      if (const auto key = codec::parse_key(text)) keys.push_back(*key);
+    }
+  }
+  return keys;
+}
+
 std::vector<cluster::PrefixRule> PoolSettings::prefix_rules() const {
   std::vector<cluster::PrefixRule> sorted;
   for (const RuleSettings& rule : rules)

@@ -13,10 +13,12 @@
 #include <string_view>
 #include <vector>
 
+#include "backends/codec/keyring.h"
 #include "backends/link/pool_limits.h"
 #include "backends/tls/choice.h"
 #include "consensus/base/time.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/key_policies.h"
 #include "consensus/cluster/prefix_rule.h"
 #include "consensus/cluster/topology.h"
 #include "consensus/ring/placement.h"
@@ -26,6 +28,7 @@ namespace quorate::config {
 using base::Duration;
 using cluster::Consistency;
 using cluster::Protocol;
+using cluster::RolloutStage;
 using link::PoolLimits;
 using ring::Distribution;
 using ring::HashKind;
@@ -50,6 +53,7 @@ enum class Reads : uint8_t {
   kReplica,
   kEarly,  ///< at the primary, without waiting for the replicas of an `all` pool
 };
+enum class Compress : uint8_t { kRead, kOn };
 enum class MemberRole : uint8_t { kVoter, kLearner, kObserver };
 
 inline constexpr uint64_t kKibibyte = 1024;
@@ -155,6 +159,14 @@ struct PoolSettings {
   std::optional<Address> advertise{};  ///< for cluster clients; default: an entry of `listen`
   bool close_on_failure = false;  ///< a backend failure closes the client, without an error reply
 
+  std::vector<std::string> compress_prefixes{};
+  Compress compress = Compress::kOn;
+  std::vector<std::string> encrypt_prefixes{};
+  std::vector<std::string> encrypt_keys{};  ///< in base64; the first key encrypts
+  /// No key: the entries of an earlier file for keys that the cluster still uses.
+  std::vector<std::string> leaving_keys{};
+  RolloutStage encrypt = RolloutStage::kStrict;
+
   PoolLimits limits{};
 
   uint32_t eject_after = 3;  ///< failed probes in a row; zero turns ejection off
@@ -178,6 +190,10 @@ struct PoolSettings {
   std::vector<ring::RingNode> ring_nodes() const;
   /// Returns `rules` as the cluster keeps them.
   std::vector<cluster::PrefixRule> prefix_rules() const;
+  /// Returns the lists of prefixes and the keys as the cluster keeps them.
+  cluster::KeyPolicies policies() const;
+  /// Returns `encrypt_keys`, and then `leaving_keys`.
+  std::vector<codec::Key> available_keys() const;
   ring::PlacementSpec placement_spec() const { return {hash, distribution, hash_tag, points}; }
 };
 

@@ -18,6 +18,7 @@
 //   quorum/        the command families of quorum pools, and the way to coordinators and replicas
 //   prefixes/      commands whose keys a rule puts in other pools
 //   drill/         the login and the commands of a drill's canaries
+//   codec/         the filter that compresses and encrypts values, and its hook
 //   filters/       the steps that a pool's features add to the dispatch
 #pragma once
 
@@ -36,6 +37,7 @@
 #include "proxy/redis/blocking/write_marks.h"
 #include "proxy/redis/busy/script_gate.h"
 #include "proxy/redis/busy/script_kills.h"
+#include "proxy/redis/codec/codec_filter.h"
 #include "proxy/redis/command_facts.h"
 #include "proxy/redis/common/command.h"
 #include "proxy/redis/common/errors.h"
@@ -284,13 +286,14 @@ class RedisDialect final : public relay::Dialect {
   CrossPoolListings cross_pool_listings_{relay_, quorum_driver_, replies_, databases_};
 
   // The filters. A command passes them in the order of the two chains.
+  CodecFilter codec_filter_{relay_, replies_};
   PrefixRouter prefix_router_{relay_,         invalidations_,       replies_,
                               paused_writes_, cross_pool_commands_, cross_pool_listings_};
   GuardedScripts guarded_scripts_{relay_, guards_, replies_, scripts_};
   ShardGuard shard_guard_{relay_, replies_};
   ReservedKeyFilter reserved_key_filter_{relay_, replies_};
   SlotRedirects slot_redirects_{relay_, replies_};
-  FilterChain listener_filters_{relay_, {&prefix_router_, &guarded_scripts_}};
+  FilterChain listener_filters_{relay_, {&codec_filter_, &prefix_router_, &guarded_scripts_}};
   FilterChain pool_filters_{relay_, {&shard_guard_, &reserved_key_filter_, &slot_redirects_}};
 
   // Entry points for replies and commands.

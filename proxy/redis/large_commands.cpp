@@ -46,6 +46,14 @@ bool may_stream_by_rules(const Core& relay, const Command& command) {
          pool.limits.max_value >= listener_pool.limits.max_value && session.tracking == nullptr;
 }
 
+/// Returns true if the start of the command does not rule out a key that the codec must see.
+bool may_name_listed_key(const Core& relay, const Command& command) {
+  const uint8_t key = command.spec.single_key;
+  if (key == 0 || key >= command.arguments.size())
+    return bool{relay.values.of_any_key(command.session, "")};
+  return bool{relay.values.find(command.session, command.arguments[key])};
+}
+
 }  // namespace
 
 DispatchResult LargeCommands::begin(Session& session, const wire::Request& start,
@@ -130,6 +138,8 @@ bool LargeCommands::must_collect(const Command& command) const {
   };
   if (std::ranges::any_of(command.arguments, is_own_key)) return true;
   if (session.routes_keys && !may_stream_by_rules(relay_, command)) return true;
+  if ((session.has_policies || session.routes_keys) && may_name_listed_key(relay_, command))
+    return true;
   // These commands may name another database.
   if (command.spec.id == RedisCommand::kCopy || command.spec.id == RedisCommand::kMove) return true;
   return in_multi(session) || follows_caching(session) || relay_.pauses.holds_writes(session.pool);
@@ -206,6 +216,11 @@ DispatchResult LargeCommands::collect(Session& session, const CommandSpec* spec,
   session.large->held = raw;
   session.large->arguments = start.arguments.size();
   session.large->cost = cost_of(session, spec);
+  // The codec's result, and the changed command with its arguments and its note.
+  if (relay_.values.of_any_key(session, "")) {
+    session.large->cost.per_byte += 2;
+    session.large->cost.per_argument += 96;
+  }
   return kDone;
 }
 

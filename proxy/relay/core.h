@@ -12,6 +12,7 @@
 #include "proxy/relay/clients/pauses.h"
 #include "proxy/relay/clients/unfinished.h"
 #include "proxy/relay/clients/uploads.h"
+#include "proxy/relay/clients/values.h"
 #include "proxy/relay/memory.h"
 #include "proxy/relay/shards/primaries.h"
 
@@ -49,7 +50,8 @@ struct Core {
   Pauses pauses{turn, clients};
   Primaries primaries{turn, backends, clients};
   Logins logins{facts, turn, pools, clients};
-  Output output{chunks, turn, pools, meter, backends, clients};
+  Output output{chunks, turn, pools, meter, backends, clients, memory};
+  Values values{facts, pools, memory};
 
   // The start of a request.
   Fences fences;

@@ -129,6 +129,14 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
         core_.pools.switch_pool(session, id);
     });
   }
+  if (before != nullptr && plan.policies != before->policies) {
+    core_.values.on_plan();
+    core_.clients.for_each([&](Session& session) {
+      if (session.listener_pool != id) return;
+      session.has_policies = plan.has_policies();
+      if (plan.protocol == cluster::Protocol::kRedis) session.restrict_commands();
+    });
+  }
   exits_.adopt(plan);
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);

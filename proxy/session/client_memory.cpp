@@ -23,6 +23,7 @@ size_t reply_bytes(const Session& session) {
   size_t bytes = session.output.size() + session.slots.held_bytes();
   if (session.slots.holds_any()) bytes += session.slots.in_flight() * kBytesOfHeldSlot;
   bytes += session.joined_bytes;
+  if (session.hooks != nullptr) bytes += session.hooks->held_bytes();
   if (session.monitor != nullptr) {
     for (const Monitor::Feed& feed : session.monitor->feeds) bytes += feed.held.size();
   }

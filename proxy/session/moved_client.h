@@ -30,6 +30,7 @@ struct MovedClient {
   bool skip_next_reply = false;
   bool has_written = false;
   bool has_written_elsewhere = false;
+  bool is_raw = false;
   std::string user;  ///< empty if the session has no ClientDetails
   std::string name;
   std::string library_name;

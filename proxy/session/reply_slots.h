@@ -64,6 +64,9 @@ class ReplySlots {
   bool holds_any() const { return held_ != nullptr; }
   /// Returns the number of bytes held behind the front slot.
   size_t held_bytes() const { return held_bytes_; }
+  /// Lets held_bytes() include the replies that wait for their hooks (reply_hooks.h).
+  void count_collected(size_t count) { held_bytes_ += count; }
+  void uncount_collected(size_t count) { held_bytes_ -= count; }
   void clear(base::ChunkPool& pool);
 
  private:

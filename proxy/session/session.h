@@ -32,6 +32,7 @@
 #include "proxy/session/dump.h"
 #include "proxy/session/pacing.h"
 #include "proxy/session/postponed_reads.h"
+#include "proxy/session/reply_hooks.h"
 #include "proxy/session/reply_slots.h"
 #include "proxy/session/subscriber.h"
 #include "proxy/session/timing.h"
@@ -226,6 +227,8 @@ struct Session : link::Channel, SlowPathFlags {
   /// A rule of `listener_pool` names another pool, or did so earlier. memcached: or keys are
   /// reserved.
   bool routes_keys = false;
+  bool has_policies = false;           ///< `listener_pool` has key policies
+  bool is_raw = false;                 ///< redis: after QUORATE RAW, replies have the stored values
   bool dead = false;                   ///< about to be closed; receives no more output
   bool is_canary = false;              ///< the connection belongs to a drill, and is no real client
   uint16_t last_command = UINT16_MAX;  ///< redis: for CLIENT LIST; see redis::note_command()
@@ -267,6 +270,12 @@ struct Session : link::Channel, SlowPathFlags {
   std::unique_ptr<Tracking> tracking;        ///< exists while CLIENT TRACKING is on or starting
   std::unique_ptr<Monitor> monitor;          ///< exists after MONITOR
   std::unique_ptr<Dump> dump;                ///< exists while a key listing streams
+  std::unique_ptr<ReplyHooks> hooks;         ///< exists once a command has had a hook
+
+  ReplyHooks& own_hooks() {
+    if (hooks == nullptr) hooks = std::make_unique<ReplyHooks>();
+    return *hooks;
+  }
 
   ClientDetails& own_details() {
     if (details == nullptr) details = std::make_unique<ClientDetails>();
@@ -309,7 +318,7 @@ struct Session : link::Channel, SlowPathFlags {
   /// Returns true if commands need extra checks, apart from the prefix rules.
   bool needs_checks() const {
     return is_quorum() || !authenticated || user != nullptr || transaction != nullptr ||
-           in_subscriber_mode() || reads_replicas || is_canary;
+           in_subscriber_mode() || reads_replicas || is_canary || has_policies;
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
   void restrict_commands() { restricted = needs_checks() || routes_keys; }

@@ -11,7 +11,7 @@ ROOT = Path(__file__).resolve().parents[2]
 LAYERS = """
     consensus/base consensus/raft consensus/storage consensus/ring consensus/cluster
     consensus/failover consensus/group
-    backends/wire backends/tls backends/link backends/redis backends/memcached backends/io
+    backends/wire backends/codec backends/tls backends/link backends/redis backends/memcached backends/io
     proxy/session proxy/quorum proxy/relay proxy/redis proxy/memcached proxy/peer
     proxy/config proxy/common proxy/client proxy/worker proxy/member proxy/admin
     proxy/control proxy/drill proxy/process proxy/cli

@@ -68,6 +68,9 @@ Verdict check(const ClusterMap& map, const UpdateMigration& change);
 Verdict check(const ClusterMap& map, const CancelMigration& change);
 Verdict check(const ClusterMap& map, const EndMigration& change);
 Verdict check(const ClusterMap& map, const NoteOrphans& change);
+Verdict check(const ClusterMap& map, const SetPolicies& change);
+Verdict check(const ClusterMap& map, const NotePolicies& change);
+Verdict check(const ClusterMap& map, const AdvanceRollout& change);
 
 /// Refuses a change of the servers or the settings of a pool that was released.
 Verdict check_not_released(const ClusterMap& map, const Change& change);
@@ -124,6 +127,9 @@ Applied carry_out(ClusterMap& map, const UpdateMigration& change);
 Applied carry_out(ClusterMap& map, const CancelMigration& change);
 Applied carry_out(ClusterMap& map, const EndMigration& change);
 Applied carry_out(ClusterMap& map, const NoteOrphans& change);
+Applied carry_out(ClusterMap& map, const SetPolicies& change);
+Applied carry_out(ClusterMap& map, const NotePolicies& change);
+Applied carry_out(ClusterMap& map, const AdvanceRollout& change);
 
 // ---- Slots (slot_changes.cpp).
 

@@ -182,6 +182,16 @@ class Describer {
   std::string operator()(const NoteOrphans& c) const {
     return "the servers of " + name_of(c.pool) + " have " + plain(c.count) + " orphaned keys";
   }
+  std::string operator()(const SetPolicies& c) const {
+    return "change the key policies of " + name_of(c.pool);
+  }
+  std::string operator()(const NotePolicies& c) const {
+    return "session " + plain(number(c.session)) + " has the key policies of epoch " +
+           plain(c.epoch);
+  }
+  std::string operator()(const AdvanceRollout& c) const {
+    return "advance the rollout of " + name_of(c.pool);
+  }
 
  private:
   std::string name_of(MemberId id) const { return cluster::name_of(map_, id); }

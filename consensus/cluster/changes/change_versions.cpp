@@ -99,7 +99,8 @@ ClusterVersion version_needed(const DefinePool& change) {
       std::max({version_needed(pool.protocol), version_needed(pool.consistency),
                 version_needed(pool.on_eject), version_needed(pool.placement.hash),
                 version_needed(pool.placement.distribution)});
-  if (pool.bounded_loss || !pool.prefixes.empty()) needed = std::max<ClusterVersion>(needed, 3);
+  if (pool.bounded_loss || !pool.prefixes.empty() || pool.policies != KeyPolicies{})
+    needed = std::max<ClusterVersion>(needed, 3);
   for (const BackendSpec& backend : change.backends) {
     needed = std::max(needed, version_needed(backend));
   }
@@ -130,6 +131,9 @@ ClusterVersion version_needed(const UpdateMigration&) { return 3; }
 ClusterVersion version_needed(const CancelMigration&) { return 3; }
 ClusterVersion version_needed(const EndMigration&) { return 3; }
 ClusterVersion version_needed(const NoteOrphans&) { return 3; }
+ClusterVersion version_needed(const SetPolicies&) { return 3; }
+ClusterVersion version_needed(const NotePolicies&) { return 3; }
+ClusterVersion version_needed(const AdvanceRollout&) { return 3; }
 
 }  // namespace
 

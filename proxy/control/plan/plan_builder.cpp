@@ -13,6 +13,12 @@ namespace quorate::control {
 
 namespace {
 
+void set_policies(relay::PoolPlan& pool, const config::PoolSettings& from,
+                  cluster::KeyPolicies policies) {
+  pool.keyring = codec::Keyring::select(policies.key_ids, from.available_keys());
+  pool.policies = std::move(policies);
+}
+
 std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   auto pool = std::make_shared<relay::PoolPlan>();
   pool->name = from.name;
@@ -29,6 +35,7 @@ std::shared_ptr<relay::PoolPlan> local_part(const config::PoolSettings& from) {
   pool->fails_over = pool->follows_servers;
   pool->emulates_cluster = from.emulate_cluster;
   pool->closes_on_failure = from.close_on_failure;
+  set_policies(*pool, from, from.policies());
   if (!from.users.empty()) {
     auto users = wire::parse_acl_users(from.users);
     ASSERT(users.ok());  // the configuration was checked
@@ -162,6 +169,8 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
   pool.fails_over = pool.fails_over || pool.consistency != cluster::Consistency::kNone ||
                     agreed.spec.on_eject != cluster::OnEject::kKeep;
   for (const cluster::PrefixRule& rule : agreed.spec.prefixes) pool.add_prefix(rule);
+  if (is_in_cluster_) set_policies(pool, from, agreed.spec.policies);
+  pool.rollout = agreed.rollout;
   if (!agreed.shards.empty()) pool.follows_servers = pool.by_slot = false;
   if (agreed.spec.is_quorum()) {
     pool.replicas_per_key = agreed.spec.replicas;

@@ -58,6 +58,7 @@ cluster::DefinePool seed_of(const config::PoolSettings& pool,
   spec.replicas = pool.replicas;
   spec.bounded_loss = pool.bounded_loss;
   spec.prefixes = pool.prefix_rules();
+  spec.policies = pool.policies();
   spec.on_eject = on_eject_of(pool.on_eject);
   spec.min_up = pool.min_up;
   spec.placement = pool.placement_spec();

@@ -96,6 +96,8 @@ bool ExecReplies::send_kept(Session& session) {
 
 void ExecReplies::send(Session& session, std::string_view reply,
                        const std::vector<Transaction::Own>& own) {
+  std::string changed;
+  if (session.hooks != nullptr) reply = changed = relay_.output.apply_hooks(session, reply);
   const size_t line_end = reply.find("\r\n");
   const auto count = base::parse_integer<int64_t>(reply.substr(1, line_end - 1));
   if (!reply.starts_with('*') || !count || *count < 0) return relay_.output.reply(session, reply);

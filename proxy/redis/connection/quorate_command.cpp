@@ -69,8 +69,11 @@ DispatchResult QuorateCommand::run(Session& session, Arguments arguments) {
     if (rule != nullptr && rule->refuser) return replies_.refuse(session, unserved_error(*rule));
     append_route(*relay_.pools[rule != nullptr ? rule->target_pool : session.listener_pool].plan,
                  arguments[2], is_resp3(session));
+  } else if (arguments.size() == 2 && base::equal_ignoring_case(arguments[1], "RAW")) {
+    session.is_raw = true;
+    return replies_.ok(session);
   } else {
-    return replies_.refuse(session, "ERR try QUORATE STATUS or QUORATE ROUTE key");
+    return replies_.refuse(session, "ERR try QUORATE STATUS, QUORATE ROUTE key or QUORATE RAW");
   }
   return replies_.send_scratch(session, text_);
 }

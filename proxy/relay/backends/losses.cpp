@@ -115,7 +115,7 @@ void Losses::cancel_partial_reply(Link& link) {
   const Pending& front = link.pendings().front();
   Session* session = front.kind == PendingKind::kClient ? clients_.find_live(front.owner) : nullptr;
   if (session == nullptr) return;
-  if (!session->slots.take_back(chunks_, front.slot)) clients_.break_off(*session);
+  if (!output_.take_back(*session, front.slot)) clients_.break_off(*session);
 }
 
 void Losses::end_requests(Link& link, bool may_retry, std::vector<Pending>& again,

@@ -37,6 +37,7 @@ Session& Clients::open(cluster::PoolId pool_id, uint64_t client_id) {
   session.last_input = turn_.now();
   session.consistency = runtime.plan->consistency;
   session.routes_keys = runtime.plan->looks_at_keys();
+  session.has_policies = runtime.plan->has_policies();
   session.pacing.limit_window(runtime.plan->limits.max_pipeline);
   if (session.is_quorum()) session.pacing.begin_carefully();
   dialects_.of(session).begin(session);

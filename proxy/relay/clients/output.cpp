@@ -45,7 +45,8 @@ void Output::answer_slot(base::SlabId id, uint32_t slot, std::string_view reply,
 void Output::stream(Link& link, Session& session, uint32_t slot, std::string_view bytes,
                     bool last) {
   const bool is_head = session.slots.is_head(slot);
-  if (is_head && turn_.may_borrow(bytes.size())) {
+  const bool has_hooks = session.hooks != nullptr && !session.hooks->empty();
+  if (is_head && !has_hooks && turn_.may_borrow(bytes.size())) {
     clients_.copy_borrowed();
     turn_.borrow(
         {.session = &session, .link = nullptr, .bytes = bytes.data(), .size = bytes.size()});
@@ -208,11 +209,20 @@ void Output::fill_joined(Session& session, uint32_t slot, base::ByteChain& reply
                          bool is_silent) {
   meter_.judge(session, slot, reply.first_piece());
   if (is_silent) reply.clear(chunks_);
+  if (session.hooks != nullptr && session.hooks->find(slot) != nullptr) {
+    do {
+      const std::string_view piece = reply.first_piece();
+      fill_hooked(session, slot, piece, piece.size() == reply.size());
+      reply.consume(chunks_, piece.size());
+    } while (!reply.empty() && !session.dead);
+    return reply.clear(chunks_);
+  }
   const size_t size = reply.size();
   clients_.copy_borrowed(session);
   session.slots.fill(chunks_, slot, reply, true, session.output);
   meter_.on_filled(session, slot, size);
   after_fill(session, held, true);
+  if (session.hooks != nullptr) run_due_hooks(session);
 }
 
 void Output::check_joined(Session& session, size_t exempt) {

@@ -7,27 +7,35 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <string>
 #include <string_view>
 
 #include "consensus/base/byte_chain.h"
 #include "proxy/relay/backends/backends.h"
 #include "proxy/relay/clients/clients.h"
+#include "proxy/relay/memory.h"
 #include "proxy/relay/meter.h"
 #include "proxy/relay/pools.h"
 #include "proxy/relay/turn.h"
 
 namespace quorate::relay {
 
+/// Returns the limit that a reply of `size` bytes would exceed, before or after its hooks.
+std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const Memory& memory,
+                                                    size_t size);
+
 class Output {
  public:
   Output(base::ChunkPool& chunks, Turn& turn, Pools& pools, Meter& meter, Backends& backends,
-         Clients& clients)
+         Clients& clients, Memory& memory)
       : chunks_(chunks),
         turn_(turn),
         pools_(pools),
         meter_(meter),
         backends_(backends),
-        clients_(clients) {}
+        clients_(clients),
+        memory_(memory) {}
 
   /// Answers a command without a backend. The reply leaves behind all earlier replies.
   void reply(Session& session, std::string_view bytes);
@@ -50,6 +58,12 @@ class Output {
                    bool is_silent);
   /// Appends a piece of a large reply from `link` to a slot, without a copy where possible.
   void stream(link::Link& link, Session& session, uint32_t slot, std::string_view bytes, bool last);
+  /// Returns `reply` as changed by the hooks of the next slot, and removes these. For a reply that
+  /// will fill several slots.
+  std::string apply_hooks(Session& session, std::string_view reply);
+  /// Returns false if a part of the slot's incomplete reply may have been sent. Otherwise discards
+  /// that reply.
+  bool take_back(Session& session, uint32_t slot);
 
   /// Sends a message that the client did not request: a RESP2 array, a push or a line. The message
   /// leaves at once, or behind the open slots if a reply has begun to leave.
@@ -80,6 +94,13 @@ class Output {
   void update_flow(Session& session, link::Link& lent);
 
  private:
+  /// Does the work of fill_slot() for bytes that need no hook.
+  void put(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
+  void fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last);
+  void collect(Session& session, session::HookedSlot& hooked, std::string_view bytes, bool last);
+  /// Runs the hooks of the oldest slots, while their replies are complete and the client has room.
+  void run_due_hooks(Session& session);
+  void run_hooks(Session& session, session::HookedSlot& hooked, std::string_view reply);
   void after_fill(Session& session, size_t count, bool last);
   void after_fill_of_waiting(Session& session, size_t count, bool last);
   /// Handles on_sent() for a session that waits or has lent links.
@@ -93,10 +114,18 @@ class Output {
   Meter& meter_;
   Backends& backends_;
   Clients& clients_;
+  Memory& memory_;
 };
 
 [[gnu::always_inline]] inline void Output::fill_slot(Session& session, uint32_t slot,
                                                      const char* bytes, size_t count, bool last) {
+  if (session.hooks != nullptr) [[unlikely]]
+    return fill_hooked(session, slot, {bytes, count}, last);
+  put(session, slot, bytes, count, last);
+}
+
+[[gnu::always_inline]] inline void Output::put(Session& session, uint32_t slot, const char* bytes,
+                                               size_t count, bool last) {
   clients_.copy_borrowed(session);
   session.slots.fill(chunks_, slot, bytes, count, last, session.output);
   meter_.on_filled(session, slot, count);
@@ -107,6 +136,8 @@ class Output {
   session.output.consume(chunks_, count);
   if (session.wait != Wait::kNone || session.has_lent) [[unlikely]]
     on_sent_while_paced(session, count);
+  if (session.hooks != nullptr) [[unlikely]]
+    run_due_hooks(session);
 }
 
 [[gnu::always_inline]] inline void Output::after_fill(Session& session, size_t count, bool last) {

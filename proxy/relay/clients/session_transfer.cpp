@@ -97,7 +97,8 @@ MovedClient SessionTransfer::export_session(Session& session) {
                      .replies_off = session.replies_off,
                      .skip_next_reply = session.skip_next_reply,
                      .has_written = session.has_written,
-                     .has_written_elsewhere = session.has_written_elsewhere};
+                     .has_written_elsewhere = session.has_written_elsewhere,
+                     .is_raw = session.is_raw};
   if (const session::ClientDetails* details = session.details.get()) {
     client.user = details->user;
     client.name = details->name;
@@ -132,6 +133,7 @@ bool import_session(Core& core, Session& session, const MovedClient& client) {
   session.skip_next_reply = client.skip_next_reply;
   session.has_written = client.has_written;
   session.has_written_elsewhere = client.has_written_elsewhere;
+  session.is_raw = client.is_raw;
   session.last_write_slot = session.slots.next() - 1;
   if (!client.user.empty()) {
     session.own_details() = {.name = client.name,

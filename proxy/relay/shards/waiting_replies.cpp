@@ -206,7 +206,7 @@ void WaitingReplies::end_front(bool is_timed_out) {
   Session* session = core_.joins.session_of(pending);
   if (session != nullptr && pending.kind == PendingKind::kClient) {
     session->joined_bytes -= entry.reply_size;
-    if (!entry.is_whole && !session->slots.take_back(core_.chunks, pending.slot)) {
+    if (!entry.is_whole && !core_.output.take_back(*session, pending.slot)) {
       core_.clients.break_off(*session);
     }
   }

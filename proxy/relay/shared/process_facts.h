@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 
+#include "backends/codec/value_codec.h"
 #include "consensus/base/limits.h"
 #include "consensus/base/time.h"
 #include "proxy/relay/shared/busy_script_list.h"
@@ -43,6 +44,7 @@ struct ProcessFacts {
   int64_t process_id = 0;
   uint32_t workers = 1;
   base::WallTime started{};
+  codec::NonceSource nonces = nullptr;  ///< only a simulation replaces OpenSSL's source
   /// The cluster's time minus the monotonic clock (peer/cluster_clock.h); 0 outside a cluster.
   std::atomic<int64_t> cluster_offset_us{0};
 

@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "backends/codec/keyring.h"
 #include "backends/link/pool_limits.h"
 #include "backends/tls/choice.h"
 #include "backends/wire/acl.h"
@@ -21,6 +22,7 @@
 #include "consensus/base/time.h"
 #include "consensus/cluster/cluster_version.h"
 #include "consensus/cluster/consistency.h"
+#include "consensus/cluster/key_policies.h"
 #include "consensus/cluster/mark_check.h"
 #include "consensus/cluster/migration.h"
 #include "consensus/cluster/prefix_rule.h"
@@ -160,10 +162,15 @@ struct PoolPlan {
 
   MigrationPlan migration;
 
+  cluster::KeyPolicies policies;
+  codec::Keyring keyring;  ///< the keys that `policies` names
+  cluster::Rollout rollout;
+
   Presence presence = Presence::kServed;
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
   base::Duration exit_timeout{};  ///< unless kServed: the time that the clients have to finish
 
+  bool has_policies() const { return !policies.prefixes.empty(); }
   /// Returns true if the keys of each request of a new session must be looked at.
   bool looks_at_keys() const { return routes_keys || reserves_keys(); }
   /// Returns true for a memcached pool whose servers hold keys of a drill, or marks of the proxies.

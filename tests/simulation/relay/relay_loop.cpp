@@ -429,7 +429,7 @@ void RelayLoop::check_invariants() {
            session.restricted == (session.is_quorum() || !session.authenticated ||
                                   session.user != nullptr || session.transaction != nullptr ||
                                   session.in_subscriber_mode() || session.reads_replicas ||
-                                  session.routes_keys));
+                                  session.routes_keys || session.has_policies));
     ASSERT(!session.uses_other_pool() || session.blocked != nullptr);
     if (in_flight == 0) ASSERT(!session.slots.holds_any() && session.deferred == 0);
     if (session.side != nullptr) {

@@ -1,0 +1,87 @@
+// Key policies: the prefixes of a pool whose values are compressed or encrypted, and the state of
+// their rollout. docs/internals/codec.md says why a prefix passes its stages one at a time.
+//
+// Unlike a prefix rule, every matching prefix applies to a key, not only the longest. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace quorate::cluster {
+
+inline constexpr size_t kMaxListedPrefixes = 64;  ///< in one list of a file
+inline constexpr size_t kMaxEncryptionKeys = 8;   ///< in one pool
+
+/// Names an encryption key without revealing it (backends/codec/keyring.h).
+enum class KeyId : uint32_t {};
+
+enum class Feature : uint8_t { kCompress, kEncrypt };
+
+/// Every stage decodes stored values.
+enum class RolloutStage : uint8_t {
+  kRead,    ///< new values are stored unchanged
+  kWrite,   ///< new values are compressed or encrypted
+  kStrict,  ///< only for kEncrypt: a stored value that is not encrypted is an error
+};
+
+struct ListedPrefix {
+  Feature feature{};
+  std::string prefix{};  ///< empty for all keys
+  RolloutStage stage{};
+
+  bool operator==(const ListedPrefix&) const = default;
+};
+
+/// The features that apply to one key, each with the highest stage of the matching prefixes.
+struct KeyPolicy {
+  std::optional<RolloutStage> compress{};
+  std::optional<RolloutStage> encrypt{};
+
+  explicit operator bool() const { return compress || encrypt; }
+  bool encrypts() const { return encrypt >= RolloutStage::kWrite; }
+  bool compresses() const { return compress >= RolloutStage::kWrite && !encrypts(); }
+  bool is_strict() const { return encrypt == RolloutStage::kStrict; }
+  /// Returns the key of the file that an error names.
+  std::string_view setting() const { return encrypt ? "encrypt_prefixes" : "compress_prefixes"; }
+  bool operator==(const KeyPolicy&) const = default;
+};
+
+struct KeyPolicies {
+  std::vector<ListedPrefix> prefixes{};  ///< ascending by feature, then by prefix
+  std::vector<KeyId> key_ids{};          ///< the first key encrypts, and all keys decrypt
+
+  bool has(Feature feature) const;
+  /// Returns no policy for a reserved key.
+  KeyPolicy of(std::string_view key) const;
+  /// Returns the features that apply to any key that begins with `start`.
+  KeyPolicy of_any_key(std::string_view start) const;
+  void sort();
+
+  bool operator==(const KeyPolicies&) const = default;
+};
+
+/// How far the last change of a pool's KeyPolicies has come.
+enum class RolloutState : uint8_t {
+  kAdopting,   ///< some sessions may still use the former policies
+  kFencing,    ///< the servers are made to refuse the proxies that lack the change
+  kComplete,   ///< no proxy can use the former policies
+  kRewritten,  ///< since then, `pool reencrypt` has rewritten every value
+};
+
+struct Rollout {
+  uint64_t epoch = 0;  ///< of the last change; 0 if the pool has the policies of its creation
+  RolloutState state = RolloutState::kComplete;
+  uint64_t fence = 0;  ///< the epoch of the last change that has reached kFencing
+
+  bool operator==(const Rollout&) const = default;
+};
+
+/// Returns eight hexadecimal digits.
+std::string to_string(KeyId id);
+const char* to_string(RolloutStage stage);
+
+}  // namespace quorate::cluster

@@ -1,0 +1,189 @@
+#include "proxy/redis/codec/codec_filter.h"
+
+#include <algorithm>
+
+#include "backends/wire/resp_write.h"
+#include "consensus/base/release.h"
+#include "proxy/redis/codec/command_classes.h"
+
+namespace quorate::redis {
+
+using wire::RedisCommand;
+
+namespace {
+
+std::string refusal_under(const Command& command, cluster::KeyPolicy policy,
+                          std::string_view what = "on a key") {
+  return std::string("ERR '")
+      .append(command.spec.name)
+      .append("' is not available ")
+      .append(what)
+      .append(" under ")
+      .append(policy.setting());
+}
+
+/// Returns the index of the next command in the servers' reply to EXEC. That reply lacks the
+/// commands that the proxy answers.
+uint32_t next_index_in(const session::Transaction& transaction) {
+  using Own = session::Transaction::Own;
+  const auto own = std::ranges::count(transaction.own, Own::Kind::kCommand, &Own::kind);
+  return static_cast<uint32_t>(transaction.queue_length - static_cast<size_t>(own));
+}
+
+}  // namespace
+
+DispatchResult CodecFilter::run(const Command& command, const Next& next) {
+  Session& session = command.session;
+  if (command.spec.id == RedisCommand::kExec) return exec(command, next);
+  if (command.spec.id == RedisCommand::kMulti && session.hooks != nullptr && !in_multi(session))
+    session.hooks->exec_note.clear();
+  // The keys of SPUBLISH and SSUBSCRIBE are channels.
+  if (command.spec.categories.has(wire::AclCategory::kPubsub)) return next(command);
+
+  const wire::KeyWalk keys(command.spec, command.arguments);
+  frame_.clear();
+  note_.clear();
+  auto error = refusal_of_undeclared(command, keys);
+  if (!error) error = encode(command, keys);
+  DispatchResult progress = kDone;
+  if (error) {
+    progress = replies_.refuse_and_abort(session, *error);
+  } else if (frame_.empty()) {
+    progress = send(command, next);
+  } else {
+    const bool is_whole = frame_again(frame_, framed_);
+    ASSERT(is_whole);
+    const bool is_strlen = command.spec.id == RedisCommand::kStrlen;
+    progress = send(
+        {session, is_strlen ? *wire::find_command("get") : command.spec, framed_.arguments, frame_},
+        next);
+    session.last_command = static_cast<uint16_t>(command.spec.id);
+  }
+  relay_.values.end_command(!error && progress.is_done());
+  if (command.raw.size() > limits::kReadBytes) [[unlikely]] {
+    trim_scratch(frame_);
+    trim_scratch(note_);
+    base::release(framed_.arguments);
+    relay_.values.trim();
+  }
+  return progress;
+}
+
+std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& command,
+                                                              const wire::KeyWalk& keys) const {
+  const Arguments arguments = command.arguments;
+  // COMMAND GETKEYS would show the server a whole command.
+  if (keys.error() != wire::KeyError::kNone || command.spec.container == RedisCommand::kCommand) {
+    const bool may_have_keys = keys.error() == wire::KeyError::kAskServer;
+    const bool has_command = command.spec.name.starts_with("command|getkeys");
+    for (const std::string_view word : arguments.subspan(1)) {
+      const relay::ListedKey key = relay_.values.find(command.session, word);
+      if (may_have_keys ? bool{key} : has_command && key.encrypt)
+        return refusal_under(command, key);
+    }
+  }
+  if (command.spec.id != RedisCommand::kSort && command.spec.id != RedisCommand::kSortRo)
+    return std::nullopt;
+  for (size_t i = 2; i + 1 < arguments.size(); ++i) {
+    if (wire::is_option(arguments[i], "STORE")) {
+      ++i;
+    } else if (wire::is_option(arguments[i], "BY") || wire::is_option(arguments[i], "GET")) {
+      const std::string_view pattern = arguments[++i];
+      const size_t star = pattern.find('*');
+      if (star == pattern.npos) continue;
+      if (const auto policy = relay_.values.of_any_key(command.session, pattern.substr(0, star)))
+        return refusal_under(command, policy, "with a pattern for keys");
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string> CodecFilter::encode(const Command& command, const wire::KeyWalk& keys) {
+  using Reply = CodecClass::Reply;
+  const Session& session = command.session;
+  const Arguments arguments = command.arguments;
+  size_t copied = 0;  // the arguments that frame_ has
+  const auto replace = [&](size_t index, std::string_view argument) {
+    if (copied == 0) wire::append_array(frame_, arguments.size());
+    while (copied < index) wire::append_bulk(frame_, arguments[copied++]);
+    wire::append_bulk(frame_, argument);
+    ++copied;
+  };
+  for (const wire::KeyPosition position : keys) {
+    const std::string_view name = arguments[position.index];
+    const relay::ListedKey key = relay_.values.find(session, name);
+    if (!key) continue;
+    if (const auto refusal = relay_.values.refusal_for(key)) return "ERR " + *refusal;
+    const CodecClass use = codec_class_of(command, key);
+    if (use.is_refused) {
+      return refusal_under(
+          command, key,
+          command.spec.id == RedisCommand::kSet ? "with these options on a key" : "on a key");
+    }
+    if (use.moves_value &&
+        !(relay_.values.find(session, arguments[1]) && relay_.values.find(session, arguments[2]))) {
+      return refusal_under(command, key, "with only one key");
+    }
+    if (const size_t index = position.index + use.value;
+        use.value != 0 && index < arguments.size()) {
+      const auto stored = stored_value(session, key, name, arguments[index]);
+      if (!stored) return "ERR " + stored.error();
+      const bool is_unchanged = stored.value().data() == arguments[index].data() &&
+                                stored.value().size() == arguments[index].size();
+      if (!is_unchanged) replace(index, stored.value());
+    }
+    if (use.reply == Reply::kUnchanged || session.is_raw) continue;
+    if (use.reply == Reply::kLength) replace(0, "GET");
+    ValuePlace place{
+        .key = key, .is_length = use.reply == Reply::kLength, .is_write = may_write(command.spec)};
+    if (in_multi(session)) place.command = next_index_in(*session.transaction);
+    if (use.reply == Reply::kValues) place.element = position.index - 1;
+    place.append_to(note_, name);
+  }
+  while (copied != 0 && copied < arguments.size()) wire::append_bulk(frame_, arguments[copied++]);
+  return std::nullopt;
+}
+
+relay::Values::Result CodecFilter::stored_value(const Session& session, const relay::ListedKey& key,
+                                                std::string_view name, std::string_view value) {
+  if (!session.is_raw || !value.starts_with(codec::kMagic))
+    return relay_.values.encode(session, key, name, value);
+  auto decoded = relay_.values.decode({{}, key.pool}, name, value);
+  return decoded ? relay_.values.encode(session, key, name, decoded.value()) : decoded;
+}
+
+DispatchResult CodecFilter::send(const Command& command, const Next& next) {
+  Session& session = command.session;
+  if (note_.empty()) return next(command);
+  if (!in_multi(session)) return send_with_hook(command, note_, next);
+  std::string& exec_note = session.own_hooks().exec_note;
+  if (exec_note.size() + note_.size() > relay_.pools[session.listener_pool].plan->limits.max_split)
+    return replies_.refuse_and_abort(session, "ERR the transaction is larger than max_split");
+  const size_t queued = session.transaction->queue_length;
+  const DispatchResult progress = next(command);
+  if (in_multi(session) && session.transaction->queue_length > queued) exec_note.append(note_);
+  return progress;
+}
+
+DispatchResult CodecFilter::exec(const Command& command, const Next& next) {
+  session::ReplyHooks* hooks = command.session.hooks.get();
+  if (hooks == nullptr || hooks->exec_note.empty()) return next(command);
+  const DispatchResult progress = send_with_hook(command, hooks->exec_note, next);
+  if (progress.is_done()) {
+    hooks->exec_note.clear();
+    if (hooks->exec_note.capacity() > limits::kKiB) base::release(hooks->exec_note);
+  }
+  return progress;
+}
+
+DispatchResult CodecFilter::send_with_hook(const Command& command, std::string_view note,
+                                           const Next& next) {
+  Session& session = command.session;
+  const uint32_t slot = session.slots.next();
+  session.own_hooks().add(slot, decoder_, note);
+  const DispatchResult progress = next(command);
+  if (session.slots.next() == slot) session.hooks->remove_last(slot);
+  return progress;
+}
+
+}  // namespace quorate::redis

@@ -1,0 +1,59 @@
+// ReplyDecoder: the hook that puts the clients' values into a reply. Its note lists the places in
+// the reply that have a stored value, in the order of the reply.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "proxy/redis/common/relay_names.h"
+#include "proxy/session/reply_hooks.h"
+
+namespace quorate::redis {
+
+/// The place of one stored value in a reply. In a note, the key's name follows.
+struct ValuePlace {
+  static constexpr uint32_t kNone = UINT32_MAX;
+
+  uint32_t command = kNone;  ///< the index in the reply of EXEC
+  uint32_t element = kNone;  ///< the index in the reply of MGET
+  uint32_t name_size = 0;
+  relay::ListedKey key{};
+  bool is_length = false;  ///< the client wants only the length
+  bool is_write = false;
+
+  void append_to(std::string& note, std::string_view name);
+};
+
+class ReplyDecoder final : public session::ReplyHandler {
+ public:
+  explicit ReplyDecoder(Core& relay) : relay_(relay) {}
+
+  std::string_view on_reply(Session& session, std::string_view note,
+                            std::string_view reply) override;
+  std::string_view on_too_large(Session& session, std::string_view note,
+                                link::ClientLimit limit) override;
+  bool needs_reply(std::string_view note, std::string_view start) override;
+  void trim() override;
+
+ private:
+  /// Appends the array `reply`, with `decode` for each element that the note has a place in.
+  template <class Decode>
+  void decode_array(std::string_view reply, uint32_t ValuePlace::*index, Decode decode);
+  void decode_command(std::string_view reply);
+  void decode_value(std::string_view reply);
+  /// Moves place_ and name_ to the note's next place.
+  void next_place();
+
+  Core& relay_;
+  std::string out_;
+  // The state of one on_reply():
+  const Session* session_ = nullptr;
+  std::string_view note_;
+  std::optional<ValuePlace> place_;
+  std::string_view name_;
+  std::optional<link::ClientLimit> exceeded_;
+};
+
+}  // namespace quorate::redis

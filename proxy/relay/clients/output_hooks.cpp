@@ -1,0 +1,126 @@
+// The part of Output that collects replies for their hooks, and runs them (session/reply_hooks.h).
+#include <algorithm>
+#include <utility>
+
+#include "proxy/relay/clients/output.h"
+
+namespace quorate::relay {
+
+using session::HookedSlot;
+
+namespace {
+
+/// Visits the hooks of a slot with their notes, the last hook first.
+template <class Visit>
+void for_each_hook(const HookedSlot& hooked, Visit visit) {
+  std::string_view notes = hooked.notes;
+  for (auto hook = hooked.hooks.rbegin(); hook != hooked.hooks.rend(); ++hook) {
+    visit(*hook->handler, notes.substr(hook->note_begin));
+    notes = notes.substr(0, hook->note_begin);
+  }
+}
+
+bool may_run_hooks(const Session& session, uint32_t slot) {
+  return session.slots.is_head(slot) && session.output.size() <= session.pacing.high_water();
+}
+
+std::string_view call_handlers(Session& session, const HookedSlot& hooked, std::string_view reply) {
+  std::optional<link::ClientLimit> exceeded = hooked.exceeded;
+  for_each_hook(hooked, [&](session::ReplyHandler& handler, std::string_view note) {
+    reply = exceeded ? handler.on_too_large(session, note, *exceeded)
+                     : handler.on_reply(session, note, reply);
+    exceeded.reset();
+  });
+  return reply;
+}
+
+void end_hooks(Session& session, HookedSlot& hooked) {
+  for_each_hook(hooked, [](session::ReplyHandler& handler, std::string_view) { handler.trim(); });
+  session.hooks->remove(hooked);
+}
+
+std::string take_reply(Session& session, HookedSlot& hooked) {
+  session.slots.uncount_collected(hooked.reply.size());
+  return std::exchange(hooked.reply, {});
+}
+
+}  // namespace
+
+std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const Memory& memory,
+                                                    size_t size) {
+  // The stored bytes, the codec's result, the changed reply, and the client's output.
+  constexpr size_t kCopies = 4;
+  if (size > pool.limits.max_split) return link::ClientLimit::kMaxSplit;
+  if (size > pool.limits.max_hooked_reply()) return link::ClientLimit::kMaxClientOutput;
+  if (size > limits::kReadBytes && !memory.fits(size * kCopies))
+    return link::ClientLimit::kMaxMemory;
+  return std::nullopt;
+}
+
+void Output::fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last) {
+  HookedSlot* hooked = session.dead ? nullptr : session.hooks->find(slot);
+  const bool is_first = hooked != nullptr && hooked->state == HookedSlot::State::kWaiting;
+  if (is_first && !last) {
+    bool is_needed = false;
+    for_each_hook(*hooked, [&](session::ReplyHandler& handler, std::string_view note) {
+      is_needed = is_needed || handler.needs_reply(note, bytes);
+    });
+    if (!is_needed) session.hooks->remove(*std::exchange(hooked, nullptr));
+  }
+  if (hooked == nullptr) {
+    put(session, slot, bytes.data(), bytes.size(), last);
+  } else if (is_first && last && may_run_hooks(session, slot)) {
+    run_hooks(session, *hooked, bytes);
+  } else {
+    collect(session, *hooked, bytes, last);
+  }
+  run_due_hooks(session);
+}
+
+void Output::collect(Session& session, HookedSlot& hooked, std::string_view bytes, bool last) {
+  const PoolPlan& pool = *pools_[session.listener_pool].plan;
+  hooked.state = last ? HookedSlot::State::kComplete : HookedSlot::State::kCollecting;
+  if (hooked.exceeded) return;
+  hooked.exceeded = hooked_reply_limit(pool, memory_, hooked.reply.size() + bytes.size());
+  if (hooked.exceeded) return static_cast<void>(take_reply(session, hooked));
+  hooked.reply.append(bytes);
+  session.slots.count_collected(bytes.size());
+  if (session.output.size() + session.slots.held_bytes() > pool.limits.max_client_output)
+    clients_.cut_off(session);
+}
+
+void Output::run_due_hooks(Session& session) {
+  while (!session.dead && may_run_hooks(session, session.slots.head())) {
+    HookedSlot* hooked = session.hooks->find(session.slots.head());
+    if (hooked == nullptr || hooked->state != HookedSlot::State::kComplete) return;
+    run_hooks(session, *hooked, take_reply(session, *hooked));
+  }
+}
+
+void Output::run_hooks(Session& session, HookedSlot& hooked, std::string_view reply) {
+  if (hooked.exceeded)
+    clients_.report_limit(session, *hooked.exceeded, "a reply was too large to decode");
+  const std::string_view changed = call_handlers(session, hooked, reply);
+  if (!link::may_be_error(session.flavor, reply)) meter_.judge(session, hooked.slot, changed);
+  put(session, hooked.slot, changed.data(), changed.size(), true);
+  end_hooks(session, hooked);
+}
+
+std::string Output::apply_hooks(Session& session, std::string_view reply) {
+  HookedSlot* hooked = session.hooks->find(session.slots.next());
+  if (hooked == nullptr) return std::string(reply);
+  std::string changed(call_handlers(session, *hooked, reply));
+  end_hooks(session, *hooked);
+  return changed;
+}
+
+bool Output::take_back(Session& session, uint32_t slot) {
+  HookedSlot* hooked = session.hooks != nullptr ? session.hooks->find(slot) : nullptr;
+  if (hooked == nullptr) return session.slots.take_back(chunks_, slot);
+  take_reply(session, *hooked);
+  hooked->state = HookedSlot::State::kWaiting;
+  hooked->exceeded.reset();
+  return true;
+}
+
+}  // namespace quorate::relay

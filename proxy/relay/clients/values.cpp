@@ -1,0 +1,88 @@
+#include "proxy/relay/clients/values.h"
+
+#include <algorithm>
+
+#include "proxy/relay/clients/output.h"
+
+namespace quorate::relay {
+
+ListedKey Values::find(const Session& session, std::string_view key) const {
+  const PoolPlan* pool = pools_[session.listener_pool].plan.get();
+  if (pool->routes_keys) {
+    if (const PrefixPlan* rule = cluster::rule_for(pool->prefixes, key)) {
+      if (rule->refuser) return {};
+      pool = pools_[rule->target_pool].plan.get();
+    }
+  }
+  return {pool->policies.of(key), pool->id};
+}
+
+cluster::KeyPolicy Values::of_any_key(const Session& session, std::string_view start) const {
+  const PoolPlan& pool = *pools_[session.listener_pool].plan;
+  cluster::KeyPolicy policy = pool.policies.of_any_key(start);
+  for (const PrefixPlan& rule : pool.prefixes) {
+    if (!start.starts_with(rule.prefix) && !rule.prefix.starts_with(start)) continue;
+    const cluster::KeyPolicy other = pools_[rule.target_pool].plan->policies.of_any_key(
+        start.size() > rule.prefix.size() ? start : rule.prefix);
+    policy = {std::max(policy.compress, other.compress), std::max(policy.encrypt, other.encrypt)};
+  }
+  return policy;
+}
+
+std::optional<std::string> Values::refusal_for(const ListedKey& key) const {
+  const PoolPlan& pool = *pools_[key.pool].plan;
+  if (!key.encrypt || pool.keyring.missing.empty()) return std::nullopt;
+  return "this proxy does not serve the encrypt_prefixes of pool " + pool.name +
+         ": its encrypt_keys lacks the key " + to_string(pool.keyring.missing.front());
+}
+
+Values::Result Values::encode(const Session& session, const ListedKey& key, std::string_view name,
+                              std::string_view value) {
+  const PoolPlan& pool = *pools_[key.pool].plan;
+  const std::string_view stored = codec_.encode(key, pool.keyring, name, value);
+  if (stored.size() > value.size()) {
+    // The proxy must be able to read the value again, also with its framing.
+    const size_t hooked = pools_[session.listener_pool].plan->limits.max_hooked_reply();
+    const size_t max = std::min<size_t>(pool.limits.max_value, hooked - limits::kReplyFraming);
+    if (stored.size() > max) {
+      return base::Failure{"a stored value under " + std::string(key.setting()) +
+                           " may have at most " + std::to_string(max) +
+                           " bytes: see max_value, max_split and max_client_output"};
+    }
+  }
+  if (key.compresses()) {
+    if (uncounted_.empty() || uncounted_.back().pool != key.pool)
+      uncounted_.push_back({key.pool, 0, 0});
+    uncounted_.back().input += value.size();
+    uncounted_.back().output += stored.size();
+  }
+  return stored;
+}
+
+void Values::end_command(bool is_sent) {
+  if (is_sent) {
+    for (const Compressed& values : uncounted_) {
+      link::PoolCounters& counters = pools_[values.pool].counters;
+      counters.compression_input_bytes += values.input;
+      counters.compression_output_bytes += values.output;
+    }
+  }
+  uncounted_.clear();
+}
+
+Values::Result Values::decode(const ListedKey& key, std::string_view name,
+                              std::string_view stored) {
+  PoolRuntime& pool = pools_[key.pool];
+  const auto value = codec_.decode(key.is_strict(), pool.plan->keyring, name, stored);
+  if (value) return value.value();
+  static_assert(static_cast<size_t>(codec::DecodeError::kNotEncrypted) + 1 ==
+                link::kDecodeErrorNames.size());
+  ++pool.counters.decode_errors[static_cast<size_t>(value.error())];
+  return base::Failure{codec::describe(value.error(), stored)};
+}
+
+std::optional<link::ClientLimit> Values::limit_for(const Session& session, size_t size) const {
+  return hooked_reply_limit(*pools_[session.listener_pool].plan, memory_, size);
+}
+
+}  // namespace quorate::relay

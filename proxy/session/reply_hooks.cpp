@@ -1,0 +1,65 @@
+#include "proxy/session/reply_hooks.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "consensus/base/assert.h"
+#include "consensus/base/release.h"
+
+namespace quorate::session {
+
+namespace {
+
+// An idle client keeps so much, so that its next commands allocate nothing.
+constexpr size_t kKeptEntries = 128;
+constexpr size_t kKeptNoteBytes = 512;
+
+}  // namespace
+
+HookedSlot& ReplyHooks::entry_for(uint32_t slot) {
+  if (entries_.empty()) entries_.resize(1);
+  while (true) {
+    HookedSlot& entry = entries_[slot & (entries_.size() - 1)];
+    if (entry.hooks.empty() || entry.slot == slot) return entry;
+    std::vector<HookedSlot> grown(entries_.size() * 2);
+    for (HookedSlot& old : entries_) {
+      if (!old.hooks.empty()) grown[old.slot & (grown.size() - 1)] = std::move(old);
+    }
+    entries_ = std::move(grown);
+  }
+}
+
+void ReplyHooks::add(uint32_t slot, ReplyHandler& handler, std::string_view note) {
+  HookedSlot& entry = entry_for(slot);
+  if (entry.hooks.empty()) ++used_;
+  entry.slot = slot;
+  entry.hooks.push_back({&handler, entry.notes.size()});
+  entry.notes.append(note);
+  note_bytes_ += note.size();
+}
+
+void ReplyHooks::remove_last(uint32_t slot) {
+  HookedSlot* entry = find(slot);
+  if (entry == nullptr) return;
+  if (entry->hooks.size() == 1) return remove(*entry);
+  note_bytes_ -= entry->notes.size() - entry->hooks.back().note_begin;
+  entry->notes.resize(entry->hooks.back().note_begin);
+  entry->hooks.pop_back();
+}
+
+void ReplyHooks::remove(HookedSlot& hooked) {
+  ASSERT(hooked.reply.empty());
+  note_bytes_ -= hooked.notes.size();
+  hooked.state = HookedSlot::State::kWaiting;
+  hooked.exceeded.reset();
+  hooked.hooks.clear();
+  hooked.notes.clear();
+  if (hooked.notes.capacity() > kKeptNoteBytes) base::release(hooked.notes);
+  if (--used_ == 0 && entries_.size() > kKeptEntries) base::release(entries_);
+}
+
+size_t ReplyHooks::held_bytes() const {
+  return entries_.size() * sizeof(HookedSlot) + note_bytes_ + exec_note.size();
+}
+
+}  // namespace quorate::session
