@@ -132,6 +132,33 @@ bool Stage::understand(std::string_view line) {
 
 // --- the plan ---
 
+void Stage::set_policies(std::string_view name, std::string_view value) {
+  if (name == "keys") {
+    settings_.keyring = {};
+    settings_.policies.key_ids.clear();
+    for (const char letter : value) {
+      const codec::KeyId id{0x6B'65'79'00 + static_cast<uint32_t>(letter)};  // "key" and the letter
+      settings_.policies.key_ids.push_back(id);
+      if (letter == '?') {
+        settings_.keyring.missing.push_back(id);
+      } else {
+        settings_.keyring.keys.push_back({id, {static_cast<uint8_t>(letter)}});
+      }
+    }
+    return;
+  }
+  using enum cluster::RolloutStage;
+  const auto feature = name == "encrypt" ? cluster::Feature::kEncrypt : cluster::Feature::kCompress;
+  const std::string_view prefix = value.substr(0, value.find('@'));
+  auto stage = feature == cluster::Feature::kEncrypt ? kStrict : kWrite;
+  if (value.ends_with("@read")) stage = kRead;
+  if (value.ends_with("@write")) stage = kWrite;
+  auto& prefixes = settings_.policies.prefixes;
+  std::erase_if(prefixes,
+                [&](const auto& one) { return one.feature == feature && one.prefix == prefix; });
+  if (!value.ends_with("@off")) prefixes.push_back({feature, std::string(prefix), stage});
+}
+
 bool Stage::set_option(std::string_view name, std::string_view value) {
   const auto number = [value] { return base::parse_integer<uint32_t>(value).value_or(0); };
   if (name == "connections")
@@ -184,6 +211,8 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     set_reads(value);
   else if (name == "rule")
     rule_words_.read(value);
+  else if (name == "compress" || name == "encrypt" || name == "keys")
+    set_policies(name, value);
   else if (name == "fences")
     shows_fences_ = value == "shown";
   else if (name == "migration")

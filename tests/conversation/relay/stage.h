@@ -4,6 +4,10 @@
 //                                 are ejected. Keys a, b, c (and tags {a} …) belong to A, B, C
 //   pool redis A+E B+F consistency=all    with consistency=, each word is a shard (shard_words.h)
 //   pool redis A rule=m:>CD       prefix rules (rule_words.h)
+//   pool redis A compress=z: encrypt=s:@write keys=21    key policies. The stages: off, read,
+//   write;
+//                                 or the last. The keys have the ids "key2" and "key1"; ? is
+//                                 missing
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
 //                                 states: copying, paused, cleaning, none
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
@@ -71,6 +75,7 @@ class Stage {
   void make_pool(std::string_view text);
   bool set_option(std::string_view name, std::string_view value);
   void set_consistency(std::string_view mode);
+  void set_policies(std::string_view name, std::string_view value);
   void set_reads(std::string_view from);
   void set_migration(std::string_view state);
   bool speak(std::string_view who, std::string_view text, bool raw);

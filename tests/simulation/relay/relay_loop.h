@@ -9,6 +9,7 @@
 // The loop checks the worker's assertions, and that queued bytes do not change before the write.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <string>
@@ -135,7 +136,8 @@ class RelayLoop {
   Socket& add_socket();
   static Socket& socket_of(link::Channel& channel) { return *static_cast<Socket*>(channel.io); }
 
-  relay::ProcessFacts facts_;
+  relay::ProcessFacts facts_{
+      .nonces = [](std::span<char> bytes) { std::ranges::fill(bytes, 'n'); }};
   base::Instant now_{std::chrono::seconds(1000)};
   relay::Relay relay_;
   relay::Core& core_ = relay_.core();
