@@ -307,6 +307,35 @@ struct MigrationReply {
   }
 };
 
+struct ListedPrefixReply {
+  std::string prefix{};
+  std::string stage{};  ///< as in the file: "read" or "on"; "read", "write" or "strict"
+
+  void fields(auto& io) {
+    io.required("prefix", prefix);
+    io.required("stage", stage);
+  }
+};
+
+/// The key policies of a pool, as this proxy uses them.
+struct PoliciesReply {
+  std::vector<ListedPrefixReply> compress{};
+  std::vector<ListedPrefixReply> encrypt{};
+  std::vector<std::string> key_ids{};          ///< the first key encrypts
+  std::vector<std::string> missing_key_ids{};  ///< those that this proxy lacks
+  uint64_t rollout_epoch = 0;
+  std::string rollout_state = "complete";  ///< or "adopting", "fencing", "rewritten"
+
+  void fields(auto& io) {
+    io.required("compress", compress);
+    io.required("encrypt", encrypt);
+    io.required("key_ids", key_ids);
+    io.required("missing_key_ids", missing_key_ids);
+    io.required("rollout_epoch", rollout_epoch);
+    io.required("rollout_state", rollout_state);
+  }
+};
+
 struct PoolReply {
   std::string name{};
   std::string protocol{};
@@ -326,6 +355,7 @@ struct PoolReply {
   std::optional<DiscoveryReply> discovery{};
   std::optional<MigrationReply> migration{};
   std::optional<MigrationReply> last_migration{};
+  std::optional<PoliciesReply> policies{};
 
   void fields(auto& io) {
     io.required("name", name);
@@ -346,6 +376,7 @@ struct PoolReply {
     io.optional("discovery", discovery);
     io.optional("migration", migration);
     io.optional("last_migration", last_migration);
+    io.optional("policies", policies);
   }
 };
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 
@@ -237,6 +238,23 @@ admin::PrefixReply prefix_reply(const cluster::PrefixRule& rule) {
   return {.prefix = rule.prefix, .consistency = std::string(to_string(rule.consistency))};
 }
 
+admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
+  constexpr std::array kStates = {"adopting", "fencing", "complete", "rewritten"};
+  admin::PoliciesReply reply{.rollout_epoch = pool.rollout.epoch,
+                             .rollout_state = kStates.at(static_cast<size_t>(pool.rollout.state))};
+  for (const auto& [feature, prefix, stage] : pool.policies.prefixes) {
+    if (feature == cluster::Feature::kEncrypt) {
+      reply.encrypt.push_back({prefix, to_string(stage)});
+    } else {
+      reply.compress.push_back({prefix, stage == cluster::RolloutStage::kRead ? "read" : "on"});
+    }
+  }
+  for (const cluster::KeyId id : pool.policies.key_ids) reply.key_ids.push_back(to_string(id));
+  for (const cluster::KeyId id : pool.keyring.missing)
+    reply.missing_key_ids.push_back(to_string(id));
+  return reply;
+}
+
 /// Returns the settings that `quorate pool set` changes. A proxy without a cluster takes those of
 /// its probes from its file.
 Json settings_json(const cluster::PoolSpec& spec, const config::Settings& settings) {
@@ -287,6 +305,8 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   for (const relay::PrefixPlan& rule : pool.prefixes) {
     json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
   }
+  if (pool.policies != cluster::KeyPolicies() || pool.rollout.epoch != 0)
+    json["policies"] = admin::json_of(policies_reply(pool));
   if (const cluster::Pool* agreed = page.map.find_pool(pool.name); agreed != nullptr) {
     json["settings"] = settings_json(agreed->spec, page.settings);
     if (page.motions.contains(agreed->serial)) {
