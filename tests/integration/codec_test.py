@@ -41,8 +41,9 @@ def decrypt(name, stored):
 class Commands:
     """Draws string commands on listed and other keys. None of them is refused."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, is_quorum):
         self.random = random.Random(seed)
+        self.is_quorum = is_quorum
 
     def key(self, prefixes=("z:", "s:", "p:")):
         return f"{self.random.choice(prefixes)}{{{self.tag}}}{self.random.randrange(3)}"
@@ -64,7 +65,7 @@ class Commands:
             lambda: ("GETEX", key(), "EX", 9999),
             lambda: ("MGET", *(key() for _ in range(self.random.randint(1, 5)))),
             lambda: (choice(["INCR", "DECR"]), key(["z:", "p:"])),
-            lambda: ("LPUSH", key(["z:", "p:"]), "x") if self.random.random() < 0.2 else ("PING",),
+            lambda: ("LPUSH", key(["z:", "p:"]), "x") if self.random.random() < 0.2 else choice([("PING",), ("CLIENT", "GETNAME")]),
         ])()
 
     def pipeline(self):
@@ -75,6 +76,8 @@ class Commands:
             if number == 0 or not is_transaction:
                 self.tag = self.random.randrange(4)
             commands.append(self.command())
+            if is_transaction and commands[-1][0] == "MSETNX" and self.is_quorum:
+                commands.pop()  # a quorum pool refuses it there
         if is_transaction:
             return [("MULTI",), *commands, (self.random.choice(["EXEC"] * 9 + ["DISCARD"]),)]
         return commands + [("MGET", *(f"{prefix}{{{tag}}}0" for prefix in ("z:", "p:", "s:") for tag in range(4)))]
@@ -90,13 +93,13 @@ class CodecTest(ShardsTest):
         self.assertIsInstance(reply, Error)
         self.assertIn(part, reply)
 
-    def compare_with_a_server(self, address, servers, pipelines=60):
+    def compare_with_a_server(self, address, servers, pipelines=60, is_quorum=False):
         reference = self.redis()
         for protocol in (2, 3):
             clients = [self.client(address), self.client(reference.address)]
             for client in clients:
                 client.ask("HELLO", protocol)
-            commands = Commands(protocol)
+            commands = Commands(protocol, is_quorum)
             for _ in range(effort(pipelines)):
                 pipeline = commands.pipeline()
                 for client in clients:
@@ -149,7 +152,7 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
         members = self.found("ab", {"consistency": "quorum", "backends": [one.address for one in servers], **POLICIES})
         with Resp(members[0].proxy.address()) as client:
             wait_until(lambda: client.ask_all([("DEL", f"{{{tag}}}") for tag in range(4)]) == [0] * 4, "the pool to serve")
-        self.compare_with_a_server(members[0].proxy.address(), servers)
+        self.compare_with_a_server(members[0].proxy.address(), servers, is_quorum=True)
 
 
 class StoredValues(CodecTest):
@@ -172,14 +175,14 @@ class StoredValues(CodecTest):
         wait_until(lambda: proxy.metric("quorate_value_decode_errors_total") == len(stored) + 1, "the count")
 
     def test_no_command_brings_a_secret_to_the_server(self):
-        """Each command of the server gets the secret as each argument behind an encrypted key."""
         _, client, server = self.pool()
         server.ask("CONFIG", "SET", "appendonly", "yes", "aof-use-rdb-preamble", "no", "appendfsync", "always")
         wait_until(lambda: b"aof_rewrite_in_progress:0" in (info := server.ask("INFO")) and b"aof_rewrite_scheduled:0" in info, "the AOF")
-        names = [one[0] for one in server.ask("COMMAND") if b"write" in one[2] and one[3] == 1 and b"blocking" not in one[2]]
+        names = [one[0] for one in server.ask("COMMAND") if b"write" in one[2] and one[3:5] == [1, 1]]
         self.assertGreater(len(names), 60)
         client.ask_all([(name, "s:1", *words) for name in names for words in (
-            [SECRET], [1000, SECRET], [SECRET, SECRET], ["*", SECRET, SECRET], [SECRET, "s:2", SECRET], [1, 1, SECRET])])
+            [SECRET], [1000, SECRET], [SECRET, SECRET], ["*", SECRET, SECRET], [1, 1, SECRET])])
+        client.ask_all([("MSET", "p", 1, "s:2", SECRET), ("MSETNX", "s:3", SECRET)])
         files = b"".join(path.read_bytes() for path in Path(self.folder).glob("appendonlydir/*"))
         self.assertIn(b"s:2", files)
         self.assertNotIn(SECRET, files)
@@ -191,7 +194,7 @@ class StoredValues(CodecTest):
             self.assertTrue(client.ask("GET", "z:1") == value)
 
     def test_replies_that_grow_wait_until_their_client_reads(self):
-        """The stored values fit into one read. The values are forty times max_client_output."""
+        # The stored values fit into one read. The values are forty times max_client_output.
         _, client, _ = self.pool(max_client_output="4MiB")
         value = b"x" * 400_000
         client.ask("SET", "z:1", value)
@@ -199,6 +202,7 @@ class StoredValues(CodecTest):
         for _ in range(400):
             self.assertTrue(client.read() == value)
         self.assert_error(client.ask("MGET", *["z:1"] * 400), b"compress_prefixes is too large for max_client_output")
+        self.assert_error(client.ask_all([("MULTI",), *[("STRLEN", "z:1")] * 400, ("EXEC",)])[-1], b"too large")
         self.assertEqual(client.ask("STRLEN", "z:1"), len(value))
 
     def test_the_largest_value_that_is_stored_can_be_read(self):

@@ -32,6 +32,12 @@ uint32_t next_index_in(const session::Transaction& transaction) {
 
 }  // namespace
 
+bool CodecFilter::is_needed(const PoolPlan& pool) const {
+  return pool.has_policies() || std::ranges::any_of(pool.prefixes, [this](const auto& rule) {
+           return relay_.pools[rule.target_pool].plan->has_policies();
+         });
+}
+
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
   if (command.spec.id == RedisCommand::kExec) return exec(command, next);
@@ -72,15 +78,14 @@ DispatchResult CodecFilter::run(const Command& command, const Next& next) {
 std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& command,
                                                               const wire::KeyWalk& keys) const {
   const Arguments arguments = command.arguments;
-  // COMMAND GETKEYS would show the server a whole command.
-  if (keys.error() != wire::KeyError::kNone || command.spec.container == RedisCommand::kCommand) {
-    const bool may_have_keys = keys.error() == wire::KeyError::kAskServer;
-    const bool has_command = command.spec.name.starts_with("command|getkeys");
-    for (const std::string_view word : arguments.subspan(1)) {
-      const relay::ListedKey key = relay_.values.find(command.session, word);
-      if (may_have_keys ? bool{key} : has_command && key.encrypt)
-        return refusal_under(command, key);
-    }
+  const bool has_unknown_keys = keys.error() == wire::KeyError::kAskServer;
+  // A server has told where the keys of a learned command are. COMMAND GETKEYS shows it a command.
+  const bool may_leak = command.spec.id == RedisCommand::kUnknown ||
+                        command.spec.id == RedisCommand::kCommandGetkeys ||
+                        command.spec.id == RedisCommand::kCommandGetkeysandflags;
+  for (size_t i = 1; (has_unknown_keys || may_leak) && i < arguments.size(); ++i) {
+    const relay::ListedKey key = relay_.values.find(command.session, arguments[i]);
+    if (key.encrypt || (key && has_unknown_keys)) return refusal_under(command, key);
   }
   if (command.spec.id != RedisCommand::kSort && command.spec.id != RedisCommand::kSortRo)
     return std::nullopt;
@@ -160,7 +165,7 @@ DispatchResult CodecFilter::send(const Command& command, const Next& next) {
   if (exec_note.size() + note_.size() > relay_.pools[session.listener_pool].plan->limits.max_split)
     return replies_.refuse_and_abort(session, "ERR the transaction is larger than max_split");
   const size_t queued = session.transaction->queue_length;
-  const DispatchResult progress = next(command);
+  const DispatchResult progress = send_with_hook(command, {}, next);
   if (in_multi(session) && session.transaction->queue_length > queued) exec_note.append(note_);
   return progress;
 }

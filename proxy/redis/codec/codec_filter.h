@@ -20,9 +20,7 @@ class CodecFilter final : public Filter {
   CodecFilter(Core& relay, OwnReplies& replies)
       : relay_(relay), replies_(replies), decoder_(relay) {}
 
-  bool is_needed(const PoolPlan& pool) const override {
-    return pool.has_policies() || pool.routes_keys;
-  }
+  bool is_needed(const PoolPlan& pool) const override;
   DispatchResult run(const Command& command, const Next& next) override;
 
  private:

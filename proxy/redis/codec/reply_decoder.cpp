@@ -10,6 +10,11 @@ namespace quorate::redis {
 
 namespace {
 
+/// A client library may take a reply of any type for a value, so an unexpected one must not pass.
+constexpr std::string_view kUnexpectedType = "-ERR cannot decode the server's reply\r\n";
+constexpr std::string_view kNotQueued =
+    "-ERR the server has not queued the command, and may have executed it\r\n";
+
 ValuePlace first_place_of(std::string_view note) {
   ValuePlace place;
   std::memcpy(&place, note.data(), sizeof place);
@@ -33,9 +38,11 @@ void ReplyDecoder::next_place() {
 std::string_view ReplyDecoder::on_reply(Session& session, std::string_view note,
                                         std::string_view reply) {
   if (reply.empty() || reply.front() == '-') return reply;
+  if (note.empty()) return reply == "+QUEUED\r\n" ? reply : kNotQueued;
   session_ = &session;
   note_ = note;
   exceeded_.reset();
+  measured_bytes_ = 0;
   out_.clear();
   next_place();
   if (place_->command == ValuePlace::kNone) {
@@ -52,7 +59,10 @@ void ReplyDecoder::decode_array(std::string_view reply, uint32_t ValuePlace::*in
                                 Decode decode) {
   wire::RespCursor cursor(reply);
   wire::RespElement header;
-  if (!cursor.read(header) || !header.is_array()) return static_cast<void>(out_.append(reply));
+  if (!cursor.read(header) || !header.is_array()) {
+    out_.append(header.is_nil() || header.is_error() ? reply : kUnexpectedType);
+    return;
+  }
   wire::append_array(out_, static_cast<size_t>(header.count));
   const uint32_t command = place_->command;
   const auto is_in_array = [&] {
@@ -87,25 +97,29 @@ void ReplyDecoder::decode_value(std::string_view reply) {
     out_.append(place.is_length && stored.is_nil() ? ":0\r\n" : reply);
     return;
   }
-  // A client library may take a reply of another type for the value, too.
   if (!is_framed || !stored.is_bulk()) {
-    out_.append(reply == "+QUEUED\r\n" ? reply : "-ERR cannot decode the stored value\r\n");
+    out_.append(kUnexpectedType);
     return;
   }
   const auto value = relay_.values.decode(place.key, name, stored.text);
   if (!value) {
     wire::append_error(
         out_, "ERR " + value.error() + (place.is_write ? "; the command was executed" : ""));
-  } else if (place.is_length) {
-    wire::append_integer(out_, static_cast<int64_t>(value.value().size()));
-  } else {
-    exceeded_ = relay_.values.limit_for(*session_, out_.size() + value.value().size());
-    if (!exceeded_) wire::append_bulk(out_, value.value());
+    return;
   }
+  const size_t size = value.value().size();
+  if (place.is_length) measured_bytes_ += size;
+  exceeded_ =
+      relay_.values.limit_for(*session_, out_.size() + (place.is_length ? measured_bytes_ : size));
+  if (exceeded_) return;
+  if (size > limits::kReadBytes) relay_.output.note_large_value(*session_, size);
+  if (place.is_length) return wire::append_integer(out_, static_cast<int64_t>(size));
+  wire::append_bulk(out_, value.value());
 }
 
 std::string_view ReplyDecoder::on_too_large(Session&, std::string_view note,
                                             link::ClientLimit limit) {
+  if (note.empty()) return kNotQueued;
   const ValuePlace place = first_place_of(note);
   const bool may_have_written = place.is_write || place.command != ValuePlace::kNone;
   out_.assign("-ERR a reply with values under ")
@@ -117,6 +131,7 @@ std::string_view ReplyDecoder::on_too_large(Session&, std::string_view note,
 }
 
 bool ReplyDecoder::needs_reply(std::string_view note, std::string_view start) {
+  if (note.empty()) return true;
   const ValuePlace place = first_place_of(note);
   const size_t line_end = start.find('\n');
   if (place.command != ValuePlace::kNone || place.element != ValuePlace::kNone || place.is_length ||

@@ -1,5 +1,6 @@
 // ReplyDecoder: the hook that puts the clients' values into a reply. Its note lists the places in
-// the reply that have a stored value, in the order of the reply.
+// the reply that have a stored value, in the order of the reply. An empty note is for a command
+// inside MULTI: a server that has refused MULTI would send its stored values in place of +QUEUED.
 #pragma once
 
 #include <cstdint>
@@ -49,10 +50,11 @@ class ReplyDecoder final : public session::ReplyHandler {
   Core& relay_;
   std::string out_;
   // The state of one on_reply():
-  const Session* session_ = nullptr;
+  Session* session_ = nullptr;
   std::string_view note_;
   std::optional<ValuePlace> place_;
   std::string_view name_;
+  size_t measured_bytes_ = 0;  // of the values for STRLEN; the limits also bound the work
   std::optional<link::ClientLimit> exceeded_;
 };
 
