@@ -4,6 +4,7 @@
 
 #include "consensus/base/text.h"
 #include "consensus/ring/ring_name.h"
+#include "proxy/config/policies.h"
 
 namespace quorate::config {
 
@@ -38,9 +39,7 @@ cluster::KeyPolicies PoolSettings::policies() const {
     policies.prefixes.push_back({cluster::Feature::kEncrypt, prefix, encrypt});
   }
   policies.sort();
-  for (const std::string& text : encrypt_keys) {
-    if (const auto key = codec::parse_key(text)) policies.key_ids.push_back(key->id);
-  }
+  if (!encrypt_prefixes.empty()) policies.key_ids = ids_of_entries(encrypt_keys);
   return policies;
 }
 

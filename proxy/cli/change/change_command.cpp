@@ -20,8 +20,10 @@
 #include "proxy/cli/change/await_moves.h"
 #include "proxy/cli/change/await_proxies.h"
 #include "proxy/cli/change/orphans_command.h"
+#include "proxy/cli/change/rollout_command.h"
 #include "proxy/cli/status/shard_tables.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/changes/policy_commands.h"
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/exit_code.h"
 
@@ -202,6 +204,7 @@ Json body_of(const ChangeOptions& options, bool dry_run) {
   if (!options.replicate_from.empty()) body["replicate_from"] = options.replicate_from;
   if (!options.consistency.empty()) body["consistency"] = options.consistency;
   if (!options.prefix.empty()) body["prefix"] = options.prefix;
+  if (!options.listed_prefixes.empty()) body["prefixes"] = options.listed_prefixes;
   if (!options.to_pool.empty()) body["to_pool"] = options.to_pool;
   if (options.bounded_loss) body["bounded_loss"] = *options.bounded_loss;
   if (options.whole_shard) body["whole_shard"] = true;
@@ -310,6 +313,7 @@ std::optional<int> review_plan(const ChangeOptions& options, Json& body, std::is
 /// Waits for the slots or the servers that `done`, the reply to a change, names. Returns the exit
 /// code.
 int await_change(const ChangeOptions& options, const Json& done, std::ostream& err) {
+  if (options.what == control::kRolloutAction) return await_rollout(options, done, err);
   if (done.value("lacks_new_server", false)) {
     err << "the keys migrate when the new server answers; quorate pool migration shows the "
            "progress\n";

@@ -37,7 +37,8 @@ struct ChangeOptions {
   std::string prefix;
   std::string to_pool;
   std::optional<bool> bounded_loss;
-  std::vector<std::string> without;  ///< backends that are gone for good
+  std::vector<std::string> without;          ///< backends that are gone for good
+  std::vector<std::string> listed_prefixes;  ///< of `pool rollout`
   OutputForm form = OutputForm::kLines;
   bool spare = false;
   bool force = false;

@@ -11,10 +11,12 @@
 #include "consensus/cluster/changes/adoption.h"
 #include "consensus/cluster/slot_targets.h"
 #include "proxy/config/address.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
 #include "proxy/control/changes/consequences.h"
 #include "proxy/control/changes/migration_plan.h"
 #include "proxy/control/changes/operator_plan.h"
+#include "proxy/control/changes/policy_commands.h"
 #include "proxy/control/changes/prefix_commands.h"
 #include "proxy/control/changes/ramp_command.h"
 #include "proxy/control/changes/settings_commands.h"
@@ -54,6 +56,7 @@ class Planner {
     if (what == "pool migration cancel") return plan_migration_cancel(request_, map_);
     if (what == "pool migration set") return plan_max_pause(request_, map_);
     if (what == "backend ramp") return plan_ramp_step(request_, map_);
+    if (what == kRolloutAction) return plan_rollout(request_, map_);
     if (what == "backend set") return plan_backend_settings(request_, map_);
     if (sets_placement(request_)) return plan_placement(request_, map_);
     if (noun == "backend") {
@@ -519,6 +522,8 @@ base::Result<OperatorCommand, std::string> parse_operator_command(
     request->is_alone = !settings->cluster.grouped();
     for (const config::PoolSettings& pool : settings->pools) {
       if (pool.resolve == config::Resolve::kAll) request->dns_pools.insert(pool.name);
+      request->file_policies[pool.name] = {pool.policies().prefixes,
+                                           config::ids_of_entries(pool.encrypt_keys)};
       // A command that waits for the pool's timeout fails.
       request->default_pauses_ms[pool.name] = static_cast<uint32_t>(
           std::clamp<int64_t>(pool.limits.wait_limit() / 2 / std::chrono::milliseconds(1), 1,

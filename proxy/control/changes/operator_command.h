@@ -39,6 +39,7 @@ struct OperatorCommand {
   /// True if keys of a pool with replicas get other owners, where they are not found. The request
   /// must then say "no_migrate".
   bool hides_keys = false;
+  bool stores_plaintext = false;  ///< under a prefix whose values were encrypted
   bool migrates = false;          ///< the last step begins a migration
   bool lacks_new_server = false;  ///< that migration waits for a server that does not answer
   std::string then;  ///< JSON of the command to send after the wait for slots or servers, or empty

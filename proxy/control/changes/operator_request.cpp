@@ -63,6 +63,7 @@ std::optional<OperatorRequest> parse_operator_request(const std::string& json) {
       request.texts[key] = string_or_empty(value);
   }
   request.without = strings_of(body["without"]);
+  request.listed_prefixes = strings_of(body["prefixes"]);
   request.shard_replicas = strings_of(body["shard_replicas"]);
   for (const auto& [key, value] : body.items()) {
     if (value.is_number_unsigned() && value.get<uint64_t>() <= UINT32_MAX) {

@@ -12,6 +12,8 @@
 #include <string>
 #include <vector>
 
+#include "consensus/cluster/key_policies.h"
+
 namespace quorate::control {
 
 struct OperatorRequest {
@@ -26,9 +28,10 @@ struct OperatorRequest {
   std::string on_eject;
   std::string consistency;
   std::string prefix;
-  std::string to_pool;                      ///< the pool that a new rule names
-  std::vector<std::string> shard_replicas;  ///< addresses of further new servers of the same shard
-  std::vector<std::string> without;         ///< backends that "pool recover" gives up
+  std::string to_pool;                       ///< the pool that a new rule names
+  std::vector<std::string> shard_replicas;   ///< addresses of further new servers of the same shard
+  std::vector<std::string> without;          ///< backends that "pool recover" gives up
+  std::vector<std::string> listed_prefixes;  ///< those that "pool rollout" changes
   std::map<std::string, uint32_t> numbers;  ///< all unsigned fields by key: "weight", "min_up", …
   std::map<std::string, std::string> texts;  ///< the object "set": "hash", "zone", …
   /// If not empty, the pools must have this fingerprint (control/apply/drift.h), and each new
@@ -50,6 +53,8 @@ struct OperatorRequest {
   bool is_alone = false;                              ///< it has no [cluster]
   std::set<std::string> dns_pools;                    ///< those with `resolve = "all"`
   std::map<std::string, uint32_t> default_pauses_ms;  ///< by pool: of a migration
+  /// By pool. They have the key ids also if no prefix is encrypted.
+  std::map<std::string, cluster::KeyPolicies> file_policies;
 
   uint32_t number_or(const std::string& key, uint32_t fallback) const;
 };

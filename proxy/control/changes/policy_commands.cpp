@@ -1,0 +1,198 @@
+#include "proxy/control/changes/policy_commands.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "consensus/base/text.h"
+#include "proxy/config/policies.h"
+#include "proxy/config/text_of.h"
+
+namespace quorate::control {
+
+namespace {
+
+using cluster::Feature;
+using cluster::KeyPolicies;
+using cluster::RolloutStage;
+
+const char* effect_of_stage(Feature feature, std::optional<RolloutStage> stage) {
+  if (feature == Feature::kCompress) {
+    if (!stage) return "a value that is still compressed reaches clients as it is stored";
+    return stage == RolloutStage::kRead
+               ? "compressed values are read, and new values are stored unchanged; commands that "
+                 "work inside a value, such as APPEND, are refused"
+               : "new values of 1 KiB to 1 MiB are compressed";
+  }
+  if (!stage) return "a value that is still encrypted reaches clients as it is stored";
+  if (stage == RolloutStage::kRead) {
+    return "encrypted values are read, and new values are stored as plaintext; commands that work "
+           "inside a value, such as INCR, and all other data types are refused";
+  }
+  return stage == RolloutStage::kWrite
+             ? "new values are encrypted, and plaintext is still read; a lost key means lost data"
+             : "a stored value that is not encrypted is an error";
+}
+
+/// Plans one command. A method that returns a string returns an error message, or "" on success.
+class RolloutPlanner {
+ public:
+  RolloutPlanner(const OperatorRequest& request, const cluster::Pool& pool)
+      : request_(request), pool_(pool), before_(pool.spec.policies), after_(before_) {
+    const auto file = request.file_policies.find(pool.spec.name);
+    if (file != request.file_policies.end()) file_ = file->second;
+  }
+
+  OrMessage<OperatorCommand> plan(const cluster::ClusterMap& map) {
+    command_.dry_run = request_.dry_run;
+    command_.pool = pool_.spec.name;
+    std::string problem = set_stage(Feature::kCompress);
+    if (problem.empty()) problem = set_stage(Feature::kEncrypt);
+    if (problem.empty()) problem = set_keys();
+    if (problem.empty()) problem = after_ == before_ ? await_or_force(map) : propose(map);
+    if (!problem.empty()) return base::Failure{std::move(problem)};
+    command_.text = fmt::format("pool {}: {}", pool_.spec.name, fmt::join(parts_, "; "));
+    return std::move(command_);
+  }
+
+ private:
+  std::string set_stage(Feature feature) {
+    const std::string key = config::stage_key(feature);
+    const auto word = request_.texts.find(key);
+    if (word == request_.texts.end()) return {};
+    std::optional<RolloutStage> stage;
+    for (const auto one : {RolloutStage::kRead, RolloutStage::kWrite, RolloutStage::kStrict}) {
+      if (config::stage_word(feature, one) == word->second) stage = one;
+    }
+    if (!stage && word->second != "off") return "--" + key + " has no such stage";
+    std::set<std::string> prefixes(request_.listed_prefixes.begin(),
+                                   request_.listed_prefixes.end());
+    if (prefixes.empty()) {
+      std::set<std::optional<RolloutStage>> stages;
+      for (const KeyPolicies* in : {&before_, &std::as_const(file_)}) {
+        for (const cluster::ListedPrefix& listed : in->prefixes) {
+          if (listed.feature != feature) continue;
+          prefixes.insert(listed.prefix);
+          stages.insert(config::stage_of(before_, feature, listed.prefix));
+        }
+      }
+      if (stages.size() != 1) {
+        return fmt::format("which prefixes? Name them with --prefix: the {}_prefixes of pool {} {}",
+                           key, pool_.spec.name,
+                           stages.empty() ? "are empty" : "are in different stages");
+      }
+    }
+    std::vector<std::string> changed;
+    for (const std::string& prefix : prefixes) {
+      if (config::stage_of(before_, feature, prefix) == stage) continue;
+      changed.push_back(config::toml_string(prefix));
+      std::erase_if(after_.prefixes, [&](const cluster::ListedPrefix& listed) {
+        return listed.feature == feature && listed.prefix == prefix;
+      });
+      if (stage) after_.prefixes.push_back({feature, prefix, *stage});
+    }
+    if (changed.empty()) return {};
+    after_.sort();
+    parts_.push_back(fmt::format("set {} to \"{}\" for the keys that begin with {}", key,
+                                 word->second, fmt::join(changed, ", ")));
+    const bool is_overruled = std::ranges::all_of(prefixes, [&](const std::string& prefix) {
+      const cluster::KeyPolicy policy = after_.of(prefix);
+      return (feature == Feature::kEncrypt ? policy.encrypt : policy.compress) > stage;
+    });
+    command_.consequences.emplace_back(is_overruled
+                                           ? "a shorter prefix with a higher stage still applies"
+                                           : effect_of_stage(feature, stage));
+    return {};
+  }
+
+  std::string set_keys() {
+    std::vector<cluster::KeyId>& ids = after_.key_ids;
+    if (const auto text = request_.texts.find("keys"); text != request_.texts.end()) {
+      if (!after_.has(Feature::kEncrypt)) return "--keys needs a prefix that is encrypted";
+      ids.clear();
+      for (std::string_view rest = text->second; !rest.empty();) {
+        const auto id = config::parse_key_id(base::cut_at(rest, ','));
+        if (!id)
+          return "--keys takes ids of eight hexadecimal digits; quorate check --print shows them";
+        ids.push_back(*id);
+      }
+    } else if (!after_.has(Feature::kEncrypt)) {
+      ids.clear();
+    } else if (ids.empty()) {
+      if (file_.key_ids.empty())
+        return "this proxy has no encrypt_keys for the pool: put a key into each proxy's file, and "
+               "reload";
+      ids = {file_.key_ids.front()};
+    }
+    if (ids == before_.key_ids) return {};
+    parts_.push_back(ids.empty() ? "use no key" : "use the keys " + config::ids_text(ids));
+    for (const cluster::KeyId id : ids) {
+      if (std::ranges::count(before_.key_ids, id) == 0) {
+        command_.consequences.push_back("a proxy that lacks the key " + to_string(id) +
+                                        " does not serve the encrypted prefixes");
+      } else if (id == ids.front() && id != before_.key_ids.front()) {
+        command_.consequences.push_back("the key " + to_string(id) + " encrypts new values");
+      }
+    }
+    for (const cluster::KeyId id : before_.key_ids) {
+      if (std::ranges::count(ids, id) != 0) continue;
+      command_.consequences.push_back("a value or a backup that still has the key " +
+                                      to_string(id) + " cannot be read");
+    }
+    return {};
+  }
+
+  std::string propose(const cluster::ClusterMap& map) {
+    // The prefix's last step is `off`, but the `pool reencrypt` before it decrypts the values.
+    for (const cluster::ListedPrefix& listed : before_.prefixes) {
+      command_.stores_plaintext |=
+          listed.feature == Feature::kEncrypt && !after_.of(listed.prefix).encrypt;
+    }
+    command_.stores_plaintext |= config::newly_plain_keys(before_, after_).has_value();
+    if (request_.force) {
+      command_.consequences.emplace_back(
+          "--force: a proxy or a value that is not ready for this stage gives errors, or hands out "
+          "stored bytes");
+    }
+    return add_step(command_, map,
+                    cluster::SetPolicies{pool_.serial, before_, after_, request_.force});
+  }
+
+  std::string await_or_force(const cluster::ClusterMap& map) {
+    if (pool_.rollout.state >= cluster::RolloutState::kComplete) {
+      parts_ = {"nothing changes, and the last rollout is complete"};
+      return {};
+    }
+    parts_ = {request_.force ? "end the rollout by force" : "wait for the rollout that runs"};
+    if (!request_.force) return {};
+    command_.consequences.emplace_back(
+        "stop the proxies that lack the change first: after the next stage, they would store "
+        "plaintext or hand out stored bytes");
+    return add_step(command_, map,
+                    cluster::AdvanceRollout{pool_.serial, pool_.rollout.epoch,
+                                            cluster::RolloutState::kComplete, /*force=*/true});
+  }
+
+  const OperatorRequest& request_;
+  const cluster::Pool& pool_;
+  const KeyPolicies& before_;
+  KeyPolicies after_;
+  KeyPolicies file_;
+  std::vector<std::string> parts_;  // of the command's text
+  OperatorCommand command_;
+};
+
+}  // namespace
+
+OrMessage<OperatorCommand> plan_rollout(const OperatorRequest& request,
+                                        const cluster::ClusterMap& map) {
+  const auto pool = pool_named(map, request.pool);
+  if (!pool.ok()) return base::Failure{pool.error()};
+  return RolloutPlanner(request, *pool.value()).plan(map);
+}
+
+}  // namespace quorate::control
