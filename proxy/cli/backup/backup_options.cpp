@@ -109,6 +109,16 @@ void add_backup_commands(CLI::App& app, int& result) {
   add_database_option(*restore, options);
 
   add_import_redis(*app.get_subcommand("import"), options, result);
+
+  auto* reencrypt =
+      add_backup_verb(*app.get_subcommand("pool"), "reencrypt",
+                      "rewrite the stored values, as the pool encrypts or compresses them now",
+                      backup::run_reencrypt, options, result);
+  reencrypt->add_option("-o,--output", options->output, "print JSON")
+      ->check(CLI::IsMember({"json"}));
+  reencrypt->footer(
+      "Clients go on meanwhile, and expiries are kept. docs/operating/encryption.md has the "
+      "steps.");
 }
 
 }  // namespace quorate::cli

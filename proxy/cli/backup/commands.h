@@ -1,4 +1,4 @@
-// The commands `quorate backup`, `quorate restore` and `quorate import redis`. They ask the admin
+// The commands `quorate backup`, `restore`, `import redis` and `pool reencrypt`. They ask the admin
 // port where a pool listens, and then work as its clients. Each returns the exit code.
 #pragma once
 
@@ -25,6 +25,7 @@ struct Options {
   LoginOptions login;
   base::Duration retry_for = std::chrono::seconds(30);
   bool is_terminal = false;
+  std::string output;  ///< "json", or empty
 
   std::string file;
   bool replaces = false;
@@ -42,5 +43,8 @@ struct Options {
 int run_backup(const Options& options, std::ostream& out, std::ostream& err);
 int run_restore(const Options& options, std::ostream& out, std::ostream& err);
 int run_import(const Options& options, std::ostream& out, std::ostream& err);
+/// Waits for the pool's rollout, rewrites its values, and records that in the cluster. It needs
+/// only `admin`, `pool` and `login`.
+int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err);
 
 }  // namespace quorate::backup

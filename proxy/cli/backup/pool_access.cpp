@@ -1,5 +1,6 @@
 #include "proxy/cli/backup/pool_access.h"
 
+#include <algorithm>
 #include <chrono>
 #include <cstddef>
 #include <cstdlib>
@@ -28,9 +29,7 @@ admin::StatusReply status_at(const std::string& admin) {
   const cli::AdminAnswer answer = cli::admin_get(admin, "/api/v1/status", problem);
   const int code = cli::problem_with(answer, admin, problem);
   if (code == kExitOk) return admin::read_reply<admin::StatusReply>(answer.body).value();
-  std::string sentence = problem.str();
-  sentence.pop_back();                                         // the line end
-  throw Error(sentence.substr(sentence.find(' ') + 1), code);  // without "quorate: "
+  throw printed_error(problem.str(), code);
 }
 
 const admin::PoolReply& pool_named(const std::vector<admin::PoolReply>& pools,
@@ -78,6 +77,12 @@ config::Address listener_of(const admin::PoolReply& pool, const std::string& adm
   return endpoint.value();
 }
 
+bool is_primary(const admin::PoolReply& pool, const admin::BackendReply& backend) {
+  if (pool.discovery) return std::ranges::count(pool.discovery->primaries, backend.address) != 0;
+  if (pool.shards.empty()) return !pool.replication && !backend.spare && !backend.off_ring;
+  return std::ranges::count(pool.shards, backend.address, &admin::ShardReply::primary) != 0;
+}
+
 PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
   const admin::PoolReply& pool = pool_named(status.pools, options.pool);
   const admin::PoolReply& entrance = entrance_of(status.pools, pool);
@@ -119,6 +124,14 @@ PoolAccess access_by(const admin::StatusReply& status, const Options& options) {
     versions.insert(version);
     if (backend.state == "ejected") access.absent_backend = address;
     if (!backend.run_id.empty()) access.run_ids[address] = backend.run_id;
+    if (is_primary(pool, backend)) access.primaries[address] = backend.state;
+  }
+  access.failovers = pool.failovers ? pool.failovers->count : 0;
+  access.policies = pool.policies.value_or(admin::PoliciesReply());
+  access.has_rollout = status.cluster.role != "alone" && !pool.discovery;
+  for (const auto& rule : access.rules) access.policies_by_pool[rule.second] = {};
+  for (const admin::PoolReply& one : status.pools) {
+    access.policies_by_pool[one.name] = policies_in(one.policies.value_or(admin::PoliciesReply()));
   }
   access.endpoint.has_mixed_versions = versions.size() > 1 || access.entrance != access.name;
   return access;
@@ -134,8 +147,30 @@ const std::string& PoolAccess::holder_of(std::string_view key) const {
   return *holder;
 }
 
+cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
+  using cluster::RolloutStage;
+  cluster::KeyPolicies policies;
+  const auto add = [&](cluster::Feature feature, const admin::ListedPrefixReply& listed) {
+    policies.prefixes.push_back({feature, listed.prefix,
+                                 listed.stage == "read"     ? RolloutStage::kRead
+                                 : listed.stage == "strict" ? RolloutStage::kStrict
+                                                            : RolloutStage::kWrite});
+  };
+  for (const auto& listed : reply.compress) add(cluster::Feature::kCompress, listed);
+  for (const auto& listed : reply.encrypt) add(cluster::Feature::kEncrypt, listed);
+  for (const std::string& id : reply.key_ids) {
+    policies.key_ids.push_back(static_cast<cluster::KeyId>(std::strtoul(id.c_str(), nullptr, 16)));
+  }
+  return policies;
+}
+
 PoolAccess find_pool(const Options& options) {
   return access_by(status_at(options.admin), options);
+}
+
+Error printed_error(std::string printed, int exit_code) {
+  printed.pop_back();                                              // the line end
+  return Error(printed.substr(printed.find(' ') + 1), exit_code);  // without "quorate: "
 }
 
 bool is_wildcard(const config::Address& address) {

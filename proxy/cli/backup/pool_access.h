@@ -8,6 +8,8 @@
 #include <string>
 #include <string_view>
 
+#include "consensus/cluster/key_policies.h"
+#include "proxy/admin/replies.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
 
@@ -31,12 +33,26 @@ struct PoolAccess {
   uint32_t probe_interval_ms = 0;
   std::string absent_backend;                  ///< a backend that has failed, or ""
   std::map<std::string, std::string> run_ids;  ///< by address, as far as they are known
+  /// The state of each server that has keys of its own, by address. Empty for a quorum pool.
+  std::map<std::string, std::string> primaries;
+  uint64_t failovers = 0;
+
+  admin::PoliciesReply policies;
+  bool has_rollout = false;  ///< the policies are those of a cluster, and not of the proxy's file
+  std::map<std::string, cluster::KeyPolicies> policies_by_pool;
 
   /// Returns the pool that has the key, for a client of the endpoint.
   const std::string& holder_of(std::string_view key) const;
+  const cluster::KeyPolicies& policies_for(std::string_view key) const {
+    return policies_by_pool.at(holder_of(key));
+  }
 };
 
+cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply);
+
 PoolAccess find_pool(const Options& options);
+/// Returns the Error for the line that a function of admin_client.h has printed.
+Error printed_error(std::string printed, int exit_code);
 /// Returns true if a listener on `address` takes connections to every address of its machine.
 bool is_wildcard(const config::Address& address);
 

@@ -37,6 +37,10 @@ bool leads_to_proxy(const PoolAccess& pool, const Options& options, RetryPolicy&
 PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy) {
   PoolAccess pool = find_pool(options);
   require_all_backends(pool);
+  if (!pool.policies.missing_key_ids.empty()) {
+    throw Error(fmt::format("pool {}: the encrypt_keys of this proxy lacks the key {}", pool.name,
+                            printable(pool.policies.missing_key_ids.front())));
+  }
   if (leads_to_proxy(pool, options, retry_policy)) return pool;
   throw Error(fmt::format(
       "pool {} listens on {}, but from here that is not the proxy; run the command on the proxy's "
@@ -68,6 +72,22 @@ void require_same_backends(const PoolAccess& before, const Options& options,
   if (is_same) return;
   throw Error("the backends of pool " + before.name +
               " have changed or restarted meanwhile, so keys may be missing");
+}
+
+void require_same_policies(const PoolAccess& before, const PoolAccess& after) {
+  if (before.policies.rollout_epoch == after.policies.rollout_epoch &&
+      policies_in(before.policies) == policies_in(after.policies)) {
+    return;
+  }
+  throw Error("the encryption or compression of pool " + before.name + " has changed meanwhile");
+}
+
+void require_encryptable(const PoolAccess& pool, const Record& record) {
+  const std::string& key = record.key;
+  if (!record.exists() || record.is_string() || !pool.policies_for(key).of(key).encrypt) return;
+  throw Error(
+      fmt::format("{} is not a string, and the encrypt_prefixes of pool {} take only strings",
+                  named_key(key), pool.holder_of(key)));
 }
 
 }  // namespace quorate::backup

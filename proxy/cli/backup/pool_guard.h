@@ -8,7 +8,8 @@
 
 namespace quorate::backup {
 
-/// Returns the pool, if its address leads to the proxy and require_all_backends() holds.
+/// Returns the pool, if its address leads to the proxy, the proxy has its encryption keys, and
+/// require_all_backends() holds.
 PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy);
 
 /// Other backends may own the keys of an ejected one. Then a listing lacks its keys without an
@@ -18,5 +19,11 @@ void require_all_backends(const PoolAccess& pool);
 /// Throws if keys may have been lost since the status `before`.
 void require_same_backends(const PoolAccess& before, const Options& options,
                            const RetryPolicy& retry_policy);
+
+/// Throws if the pool's prefixes, their stages or its encryption keys have changed.
+void require_same_policies(const PoolAccess& before, const PoolAccess& after);
+
+/// Throws for a record that the pool would refuse, because only a string can be encrypted.
+void require_encryptable(const PoolAccess& pool, const Record& record);
 
 }  // namespace quorate::backup

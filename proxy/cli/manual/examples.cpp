@@ -113,6 +113,8 @@ constexpr Example kExamples[] = {
      "The same for a script; the field \"changed\" tells whether there was a step."},
     {"quorate pool unpause --pool cache",
      "End a CLIENT PAUSE before its time is over."},
+    {"quorate pool reencrypt --pool sessions",
+     "Encrypt each listed value with the first of encrypt_keys, while clients go on."},
     {"quorate script allow e0e1f9fabfc9d4800c877a703b823ac0578ff8db",
      "Allow this script again, after it has blocked a server."},
     {"quorate top",

@@ -125,6 +125,7 @@ void Server::connect() {
     require(exchange(client::redis_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
             "HELLO");
   }
+  if (endpoint_.is_raw) require(exchange(client::redis_command({"QUORATE", "RAW"})), "QUORATE RAW");
   if (!endpoint_.run_id.empty()) {
     const Reply info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {

@@ -33,6 +33,7 @@ struct Endpoint {
   uint64_t max_value_bytes = 0;  ///< see Input
   bool is_memcached = false;
   bool is_quorum = false;
+  bool is_raw = false;  ///< each connection begins with QUORATE RAW, and so sees stored values
   bool has_mixed_versions = false;  ///< one server may know a command that another lacks
   /// If set, a Redis with another run_id is refused: it has restarted, and may have lost its keys.
   std::string run_id;

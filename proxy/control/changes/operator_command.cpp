@@ -72,6 +72,7 @@ class Planner {
     if (noun == "pool" && verb == "recover") problem = recover();
     if (noun == "pool" && verb == "adopt") problem = adopt();
     if (noun == "pool" && verb == "remove") problem = remove_pool();
+    if (noun == "pool" && verb == "reencrypt") problem = note_rewritten();
     if (what == "script allow") problem = allow_script();
     if (!problem.empty()) return Failure{problem};
     return std::move(command_);
@@ -427,6 +428,18 @@ class Planner {
     const auto line = describe_moved_keys(map_, map_after(command_, map_), pool.value()->serial);
     if (line) command_.consequences.push_back(*line);
     return {};
+  }
+
+  /// The last step of `pool reencrypt`, whose command line has done the work.
+  std::string note_rewritten() {
+    const auto pool = pool_named(map_, request_.pool);
+    if (!pool.ok()) return pool.error();
+    const auto text = request_.texts.find("epoch");
+    const auto epoch =
+        text != request_.texts.end() ? base::parse_integer<uint64_t>(text->second) : std::nullopt;
+    if (!epoch) return "the request lacks the epoch of the rollout";
+    return add_step(
+        cluster::AdvanceRollout{pool.value()->serial, *epoch, cluster::RolloutState::kRewritten});
   }
 
   std::string plan_member(const std::string& verb, const std::string& unknown) {

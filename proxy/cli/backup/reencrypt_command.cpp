@@ -1,0 +1,204 @@
+// `quorate pool reencrypt`. It passes over the pool until a pass finds nothing to rewrite, with the
+// same servers at its start and its end. So it also finds a key that a client has moved behind the
+// scan, and a value that a failover has brought back.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <new>
+#include <ostream>
+#include <sstream>
+#include <string>
+
+#include <nlohmann/json.hpp>
+
+#include "consensus/base/format.h"
+#include "proxy/cli/admin_client.h"
+#include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/pool_access.h"
+#include "proxy/cli/backup/pool_guard.h"
+#include "proxy/cli/backup/stop_signals.h"
+#include "proxy/client/keys/rewriter.h"
+#include "proxy/exit_code.h"
+
+namespace quorate::backup {
+
+namespace {
+
+class Reencryption {
+ public:
+  Reencryption(const Options& options, Progress& progress, RetryPolicy& retry_policy)
+      : options_(options), progress_(progress), retry_policy_(retry_policy) {}
+
+  /// Throws unless every listed value has its present form, and the cluster knows that.
+  void run() {
+    constexpr int kMaxPasses = 5;
+    pool_ = open_pool(options_, retry_policy_);
+    retry_policy_.run([this] { pool_ = settled_pool(); });
+    record(true);  // a missing token shows before the work
+    for (int passes = 1; !policies().prefixes.empty(); ++passes) {
+      const uint64_t rewritten_before = rewritten_;
+      pass(passes == 1 ? "rewriting" : "checking");
+      const bool has_same_servers = look_again();
+      if (has_same_servers && rewritten_ == rewritten_before) break;
+      if (passes < kMaxPasses) continue;
+      throw Error(has_same_servers ? "values in a former form appear again and again; does a "
+                                     "client write to the servers, or a proxy have other settings?"
+                                   : "the pool's backends change again and again");
+    }
+    if (failed_ != 0) throw Error(keys_text(failed_) + " could not be rewritten");
+    record(false);
+  }
+
+  /// `problem` is empty if run() has succeeded.
+  void report(const std::string& problem, std::ostream& out) const {
+    if (options_.output == "json") {
+      const nlohmann::ordered_json json{{"ok", problem.empty()}, {"pool", pool_.name},
+                                        {"checked", checked_},   {"rewritten", rewritten_},
+                                        {"failed", failed_},     {"failed_keys", failures_},
+                                        {"text", problem}};
+      out << json.dump(2, ' ', false, nlohmann::json::error_handler_t::replace) << "\n";
+      return;
+    }
+    for (const nlohmann::ordered_json& failure : failures_) {
+      const auto database = failure["database"].get<uint32_t>();
+      out << fmt::format("key \"{}\"{}: {}\n", failure["key"].get<std::string>(),
+                         database == 0 ? "" : fmt::format(" in database {}", database),
+                         failure["reason"].get<std::string>());
+    }
+    if (failed_ > failures_.size()) out << "and " << keys_text(failed_ - failures_.size()) << "\n";
+    if (!problem.empty() && rewritten_ == 0) return;
+    out << fmt::format("rewrote {} of pool {}", base::counted(rewritten_, "value"), pool_.name);
+    if (problem.empty())
+      out << "; checked " << keys_text(checked_) << ", and none is left to rewrite";
+    out << "\n";
+  }
+
+ private:
+  const cluster::KeyPolicies& policies() const { return pool_.policies_by_pool.at(pool_.name); }
+
+  /// Returns the pool, if no proxy writes a former form, and a listing has the keys of all servers.
+  PoolAccess settled_pool() const {
+    PoolAccess pool = find_pool(options_);
+    const std::string& rollout = pool.policies.rollout_state;
+    if (rollout != "complete" && rollout != "rewritten") {
+      throw TransientError("the rollout of pool " + pool.name +
+                           " is not complete (quorate status tells why)");
+    }
+    for (const auto& [address, state] : pool.primaries) {
+      if (state != "ejected" && state != "draining") continue;
+      throw TransientError(fmt::format("pool {}: backend {} is {}, so its keys would be missed",
+                                       pool.name, address, state));
+    }
+    return pool;
+  }
+
+  /// Returns false if the last pass may have missed keys.
+  bool look_again() {
+    const PoolAccess before = pool_;
+    retry_policy_.run([this] { pool_ = settled_pool(); });
+    require_same_policies(before, pool_);
+    // The SCAN of a quorum pool begins again by itself.
+    if (pool_.endpoint.is_quorum) return true;
+    const auto is_same_process = [&](const auto& primary) {
+      const auto was = before.run_ids.find(primary.first);
+      const auto is = pool_.run_ids.find(primary.first);
+      return before.primaries.contains(primary.first) &&
+             (was == before.run_ids.end() || is == pool_.run_ids.end() || *was == *is);
+    };
+    return pool_.epoch == before.epoch && pool_.failovers == before.failovers &&
+           pool_.rules == before.rules && std::ranges::all_of(pool_.primaries, is_same_process);
+  }
+
+  void pass(const std::string& verb) {
+    constexpr size_t kMaxNamed = 100;
+    checked_ = failed_ = 0;
+    failures_.clear();
+    uint32_t database = 0;
+    const auto on_failure = [&](const std::string& key, const std::string& reason) {
+      if (++failed_ > kMaxNamed) return;
+      failures_.push_back({{"key", printable(key)}, {"database", database}, {"reason", reason}});
+    };
+    keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas, retry_policy_,
+                            on_failure);
+    Keyspace keyspace(pool_.endpoint, retry_policy_);
+    uint64_t expected = 0;
+    for (const auto& size : keyspace.sizes()) expected += size.second;
+    progress_.begin(verb, expected);
+    for (const uint32_t databases = keyspace.count_databases(); database < databases; ++database) {
+      keyspace.scan(database, [&](Words& keys) {
+        const size_t all = keys.size();
+        keep_listed(keys);
+        rewritten_ += rewriter.rewrite_strings(database, keys);
+        progress_.advance(all);
+        return true;
+      });
+    }
+  }
+
+  void keep_listed(Words& keys) {
+    std::erase_if(keys, [this](const std::string& key) {
+      return pool_.holder_of(key) != pool_.name || !policies().of(key);
+    });
+    checked_ += keys.size();
+  }
+
+  void record(bool is_dry_run) const {
+    if (!pool_.has_rollout || policies() == cluster::KeyPolicies() ||
+        pool_.policies.rollout_state == "rewritten") {
+      return;
+    }
+    const nlohmann::json request{{"do", "pool reencrypt"},
+                                 {"pool", pool_.name},
+                                 {"set", {{"epoch", std::to_string(pool_.policies.rollout_epoch)}}},
+                                 {"dry_run", is_dry_run}};
+    std::ostringstream problem;
+    const cli::AdminAnswer answer =
+        cli::admin_post(options_.admin, "/api/v1/change", request.dump(), problem);
+    if (answer.exit_code != kExitOk) throw printed_error(problem.str(), answer.exit_code);
+    if (answer.status == 200) return;
+    throw Error("the cluster has not confirmed the record of this work: " +
+                (answer.body.is_object() ? cli::at(answer.body, "text") : cli::excerpt_of(answer)));
+  }
+
+  const Options& options_;
+  Progress& progress_;
+  RetryPolicy& retry_policy_;
+  PoolAccess pool_;
+  uint64_t rewritten_ = 0;
+  // These are about the last pass.
+  uint64_t checked_ = 0;
+  uint64_t failed_ = 0;
+  nlohmann::ordered_json failures_ = nlohmann::ordered_json::array();
+};
+
+}  // namespace
+
+int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err) {
+  Progress progress(err, options.is_terminal);
+  const StopSignals signals;
+  RetryPolicy retry_policy(options.retry_for, retry_callbacks(progress, signals));
+  Reencryption reencryption(options, progress, retry_policy);
+  std::string problem;
+  int code = kExitFailed;
+  try {
+    reencryption.run();
+    code = kExitOk;
+  } catch (const Error& error) {
+    problem = error.what();
+    code = error.exit_code();
+  } catch (const std::bad_alloc&) {
+    problem = kOutOfMemory;
+  }
+  progress.clear();
+  reencryption.report(problem, out);
+  if (code == kExitOk) return code;
+  out.flush();
+  progress.note("quorate: " + problem +
+                "\nvalues may be left in a former form: keep all keys and prefixes, and run the "
+                "command again");
+  return code;
+}
+
+}  // namespace quorate::backup

@@ -1,0 +1,156 @@
+#include "proxy/client/keys/rewriter.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <utility>
+
+#include "proxy/client/keys/error.h"
+
+namespace quorate::keys {
+
+namespace {
+
+constexpr size_t kTransactionsAtOnce = 16;
+constexpr uint64_t kRewrittenBytesAtOnce = uint64_t{4} << 20;
+constexpr int kMaxConflicts = 50;
+constexpr const char* kChangesTooOften = "clients change it too often";
+
+}  // namespace
+
+Rewriter::Rewriter(Endpoint endpoint, cluster::KeyPolicies policies, bool reads_replicas,
+                   RetryPolicy& retry_policy, OnFailure on_failure)
+    : policies_(std::move(policies)),
+      reads_replicas_(reads_replicas),
+      retry_policy_(retry_policy),
+      on_failure_(std::move(on_failure)) {
+  endpoint.is_raw = true;
+  while (servers_.size() < kTransactionsAtOnce) servers_.emplace_back(endpoint);
+}
+
+bool Rewriter::may_be_outdated(const std::string& key, std::string_view start, uint64_t size) {
+  const cluster::KeyPolicy policy = policies_.of(key);
+  if (policy.encrypts()) {
+    const auto id = codec::key_id_of(start);
+    return !id || policies_.key_ids.empty() || *id != policies_.key_ids.front();
+  }
+  const auto format = codec::format_of(start);
+  if (format == codec::Format::kCompressed) return !policy.compresses();
+  if (format != codec::Format::kEscaped && start.starts_with(codec::kMagic)) return true;
+  if (!policy.compresses()) return false;
+  if (start.size() < size) {
+    return size >= codec::kMinCompressedValue &&
+           size <= codec::kMaxCompressedValue + codec::kHeaderBytes;
+  }
+  return codec_.encode(policy, {}, key, start.substr(format ? codec::kHeaderBytes : 0)) != start;
+}
+
+bool Rewriter::must_rewrite(const std::string& key, std::string_view stored) {
+  // Whoever can write to a server could otherwise get any value encrypted.
+  if (policies_.of(key).is_strict() && !codec::key_id_of(stored)) {
+    on_failure_(key, "it is not encrypted, and encrypt is \"strict\"");
+    return false;
+  }
+  return may_be_outdated(key, stored, stored.size());
+}
+
+uint64_t Rewriter::rewrite_strings(uint32_t database, const Words& keys) {
+  for (Server& server : servers_) server.use(database);
+  uint64_t rewritten = 0;
+  for (std::vector<Wanted> left = read_headers(keys); !left.empty();) {
+    size_t count = 1;
+    uint64_t bytes = left.back().size;
+    while (count < std::min(left.size(), servers_.size()) &&
+           (bytes += left[left.size() - 1 - count].size) < kRewrittenBytesAtOnce) {
+      ++count;
+    }
+    retry_policy_.run([&] {
+      try {
+        run_transactions(std::span(left).last(count), rewritten);
+      } catch (const TransientError&) {
+        for (Server& server : servers_) server.disconnect();  // which ends its transaction
+        throw;
+      }
+    });
+    std::erase_if(left, [](const Wanted& one) { return one.is_done; });
+  }
+  return rewritten;
+}
+
+std::vector<Rewriter::Wanted> Rewriter::read_headers(const Words& keys) {
+  std::vector<Words> commands;
+  for (const std::string& key : keys) {
+    commands.push_back({"GETRANGE", key, "0", std::to_string(codec::kHeaderAndKeyIdBytes - 1)});
+    commands.push_back({"STRLEN", key});
+  }
+  std::vector<Reply> replies;
+  retry_policy_.run([&] {
+    replies.clear();
+    servers_.front().send(commands);
+    while (replies.size() < commands.size()) replies.push_back(servers_.front().receive());
+  });
+  std::vector<Wanted> outdated;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    const Reply& header = replies[2 * i];
+    const Reply& length = replies[2 * i + 1];
+    if (has_failed(keys[i], header) || has_failed(keys[i], length)) continue;
+    const auto size = static_cast<uint32_t>(length.number());
+    if (reads_replicas_ || may_be_outdated(keys[i], header.text, size))
+      outdated.push_back({keys[i], size});
+  }
+  return outdated;
+}
+
+void Rewriter::run_transactions(std::span<Wanted> keys, uint64_t& rewritten) {
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (!keys[i].is_done)
+      servers_[i].send({{"WATCH", keys[i].key}, {"GET", keys[i].key}, {"MULTI"}});
+  }
+  std::vector<size_t> writing;
+  std::vector<size_t> discarding;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    if (keys[i].is_done) continue;
+    Server& server = servers_[i];
+    const std::string& key = keys[i].key;
+    server.require(server.receive(), named_key(key));
+    Reply stored = server.receive();
+    server.require(server.receive(), "MULTI");  // without it, SET would not depend on WATCH
+    if (has_failed(key, stored) || stored.kind != Reply::Kind::kText ||
+        !must_rewrite(key, stored.text)) {
+      keys[i].is_done = true;
+      server.send(std::vector<Words>{{"DISCARD"}});
+      discarding.push_back(i);
+    } else {
+      server.send({{"SET", key, std::move(stored.text), "XX", "KEEPTTL"}, {"EXEC"}});
+      writing.push_back(i);
+    }
+  }
+  for (const size_t i : discarding) servers_[i].require(servers_[i].receive(), "DISCARD");
+  for (const size_t i : writing) {
+    Wanted& wanted = keys[i];
+    const Reply queued = servers_[i].receive();
+    Reply result = servers_[i].receive();
+    if (result.kind == Reply::Kind::kNil && !queued.is_error()) {
+      if (++wanted.conflicts < kMaxConflicts) continue;
+      on_failure_(wanted.key, kChangesTooOften);
+    } else if (!has_failed(wanted.key, queued) && !has_failed(wanted.key, result) &&
+               !has_failed(wanted.key, result.at(0))) {
+      ++rewritten;
+    }
+    wanted.is_done = true;
+  }
+}
+
+bool Rewriter::has_failed(const std::string& key, const Reply& reply) {
+  constexpr std::string_view kGeneralError = "ERR ";
+  if (!reply.is_error()) return false;
+  if (reply.text.starts_with("WRONGTYPE")) {
+    if (policies_.of(key).encrypts()) on_failure_(key, "it is not a string");
+  } else if (reply.text.starts_with(kGeneralError)) {
+    on_failure_(key, printable(reply.text.substr(kGeneralError.size())));
+  } else {
+    servers_.front().refuse(reply.text, named_key(key));
+  }
+  return true;
+}
+
+}  // namespace quorate::keys

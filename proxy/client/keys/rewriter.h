@@ -1,0 +1,61 @@
+// Rewriter: writes the values of a pool again, so that they get the form that the pool's key
+// policies give now. It sends each stored value back after QUORATE RAW, and the proxy converts it.
+// So it needs no encryption key, and never sees the plaintext of an encrypted value.
+//
+// WATCH keeps a client's write or deletion from being lost. The keys of one WATCH must be on one
+// server, so each key has a transaction of its own, and several connections work at once.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backends/codec/value_codec.h"
+#include "proxy/client/keys/retry_policy.h"
+#include "proxy/client/keys/server.h"
+
+namespace quorate::keys {
+
+class Rewriter {
+ public:
+  using OnFailure = std::function<void(const std::string& key, const std::string& reason)>;
+
+  /// With `reads_replicas`, only a read after WATCH is believed.
+  Rewriter(Endpoint endpoint, cluster::KeyPolicies policies, bool reads_replicas,
+           RetryPolicy& retry_policy, OnFailure on_failure);
+
+  /// Returns the number of values that were rewritten. REQUIRES: the policies list the keys.
+  uint64_t rewrite_strings(uint32_t database, const Words& keys);
+
+ private:
+  struct Wanted {
+    std::string key;
+    uint64_t size = 0;
+    int conflicts = 0;
+    bool is_done = false;
+  };
+
+  /// `start` is the stored value, or its header with the key id. From a header alone, it is not
+  /// known whether a value can be compressed.
+  bool may_be_outdated(const std::string& key, std::string_view start, uint64_t size);
+  /// Returns true if the value is outdated, and may be sent back.
+  bool must_rewrite(const std::string& key, std::string_view stored);
+  std::vector<Wanted> read_headers(const Words& keys);
+  /// Runs one transaction for each key. REQUIRES: there is a connection for each key.
+  void run_transactions(std::span<Wanted> keys, uint64_t& rewritten);
+  /// Returns true for an error about the value. Throws for any other error.
+  bool has_failed(const std::string& key, const Reply& reply);
+
+  const cluster::KeyPolicies policies_;
+  const bool reads_replicas_;
+  RetryPolicy& retry_policy_;
+  const OnFailure on_failure_;
+  std::deque<Server> servers_;
+  codec::ValueCodec codec_;
+};
+
+}  // namespace quorate::keys
