@@ -13,6 +13,9 @@ using base::Is;
 
 /// Tables by id grow to this size.
 constexpr uint32_t kMaxBackendId = 1U << 20;
+/// A bit in the selection of a MovedClient. So all other clients keep the bytes of format 1, and a
+/// release without QUORATE RAW refuses such a client.
+constexpr link::Selection kRawClient = 1U << 31;
 
 struct UpgradeFormat {
   static void fields(auto& /*io*/, Is<ErrorOutput> auto& /*m*/) {}
@@ -50,9 +53,12 @@ struct UpgradeFormat {
   static void fields(auto& io, Is<session::MovedClient> auto& m) {
     io(m.pool, m.listener, m.id, m.age_s, m.idle_s);
     io.choice(m.flavor, link::Flavor::kMemcachedBinary);
-    io(m.selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
+    link::Selection selection = m.selection | (m.is_raw ? kRawClient : 0);
+    io(selection, m.failed_logins, m.flavor_known, m.authenticated, m.replies_off,
        m.skip_next_reply, m.has_written, m.has_written_elsewhere, m.user, m.name, m.library_name,
        m.library_version, m.no_evict, m.follows_redirects, m.unread, m.tls);
+    io.assign(m.selection, selection & ~kRawClient);
+    io.assign(m.is_raw, (selection & kRawClient) != 0);
     io.require((link::with_database(m.selection, 0) & ~(link::kNoTouch | link::kImportSource)) ==
                0);
     io.require(link::database_of(m.selection) < link::kOpenDatabase);

@@ -49,6 +49,12 @@ TEST_CASE("a moved client arrives with every field, and no part of its message i
   CHECK_FALSE(decode(bytes + "x").ok());
 }
 
+TEST_CASE("a moved client keeps QUORATE RAW") {
+  session::MovedClient client = client_with_every_field();
+  client.is_raw = true;
+  CHECK(std::get<session::MovedClient>(decode(encode(client)).value()) == client);
+}
+
 TEST_CASE("a handover message beyond its bounds is refused") {
   session::MovedClient client = client_with_every_field();
   SUBCASE("an unknown mode") { client.selection = 1U << 30; }
