@@ -147,6 +147,13 @@ OrMessage<ReleasePlan> plan_release(const OperatorRequest& request, const cluste
                            : settings.pools.size() > 1 ? ""
                                                        : settings.pools.front().name;
   const auto file = std::ranges::find(settings.pools, name, &config::PoolSettings::name);
+  if ((named.ok() && !named.value()->spec.policies.prefixes.empty()) ||
+      (file != settings.pools.end() && !file->policies().prefixes.empty())) {
+    return base::Failure{
+        "pool " + name +
+        " has compress_prefixes or encrypt_prefixes, and only a proxy can read such values. "
+        "Convert them back first: docs/operating/encryption.md has the steps"};
+  }
   if (file != settings.pools.end() &&
       (!settings.cluster.grouped() || file->discovery != config::Discovery::kNone)) {
     plan.command.text = "nothing to release: quorate does not manage the servers of pool " + name;
