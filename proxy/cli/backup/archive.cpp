@@ -6,17 +6,20 @@
 #include <array>
 #include <cstddef>
 #include <sstream>
+#include <utility>
 
 #include "consensus/base/assert.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/value_limit.h"
+#include "proxy/common/untrusted_json.h"
 
 namespace quorate::backup {
 
 namespace {
 
 constexpr std::string_view kArchiveName = "quorate-backup";
-constexpr int kArchiveFormat = 1;
+constexpr int kPlainFormat = 1;
+constexpr int kRawFormat = 2;
 constexpr size_t kFrameHeadBytes = 8;
 constexpr size_t kDigestBytes = 32;
 constexpr size_t kPieceBytes = size_t{128} << 10;
@@ -56,8 +59,11 @@ ArchiveWriter::ArchiveWriter(const std::string& path, const Label& label)
       buffer_(kPieceBytes, '\0') {
   ASSERT(zstd_ != nullptr);
   zstd_result(ZSTD_CCtx_setParameter(zstd_.get(), ZSTD_c_checksumFlag, 1), file_);
-  put(skippable_frame(fmt::format("{} {} {} {} {}\n", kArchiveName, kArchiveFormat, label.protocol,
-                                  label.pool, label.began_ms)));
+  std::string lines =
+      fmt::format("{} {} {} {} {}\n", kArchiveName, label.policies ? kRawFormat : kPlainFormat,
+                  label.protocol, label.pool, label.began_ms);
+  if (label.policies) lines += admin::json_of(*label.policies).dump() + "\n";
+  put(skippable_frame(lines));
 }
 
 uint64_t ArchiveWriter::finish() {
@@ -84,7 +90,7 @@ void ArchiveWriter::put(std::string_view bytes) {
 
 ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_policy)
     : file_(path, File::Mode::kRead), zstd_(ZSTD_createDCtx(), ZSTD_freeDCtx) {
-  constexpr size_t kLongestLabel = 200;
+  constexpr size_t kLongestLabel = size_t{1} << 20;
   ASSERT(zstd_ != nullptr);
   std::istringstream words(file_.read(kFrameHeadBytes, kLongestLabel));
   std::string name;
@@ -100,7 +106,13 @@ ArchiveReader::ArchiveReader(const std::string& path, const RetryPolicy& retry_p
   if (file_.read(end, kPieceBytes) != checksum.frame()) {
     throw Error(path + " is truncated or damaged: its checksum is wrong");
   }
-  if (format != kArchiveFormat || (label_.protocol != "redis" && label_.protocol != "memcached")) {
+  if (std::string line; format == kRawFormat && std::getline(words >> std::ws, line)) {
+    auto policies = admin::read_reply<admin::PoliciesReply>(
+        common::parse_untrusted_json<nlohmann::ordered_json>(line));
+    if (policies) label_.policies = std::move(policies).value();
+  }
+  if ((format != kPlainFormat && !label_.policies) ||
+      (label_.protocol != "redis" && label_.protocol != "memcached")) {
     throw Error(path + " needs a newer release of quorate");
   }
 }

@@ -1,6 +1,8 @@
 // The file of a backup. It has three zstd frames (RFC 8878), and `zstd -d` prints only the second:
 //
-//   skippable    a line: "quorate-backup 1 PROTOCOL POOL BEGAN_MS"
+//   skippable    a line: "quorate-backup 1 PROTOCOL POOL BEGAN_MS". Format 2 holds stored values,
+//   and
+//                has a second line: the pool's key policies, in JSON
 //   compressed   the commands, with zstd's checksum
 //   skippable    the SHA-256 of all bytes before this frame
 #pragma once
@@ -10,9 +12,11 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 
+#include "proxy/admin/replies.h"
 #include "proxy/cli/backup/file.h"
 #include "proxy/cli/backup/key_types.h"
 
@@ -22,6 +26,8 @@ struct Label {
   std::string protocol;  ///< "redis" or "memcached"
   std::string pool;
   int64_t began_ms = 0;
+  /// If set, the values are as the servers store them, and the first command is QUORATE RAW.
+  std::optional<admin::PoliciesReply> policies{};
 };
 
 class Checksum {

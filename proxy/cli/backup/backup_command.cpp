@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "backends/codec/value_codec.h"
 #include "backends/memcached/own_requests.h"
 #include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
@@ -81,6 +82,7 @@ class Backup {
         progress_(progress),
         retry_policy_(retry_policy),
         pool_(open_pool(options, retry_policy)) {
+    pool_.endpoint.is_raw = !pool_.policies.encrypt.empty();
     begin_archive();
   }
 
@@ -89,6 +91,7 @@ class Backup {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
+    if (pool_.endpoint.is_raw) require_same_policies(pool_, find_pool(options_));
     const uint64_t bytes = archive_->finish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "
@@ -98,15 +101,40 @@ class Backup {
     for (const auto& [why, count] : left_out_) {
       report += fmt::format("left out: {} {}\n", keys_text(count), why);
     }
+    if (plaintext_ != 0) {
+      report += fmt::format("the file has the plaintext of {} under encrypt_prefixes\n",
+                            keys_text(plaintext_));
+    }
     return report;
   }
 
  private:
   /// Discards all that was saved.
   void begin_archive() {
-    archive_.emplace(options_.file, Label{pool_.protocol, pool_.name, began_ms_});
-    saved_ = 0;
+    Label label{pool_.protocol, pool_.name, began_ms_};
+    if (pool_.endpoint.is_raw) label.policies = pool_.policies;
+    archive_.emplace(options_.file, label);
+    if (pool_.endpoint.is_raw) save({"QUORATE", "RAW"});
+    saved_ = plaintext_ = 0;
     left_out_.clear();
+  }
+
+  /// Returns false for a value that is left out. Throws for plaintext that nobody expects.
+  bool may_save(const std::string& key, std::string_view stored) {
+    const cluster::KeyPolicy policy = pool_.policies_for(key).of(key);
+    if (!policy.encrypt || codec::key_id_of(stored)) return true;
+    if (policy.is_strict()) {  // a restore would encrypt the value, and so make it valid
+      ++left_out_["whose value is not encrypted, although encrypt is \"strict\""];
+      return false;
+    }
+    if (policy.encrypts() && !options_.allows_plaintext) {
+      throw Error(
+          fmt::format("{} is not encrypted yet: run quorate pool reencrypt -p {} first; "
+                      "--allow-plaintext saves it as it is",
+                      named_key(key), pool_.name));
+    }
+    ++plaintext_;
+    return true;
   }
 
   bool leaves_out(const std::string& key) {
@@ -153,7 +181,10 @@ class Backup {
       for (size_t i = 0; i < listed.size(); ++i) {
         if (leaves_out(listed[i])) continue;
         keys.push_back(listed[i]);
-        types.push_back(listed_types[i]);
+        // A value that is stored small may be read large.
+        const bool may_grow =
+            !pool_.endpoint.is_raw && pool_.policies_for(listed[i]).of(listed[i]).compress;
+        types.push_back(may_grow ? "" : listed_types[i]);
       }
       idle->begin(0, keys, types);
       busy->finish(sink_for(0));
@@ -192,6 +223,8 @@ class Backup {
 
   void save(uint32_t database, const Record& record) {
     if (!record.exists()) return;  // it has gone meanwhile, or is an orphaned key
+    const Words& first = record.commands.front();
+    if (!may_save(record.key, record.is_string() ? std::string_view(first[2]) : "")) return;
     if (std::exchange(database_, database) != database) save({"SELECT", std::to_string(database)});
     for (const Words& words : record.commands) save(words);
     ++saved_;
@@ -232,6 +265,7 @@ class Backup {
   std::optional<ArchiveWriter> archive_;
   uint32_t database_ = 0;  // of the last record in the file
   uint64_t saved_ = 0;
+  uint64_t plaintext_ = 0;                    // of those, under encrypt_prefixes
   std::map<std::string, uint64_t> left_out_;  // by reason
 };
 

@@ -97,6 +97,8 @@ void add_backup_commands(CLI::App& app, int& result) {
                                  backup::run_backup, options, result);
   backup->add_option("file", options->file, "the file to write; replaced only by a complete backup")
       ->required();
+  backup->add_flag("--allow-plaintext", options->allows_plaintext,
+                   "also save values under encrypt_prefixes that are not encrypted yet");
   backup->footer(
       "Each key is saved at a moment of its own. docs/operating/backup.md has the details.");
 

@@ -28,6 +28,7 @@ struct Options {
   std::string output;  ///< "json", or empty
 
   std::string file;
+  bool allows_plaintext = false;
   bool replaces = false;
   bool is_dry_run = false;
   std::optional<uint32_t> database;  ///< only this database is copied, into database 0

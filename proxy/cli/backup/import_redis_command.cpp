@@ -174,7 +174,7 @@ int run_import(const Options& options, std::ostream& out, std::ostream& err) {
       throw Error("pool " + pool.name + " has no `listen`; import into pool " + pool.entrance);
     }
     source.run_id = examine_source(source, pool);
-    Mirror mirror(source, pool.endpoint, options, progress, retry_policy);
+    Mirror mirror(source, pool, options, progress, retry_policy);
     const bool has_keys = mirror.pool_has_keys();
     if (has_keys && !options.replaces) {
       throw Error("pool " + pool.name +

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/pool_guard.h"
 #include "proxy/common/clock.h"
 #include "proxy/exit_code.h"
 
@@ -26,20 +27,21 @@ bool has_swapped(Keyspace& keyspace, std::string& statistics) {
 
 }  // namespace
 
-Mirror::Mirror(const Endpoint& source, const Endpoint& pool, const Options& options,
+Mirror::Mirror(const Endpoint& source, const PoolAccess& pool, const Options& options,
                Progress& progress, RetryPolicy& retry_policy)
-    : progress_(progress),
+    : access_(pool),
+      progress_(progress),
       source_(source, retry_policy),
-      pool_(pool, retry_policy),
+      pool_(pool.endpoint, retry_policy),
       source_reader_(source, retry_policy),
-      pool_reader_(pool, retry_policy),
+      pool_reader_(pool.endpoint, retry_policy),
       feed_(source, keys::ChangeFeed::Side::kSource, options.backlog_bytes, "--backlog",
             retry_policy),
-      pool_feed_(pool, keys::ChangeFeed::Side::kPool, options.backlog_bytes, "--backlog",
+      pool_feed_(pool.endpoint, keys::ChangeFeed::Side::kPool, options.backlog_bytes, "--backlog",
                  retry_policy),
       streams_(options.backlog_bytes),
       only_database_(options.database),
-      pool_can_swap_(!pool.is_quorum) {
+      pool_can_swap_(!pool.endpoint.is_quorum) {
   const uint32_t at_source = source_.count_databases();
   if (only_database_) {
     if (*only_database_ >= at_source) {
@@ -191,6 +193,7 @@ uint64_t Mirror::copy_keys(uint32_t database, const Words& keys) {
   uint64_t count = 0;
   if (!keys.empty()) used_.insert(database);
   source_reader_.read(database, keys, [&](const std::vector<Record>& records) {
+    for (const Record& record : records) require_encryptable(access_, record);
     pool_.write(target_of(database), records);
     count += static_cast<uint64_t>(std::ranges::count_if(records, &Record::exists));
     for (const Record& record : records) {

@@ -21,6 +21,7 @@
 #include "consensus/base/time.h"
 #include "proxy/cli/backup/commands.h"
 #include "proxy/cli/backup/key_types.h"
+#include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/progress.h"
 #include "proxy/client/keys/change_feed.h"
 #include "proxy/client/keys/stream_names.h"
@@ -36,7 +37,7 @@ struct Comparison {
 
 class Mirror {
  public:
-  Mirror(const Endpoint& source, const Endpoint& pool, const Options& options, Progress& progress,
+  Mirror(const Endpoint& source, const PoolAccess& pool, const Options& options, Progress& progress,
          RetryPolicy& retry_policy);
 
   /// Returns true if the pool has keys in a database that the import uses.
@@ -91,6 +92,7 @@ class Mirror {
   void keep_differences(uint32_t database, const Words& keys);
   void stop_comparing_in_advance(const std::string& why);
 
+  const PoolAccess access_;
   Progress& progress_;
   Keyspace source_;
   Keyspace pool_;

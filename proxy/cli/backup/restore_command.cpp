@@ -5,10 +5,13 @@
 #include <cstdint>
 #include <new>
 #include <ostream>
+#include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
+#include "backends/codec/value_codec.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
@@ -34,7 +37,8 @@ class Restore {
         retry_policy_(retry_policy),
         archive_(options.file, retry_policy),
         pool_(open_pool(options, retry_policy)),
-        keyspace_(pool_.endpoint, retry_policy) {}
+        saved_(policies_in(archive_.label().policies.value_or(admin::PoliciesReply()))),
+        keyspace_(endpoint(), retry_policy) {}
 
   /// Returns a line about the file. Throws if the pool cannot take the file. Writes nothing.
   std::string examine() {
@@ -43,7 +47,7 @@ class Restore {
       throw Error(fmt::format("{} has keys of {}, but pool {} speaks {}", options_.file,
                               label.protocol, pool_.name, pool_.protocol));
     }
-    Input input = archive_.commands();
+    Input input = commands();
     if (pool_.endpoint.is_memcached) {
       if (options_.database) throw Error("memcached has no databases", kExitUsage);
       while (!input.at_end()) count(parse_item(input).key);
@@ -57,7 +61,7 @@ class Restore {
   /// Returns the report.
   std::string run() {
     progress_.begin("restoring", total_);
-    Input input = archive_.commands();
+    Input input = commands();
     pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
     require_same_backends(pool_, options_, retry_policy_);
     std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
@@ -66,10 +70,52 @@ class Restore {
                             keys_text(kept_));
     }
     if (expired_ != 0) report += fmt::format("left out {} that had expired\n", keys_text(expired_));
+    if (damaged_ != 0)
+      report += fmt::format("left out {} whose value is damaged\n", keys_text(damaged_));
     return report;
   }
 
+  bool has_damaged_values() const { return damaged_ != 0; }
+
  private:
+  Endpoint endpoint() const {
+    Endpoint endpoint = pool_.endpoint;
+    endpoint.is_raw = archive_.label().policies.has_value();
+    return endpoint;
+  }
+
+  /// Returns the commands behind QUORATE RAW, which each connection sends by itself.
+  Input commands() {
+    Input input = archive_.commands();
+    if (archive_.label().policies && input.command(2) != Words{"QUORATE", "RAW"})
+      throw Error(options_.file + " does not begin with QUORATE RAW");
+    return input;
+  }
+
+  /// Throws unless the pool decodes a value that the file has in its stored form.
+  void require_decodable(const std::string& key, std::string_view value) const {
+    if (!saved_.of(key) || !codec::format_of(value)) return;
+    const cluster::KeyPolicies& policies = pool_.policies_for(key);
+    const auto id = codec::key_id_of(value);
+    if (id ? !policies.of(key).encrypt : !policies.of(key)) {
+      throw Error(fmt::format("{} has {} in its stored form, but the {} of pool {} do not cover it",
+                              options_.file, named_key(key), saved_.of(key).setting(),
+                              pool_.holder_of(key)));
+    }
+    // With an id that its own pool lacked, the value is damaged.
+    if (!id || std::ranges::count(saved_.key_ids, *id) == 0) return;
+    if (std::ranges::count(policies.key_ids, *id) != 0) return;
+    throw Error(
+        fmt::format("{} needs the encryption key {}, which the encrypt_keys of pool {} lacks",
+                    options_.file, to_string(*id), pool_.holder_of(key)));
+  }
+
+  /// Keeps the pool from decoding a value that only looks like a stored one.
+  void escape(const std::string& key, std::string& value) const {
+    if (!archive_.label().policies || saved_.of(key) || !pool_.policies_for(key).of(key)) return;
+    if (value.starts_with(codec::kMagic)) value = codec::ValueCodec().encode({}, {}, key, value);
+  }
+
   bool is_wanted(uint32_t database) const {
     return options_.database.value_or(database) == database;
   }
@@ -89,6 +135,8 @@ class Restore {
     while (const auto record = parser.next()) {
       if (!is_wanted(parser.database())) continue;
       count(record->key);
+      require_encryptable(pool_, *record);
+      if (record->is_string()) require_decodable(record->key, record->commands[0][2]);
       highest = std::max(highest, parser.database());
     }
     if (options_.database && total_ == 0) {
@@ -110,6 +158,7 @@ class Restore {
       if (!is_wanted(parser.database())) continue;
       const uint32_t target = options_.database ? 0 : parser.database();
       if (target != database) write(std::exchange(database, target), std::exchange(batch, {}));
+      if (record->is_string()) escape(record->key, record->commands[0][2]);
       batch.push_back(std::move(*record));
       if (batch.size() < kKeysPerWrite && input.taken() - start < kBytesPerWrite) continue;
       write(database, std::exchange(batch, {}));
@@ -124,9 +173,28 @@ class Restore {
       return record.expires_ms >= 0 && record.expires_ms <= now_ms;
     });
     if (!options_.replaces) keep_existing(database, records);
-    keyspace_.write(database, records);
-    written_ += records.size();
+    write_intact(std::span<const Record>(records), [&](std::span<const Record> some) {
+      keyspace_.write(database, some);
+      written_ += some.size();
+    });
     progress_.advance(all);
+  }
+
+  /// A value that was damaged on its server must not keep the others from being restored.
+  template <class Value, class Write>
+  void write_intact(std::span<const Value> values, const Write& write_some) {
+    try {
+      write_some(values);
+    } catch (const Error& error) {
+      const std::string_view text = error.what();
+      if (text.find(" cannot decrypt ") == text.npos && text.find(" cannot decode ") == text.npos)
+        throw;
+      if (values.size() == 1) {
+        ++damaged_;
+        return progress_.note(error.what());
+      }
+      for (size_t i = 0; i < values.size(); ++i) write_intact(values.subspan(i, 1), write_some);
+    }
   }
 
   void keep_existing(uint32_t database, std::vector<Record>& records) {
@@ -166,11 +234,13 @@ class Restore {
   RetryPolicy& retry_policy_;
   ArchiveReader archive_;
   PoolAccess pool_;
+  cluster::KeyPolicies saved_;  // of the file's pool, if the file has stored values
   Keyspace keyspace_;
   uint64_t total_ = 0;
   uint64_t written_ = 0;
   uint64_t kept_ = 0;
   uint64_t expired_ = 0;
+  uint64_t damaged_ = 0;
 };
 
 }  // namespace
@@ -190,7 +260,7 @@ int run_restore(const Options& options, std::ostream& out, std::ostream& err) {
     const std::string report = restore.run();
     progress.clear();
     out << report;
-    return kExitOk;
+    return restore.has_damaged_values() ? kExitFailed : kExitOk;
   } catch (const Error& error) {
     progress.note(fmt::format("quorate: {}\n{}", error.what(), aftermath));
     return error.exit_code();

@@ -114,8 +114,9 @@ void KeyReader::describe(std::span<Wanted> all) {
   server_.send(commands);
   for (Wanted& wanted : keys) {
     if (wanted.type == "none") continue;
-    const Reply size = server_.receive();  // an error shows again when the value is read
-    wanted.weight = size.is_error() ? 0 : static_cast<uint32_t>(size.number());
+    // A pool cannot measure a listed string above max_split. Other errors show again in the read.
+    const Reply size = server_.receive();
+    wanted.weight = size.is_error() ? kBytesUnderWay : static_cast<uint32_t>(size.number());
     if (wanted.type == "string") continue;
     wanted.weight *= kBytesPerElement;
     if (!has_memory_usage_) continue;

@@ -23,6 +23,7 @@ struct Record {
   int64_t expires_ms = -1;      ///< since 1970; -1 for never
 
   bool exists() const { return !commands.empty(); }
+  bool is_string() const { return exists() && commands[0].front() == "SET"; }
   bool is_stream() const { return commands.size() > 1 && commands[1].front() == "XADD"; }
   size_t bytes() const;
 };
