@@ -15,7 +15,7 @@ namespace quorate::cli {
 namespace {
 
 /// Returns what the rollout of the change at `index` waits for, or "" if it is complete.
-std::string obstacle_of_rollout(const std::string& admin, const std::string& name, uint64_t index) {
+std::string pending_in_rollout(const std::string& admin, const std::string& name, uint64_t index) {
   std::ostringstream ignored;
   const auto map = fetch_map(admin, ignored);
   if (!map.ok()) return admin + " does not answer";
@@ -60,12 +60,12 @@ int await_rollout(const ChangeOptions& options, const nlohmann::ordered_json& do
   using namespace std::chrono_literals;
   const std::string pool = at(done, "pool");
   const auto poll = [&](base::Duration waited) -> JobStatus {
-    const std::string obstacle = config::printable(
-        obstacle_of_rollout(options.admin, pool, done.value("index", uint64_t{0})));
-    if (obstacle.empty()) return {.exit_code = kExitOk};
-    if (waited < 1min) return {.progress = "waiting: " + obstacle};
+    const std::string pending = config::printable(
+        pending_in_rollout(options.admin, pool, done.value("index", uint64_t{0})));
+    if (pending.empty()) return {.exit_code = kExitOk};
+    if (waited < 1min) return {.progress = "waiting: " + pending};
     return {.exit_code = kExitFailed,
-            .message = "quorate: the rollout is not complete yet: " + obstacle +
+            .message = "quorate: the rollout is not complete yet: " + pending +
                        "\nthe cluster keeps trying; quorate pool rollout -p " + pool +
                        " waits again\n"};
   };
