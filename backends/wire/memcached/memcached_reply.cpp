@@ -35,8 +35,10 @@ int64_t read_value_line(std::string_view line, std::string_view& key) {
   const char* begin = p;
   if (!skip_word(p, end) || p - begin < 2) return -1;
   key = {begin, static_cast<size_t>(p - 1 - begin)};
-  if (!skip_word(p, end)) return -1;
-  return read_length(p, end);
+  // After other flags than a number, a client could take another word for the length.
+  uint64_t flags = 0;
+  if (!read_digits(p, end, flags) || p == end || *p != ' ') return -1;
+  return read_length(p + 1, end);
 }
 
 constexpr char kDumpLine[] = "key=";

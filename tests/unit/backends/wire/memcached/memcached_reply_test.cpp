@@ -108,6 +108,7 @@ TEST_CASE("what is not memcached's protocol breaks the connection") {
                                        "\n",
                                        "VALUE k 0\r\n",
                                        "VALUE k 0 x\r\n",
+                                       "VALUE k  100 3\r\n",
                                        "VALUE k 0 -1\r\n",
                                        "VALUE  0 5\r\n",
                                        "VALUE k 0 01\r\n",
