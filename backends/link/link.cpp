@@ -1,5 +1,6 @@
 #include "backends/link/link.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace quorate::link {
@@ -51,7 +52,9 @@ std::string_view Link::copy_front_request(base::ChunkPool& pool, std::string& ro
   // An upload that was answered before its end leaves no valid offset.
   if (front.is_upload || answered_ < requests_.kept() || answered_ > front.end) return {};
   requests_.release(pool, front_begin());  // the next requests then lie in the first chunk
-  room.resize(static_cast<size_t>(front.end - answered_));
+  // Nobody needs the large value of a memcached request.
+  const auto size = static_cast<size_t>(front.end - answered_);
+  room.resize(speaks_resp() ? size : std::min(size, limits::kReadBytes));
   requests_.copy_out(answered_, room.size(), room.data());
   return room;
 }

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <memory>
+#include <utility>
 
+#include "consensus/base/release.h"
 #include "proxy/memcached/binary_request.h"
 
 namespace quorate::memcached {
@@ -17,9 +19,17 @@ relay::Consumed BinaryDialect::step(Session& session, const char* begin, const c
   const wire::MemcachedLimits limits{
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_binary_request(begin, end, limits, request_)) {
-    case wire::MemcachedStatus::kComplete: return {dispatch(session, begin), request_.size};
+    case wire::MemcachedStatus::kComplete:
+      if (codec_.is_needed(session) && session.authenticated) [[unlikely]] {
+        const size_t size = request_.size;
+        return {filter(session, begin), size};
+      }
+      return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
-    case wire::MemcachedStatus::kLarge: return {begin_large(session), request_.size};
+    case wire::MemcachedStatus::kLarge: {
+      const size_t size = request_.size;
+      return {begin_large(session, begin), size};
+    }
     case wire::MemcachedStatus::kAnswered: break;
   }
   return reject(session);
@@ -37,7 +47,7 @@ size_t BinaryDialect::reject(Session& session) {
   return request_.size;
 }
 
-DispatchResult BinaryDialect::begin_large(Session& session) {
+DispatchResult BinaryDialect::begin_large(Session& session, const char* frame) {
   const session::CountedBytes value{request_.value_size};
   if (!session.authenticated) [[unlikely]] {
     session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
@@ -45,6 +55,8 @@ DispatchResult BinaryDialect::begin_large(Session& session) {
     session.closing = true;
     return kDone;
   }
+  if (names_item(request_) && relay_.values.find(session, request_.key))
+    return begin_listed(session, frame);
   link::Backend& backend = relay_.backends.for_client_key(session, request_.key);
   link::Link* link = nullptr;
   const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));
@@ -66,10 +78,43 @@ DispatchResult BinaryDialect::begin_large(Session& session) {
   return kDone;
 }
 
-void BinaryDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!replicas_.wants(false)) return;
+DispatchResult BinaryDialect::begin_listed(Session& session, const char* frame) {
+  const session::CountedBytes value{request_.value_size};
+  const auto exceeded =
+      relay_.values.limit_for(session, request_.size + static_cast<size_t>(request_.value_size));
+  if (!exceeded) {
+    CodecFilter::collect(session, value, {frame, request_.size});
+    return kDone;
+  }
+  const DispatchResult progress = filter(session, frame, exceeded);
+  if (progress.is_done())
+    session.large = std::make_unique<LargeInput>(value, LargeInput::Sink::kNowhere);
+  return progress;
+}
+
+DispatchResult BinaryDialect::step_held(Session& session) {
+  auto large = std::move(session.large);
+  frame_again(large->held);
+  request_.size = large->held.size();
+  const DispatchResult progress = filter(session, large->held.data());
+  if (text_.capacity() > limits::kMiB) base::release(text_);
+  if (!progress.is_done()) session.large = std::move(large);
+  return progress;
+}
+
+void BinaryDialect::refuse_held(Session& session, link::ClientLimit limit) {
+  frame_again(session.large->held);
+  if (!filter(session, session.large->held.data(), limit).is_done()) codec_.answer_refusal();
+}
+
+void BinaryDialect::frame_again(std::string_view request) {
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_binary_request(request.data(), request.data() + request.size(), limits, request_);
+}
+
+void BinaryDialect::on_gathered(link::Link& link, std::string_view request) {
+  if (!replicas_.wants(false)) return;
+  frame_again(request);
   replicas_.on_request(link, request_);
 }
 
@@ -84,6 +129,12 @@ relay::Dialect::LargePart BinaryDialect::feed_large(Session& session, const char
 }
 
 // --- dispatch ---
+
+DispatchResult BinaryDialect::filter(Session& session, const char* frame,
+                                     std::optional<link::ClientLimit> exceeded) {
+  return codec_.run(session, request_, frame, exceeded,
+                    [&](const char* changed) { return dispatch(session, changed); });
+}
 
 DispatchResult BinaryDialect::dispatch(Session& session, const char* frame) {
   if (!session.authenticated && logins_.refuse_anonymous(session, request_)) [[unlikely]]

@@ -5,11 +5,13 @@
 // requests; the reply gets the client's opaque back.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "proxy/memcached/binary_broadcasts.h"
 #include "proxy/memcached/binary_replies.h"
+#include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/request_facts.h"
 #include "proxy/memcached/sasl_logins.h"
@@ -27,9 +29,9 @@ class BinaryDialect final : public CommonDialect {
     return facts_of_request(request_);
   }
   LargePart feed_large(Session& session, const char* begin, const char* end) override;
-  DispatchResult step_held(Session&) override { return kDone; }
+  DispatchResult step_held(Session& session) override;
   void on_gathered(link::Link& link, std::string_view request) override;
-  void refuse_held(Session&, link::ClientLimit) override {}
+  void refuse_held(Session& session, link::ClientLimit limit) override;
   bool shape(const link::Pending& pending, char* bytes, size_t size) override;
   void append_end(std::string& out, const link::Backend& backend, const link::Pending& pending,
                   relay::RequestEnd end) override;
@@ -41,7 +43,14 @@ class BinaryDialect final : public CommonDialect {
 
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session);
-  DispatchResult begin_large(Session& session);
+  DispatchResult begin_large(Session& session, const char* frame);
+  /// Collects the large value of a listed key, or refuses it.
+  DispatchResult begin_listed(Session& session, const char* frame);
+  /// Frames a request that was accepted before, up to its value.
+  void frame_again(std::string_view request);
+  /// Dispatches through the codec. `exceeded` is the limit that the value was dropped for.
+  DispatchResult filter(Session& session, const char* frame,
+                        std::optional<link::ClientLimit> exceeded = {});
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_one(Session& session, link::Backend& backend, const char* frame);
   /// Returns the bytes for the backend: the client's `frame`, or a rewritten request.
@@ -56,6 +65,7 @@ class BinaryDialect final : public CommonDialect {
   BinaryReplies replies_{relay_};
   SaslLogins logins_{relay_, replies_};
   BinaryBroadcasts broadcasts_{relay_, replies_, replicas_};
+  CodecFilter codec_{relay_};
 };
 
 }  // namespace quorate::memcached

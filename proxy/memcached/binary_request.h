@@ -20,6 +20,13 @@ inline bool only_reads(wire::BinaryOpcode loud) {
   }
 }
 
+/// Returns false if the request has no key, or if its key is a topic or a login mechanism.
+inline bool names_item(const wire::BinaryRequest& request) {
+  using enum wire::BinaryOpcode;
+  return !request.key.empty() && request.loud != kStat && request.loud != kSaslAuth &&
+         request.loud != kSaslStep;
+}
+
 /// Returns true for a STAT whose topic is not known to give a plain reply. It needs fences.
 inline bool has_odd_topic(const wire::BinaryRequest& request) {
   return request.loud == wire::BinaryOpcode::kStat && !wire::is_plain_stats_topic(request.key);

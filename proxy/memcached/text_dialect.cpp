@@ -24,9 +24,14 @@ relay::Consumed TextDialect::step(Session& session, const char* begin, const cha
   const wire::MemcachedLimits limits{
       .value = static_cast<int64_t>(relay_.pools[session.pool].plan->limits.max_value)};
   switch (wire::frame_text_request(begin, end, limits, request_)) {
-    case wire::MemcachedStatus::kComplete: return {dispatch(session, begin), request_.size};
+    case wire::MemcachedStatus::kComplete:
+      if (codec_.is_needed(session)) [[unlikely]] {
+        const size_t size = request_.size;
+        return {filter(session, begin), size};
+      }
+      return {dispatch(session, begin), request_.size};
     case wire::MemcachedStatus::kIncomplete: return 0;
-    case wire::MemcachedStatus::kLarge: return {begin_large(session), request_.size};
+    case wire::MemcachedStatus::kLarge: return {begin_large(session, begin), request_.size};
     case wire::MemcachedStatus::kAnswered: break;
   }
   return reject(session, begin);
@@ -78,13 +83,14 @@ size_t TextDialect::reject(Session& session, const char* frame) {
   return request_.size;
 }
 
-DispatchResult TextDialect::begin_large(Session& session) {
+DispatchResult TextDialect::begin_large(Session& session, const char* frame) {
   if (wire::is_retrieval(request_.verb)) {
     session.large =
         std::make_unique<LargeInput>(wire::TextKeyScanner(request_), LargeInput::Sink::kHold);
     wire::append_retrieval(request_, session.large->head);
     // The keys are copied to lines, to links and to the join. Each key has a view and a position.
     session.large->cost = {.per_byte = 4, .per_argument = 48};
+    if (codec_.is_needed(session)) session.large->cost = {.per_byte = 6, .per_argument = 80};
     for (const std::string_view key : request_.keys) {
       session.large->held.append(key);
       session.large->key_sizes.push_back(static_cast<uint8_t>(key.size()));
@@ -97,6 +103,7 @@ DispatchResult TextDialect::begin_large(Session& session) {
     session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
     return replies_.finish(session, "ERROR");
   }
+  if (relay_.values.find(session, request_.key())) return begin_listed(session, frame);
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag
                        ? relay::Use::kLarge
@@ -119,10 +126,29 @@ DispatchResult TextDialect::begin_large(Session& session) {
   return kDone;
 }
 
-void TextDialect::on_gathered(link::Link& link, std::string_view request) {
-  if (!replicas_.wants(false)) return;
+DispatchResult TextDialect::begin_listed(Session& session, const char* frame) {
+  const wire::TextDataScanner scanner(request_.value_size);
+  const auto exceeded =
+      relay_.values.limit_for(session, request_.size + static_cast<size_t>(request_.value_size));
+  if (!exceeded) {
+    CodecFilter::collect(session, scanner, {frame, request_.size});
+    if (request_.noreply) session.large->request.shape = relay::kSilent;
+    return kDone;
+  }
+  const DispatchResult progress = filter(session, frame, exceeded);
+  if (progress.is_done())
+    session.large = std::make_unique<LargeInput>(scanner, LargeInput::Sink::kNowhere);
+  return progress;
+}
+
+void TextDialect::frame_again(std::string_view request) {
   const wire::MemcachedLimits limits{.value = INT32_MAX};
   wire::frame_text_request(request.data(), request.data() + request.size(), limits, request_);
+}
+
+void TextDialect::on_gathered(link::Link& link, std::string_view request) {
+  if (!replicas_.wants(false)) return;
+  frame_again(request);
   replicas_.on_request(link, request_);
 }
 
@@ -165,6 +191,16 @@ relay::Dialect::LargePart TextDialect::feed_large(Session& session, const char* 
 }
 
 DispatchResult TextDialect::step_held(Session& session) {
+  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner)) {
+    auto large = std::move(session.large);
+    frame_again(large->held.append("\r\n"));
+    request_.size = large->held.size();
+    const DispatchResult progress = filter(session, large->held.data());
+    if (text_.capacity() > limits::kMiB) base::release(text_);
+    large->held.resize(large->held.size() - 2);
+    if (!progress.is_done()) session.large = std::move(large);
+    return progress;
+  }
   keys_.clear();
   keys_.reserve(session.large->key_sizes.size());
   const char* key = session.large->held.data();
@@ -173,13 +209,20 @@ DispatchResult TextDialect::step_held(Session& session) {
     key += size;
   }
   const auto large = std::move(session.large);
-  const DispatchResult progress = multi_gets_.send(session, large->head, keys_);
+  const auto send = [&](const char*) { return multi_gets_.send(session, large->head, keys_); };
+  const DispatchResult progress =
+      codec_.is_needed(session) ? codec_.retrieve(session, keys_, send) : send(nullptr);
   base::release(keys_);
   if (!progress.is_done()) session.large = std::make_unique<LargeInput>(std::move(*large));
   return progress;
 }
 
 void TextDialect::refuse_held(Session& session, link::ClientLimit limit) {
+  if (std::holds_alternative<wire::TextDataScanner>(session.large->scanner)) {
+    frame_again(session.large->held);
+    if (!filter(session, session.large->held.data(), limit).is_done()) codec_.answer_refusal();
+    return;
+  }
   replies_.send(
       session,
       limit == link::ClientLimit::kMaxMemory
@@ -194,6 +237,16 @@ std::string_view TextDialect::closing_error(link::ClientLimit limit) const {
 }
 
 // --- dispatch ---
+
+DispatchResult TextDialect::filter(Session& session, const char* frame,
+                                   std::optional<link::ClientLimit> exceeded) {
+  return codec_.run(session, request_, frame, exceeded, [&](const char* changed) {
+    // MetaCommands would send a large value on a main link.
+    const bool is_large = request_.verb == TextVerb::kMetaSet && !request_.has_foreign_flag &&
+                          request_.size > limits::kModerateCommandBytes;
+    return is_large ? to_owner(session, changed) : dispatch(session, changed);
+  });
+}
 
 DispatchResult TextDialect::dispatch(Session& session, const char* frame) {
   switch (request_.verb) {

@@ -5,10 +5,12 @@
 // the request, and the proxy hides the reply instead.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "proxy/memcached/codec/codec_filter.h"
 #include "proxy/memcached/common_dialect.h"
 #include "proxy/memcached/key_dumps.h"
 #include "proxy/memcached/meta_commands.h"
@@ -45,7 +47,14 @@ class TextDialect final : public CommonDialect {
   relay::Consumed log_in(Session& session, const char* begin, const char* end);
   /// Returns the number of bytes consumed. Replies to a request that the framer has rejected.
   size_t reject(Session& session, const char* frame);
-  DispatchResult begin_large(Session& session);
+  DispatchResult begin_large(Session& session, const char* frame);
+  /// Collects the large value of a listed key, or refuses it.
+  DispatchResult begin_listed(Session& session, const char* frame);
+  /// Frames a request that was accepted before, up to its value.
+  void frame_again(std::string_view request);
+  /// Dispatches through the codec. `exceeded` is the limit that the value was dropped for.
+  DispatchResult filter(Session& session, const char* frame,
+                        std::optional<link::ClientLimit> exceeded = {});
   DispatchResult dispatch(Session& session, const char* frame);
   DispatchResult to_owner(Session& session, const char* frame);
   DispatchResult to_any(Session& session, const char* frame);
@@ -63,6 +72,7 @@ class TextDialect final : public CommonDialect {
   MetaCommands meta_{relay_, replies_, replicas_};
   TextBroadcasts broadcasts_{relay_, replies_, replicas_};
   KeyDumps dumps_{relay_, replies_};
+  CodecFilter codec_{relay_};
 };
 
 }  // namespace quorate::memcached

@@ -35,11 +35,11 @@ inline bool may_write(const wire::TextRequest& request) {
 }
 
 /// Returns true if an old server would not know this "ms", and would execute its value. Those
-/// commands would pass the prefix rules and the reserved keys.
+/// commands would pass the prefix rules, the reserved keys and the codec.
 inline bool runs_value_as_commands(const session::Session& session,
                                    const wire::TextRequest& request, const link::Backend& backend) {
-  return session.routes_keys && request.verb == wire::TextVerb::kMetaSet &&
-         !backend.server_version.empty() &&
+  return request.verb == wire::TextVerb::kMetaSet &&
+         (session.routes_keys || session.has_policies) && !backend.server_version.empty() &&
          command_set_of(backend.server_version) != CommandSet::kMeta;
 }
 

@@ -1,0 +1,93 @@
+// CodecFilter: compresses and encrypts the values of listed keys, for both memcached dialects. It
+// changes a framed request before the dispatch, and adds a hook for the reply. So the links and the
+// replicas see only stored values.
+//
+// A server deletes the old item when it refuses a set for its size. So a set that the filter
+// refuses for its size is sent as a delete.
+#pragma once
+
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include "backends/wire/memcached/memcached_text.h"
+#include "proxy/memcached/codec/reply_decoder.h"
+#include "proxy/relay/dispatch_result.h"
+
+namespace quorate::memcached {
+
+class CodecFilter {
+ public:
+  explicit CodecFilter(relay::Core& relay) : relay_(relay), decoder_(relay) {}
+
+  /// Returns false if no key of the session can be listed.
+  [[gnu::always_inline]] bool is_needed(const Session& session) const {
+    if (!session.routes_keys && !session.has_policies) [[likely]]
+      return false;
+    return session.has_policies || relay_.pools[session.listener_pool].plan->routes_keys;
+  }
+
+  /// Refuses `request`, or changes it and calls `send` with its new frame. With `exceeded`, the
+  /// value is missing, and `frame` has only the bytes before it.
+  template <class Request, class Send>
+  relay::DispatchResult run(Session& session, Request& request, const char* frame,
+                            std::optional<link::ClientLimit> exceeded, Send send) {
+    begin(session, frame);
+    change(request, exceeded);
+    return finish(send);
+  }
+  /// Like run(), for a retrieval that is larger than one read.
+  template <class Send>
+  relay::DispatchResult retrieve(Session& session, std::span<const std::string_view> keys,
+                                 Send send) {
+    begin(session, nullptr);
+    note_retrieval(keys);
+    return finish(send);
+  }
+
+  /// Sends the refusal of the last run(), whose delete would have to wait.
+  void answer_refusal();
+
+  /// Makes session.large collect the value of a listed key. `start` is the request up to its value.
+  static void collect(Session& session, const session::LargeInput::Scanner& scanner,
+                      std::string_view start);
+
+ private:
+  void begin(Session& session, const char* frame);
+  void change(wire::TextRequest& request, std::optional<link::ClientLimit> exceeded);
+  void change(wire::BinaryRequest& request, std::optional<link::ClientLimit> exceeded);
+  void change_meta(wire::TextRequest& request, const relay::ListedKey& key);
+  void note_retrieval(std::span<const std::string_view> keys);
+  void note_key(HookedRequest::Kind kind, const relay::ListedKey& key, std::string_view name);
+  /// Returns false, and refuses the request, if the proxy lacks an encryption key.
+  bool serves(const relay::ListedKey& key);
+  /// Returns the stored value, or refuses the request.
+  std::optional<std::string_view> encode(relay::ListedKey key, std::string_view name,
+                                         std::string_view value);
+  void refuse(wire::BinaryStatusCode status, std::string_view sentence);
+  void refuse_command(std::string_view name, const relay::ListedKey& key);
+  void refuse_large(const relay::ListedKey& key, link::ClientLimit limit);
+
+  template <class Send>
+  relay::DispatchResult finish(Send send) {
+    const uint32_t slot = session_->slots.next();
+    return end(slot, answer_or_hook(slot) ? relay::kDone : send(frame_));
+  }
+  /// Returns true if the request was refused.
+  bool answer_or_hook(uint32_t slot);
+  relay::DispatchResult end(uint32_t slot, relay::DispatchResult progress);
+
+  relay::Core& relay_;
+  ReplyDecoder decoder_;
+  // The state of one run():
+  Session* session_ = nullptr;
+  const char* frame_ = nullptr;  // the client's frame, or changed_
+  std::string changed_;
+  HookedRequest hooked_;
+  std::string note_;
+  std::string refusal_;
+  bool is_silent_ = false;
+};
+
+}  // namespace quorate::memcached
