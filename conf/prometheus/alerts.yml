@@ -60,6 +60,13 @@ groups:
           summary: 'A failover in pool {{ $labels.pool }} has lost about {{ $value }} writes'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateWritesLost.md
 
+      - alert: QuorateDecodeErrors
+        expr: sum by (job, pool, reason) (increase(quorate_value_decode_errors_total[5m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: 'Pool {{ $labels.pool }} cannot decode some stored values: {{ $labels.reason }}'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDecodeErrors.md
+
       - alert: QuorateBackendDown
         expr: count by (job, pool, backend) (quorate_backend_up == 0 unless quorate_backend_draining == 1)
         for: 1m

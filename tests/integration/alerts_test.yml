@@ -210,6 +210,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_value_decode_errors_total{job="quorate",instance="a:9180",pool="p",reason="not_authentic"}', values: 0x5 1x10}
+      - {series: 'quorate_value_decode_errors_total{job="quorate",instance="a:9180",pool="p",reason="malformed"}', values: 0x16}
+    alert_rule_test:
+      - {alertname: QuorateDecodeErrors, eval_time: 5m, exp_alerts: []}
+      - {alertname: QuorateDecodeErrors, eval_time: 15m, exp_alerts: []}
+      - alertname: QuorateDecodeErrors
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "critical", job: "quorate", pool: "p", reason: "not_authentic"}
+            exp_annotations:
+              summary: 'Pool p cannot decode some stored values: not_authentic'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateDecodeErrors.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="orphans"}', values: 0 1x64}
       - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="orphans"}', values: 0x65}
     alert_rule_test:

@@ -9,9 +9,10 @@ import time
 import harness
 from incident_checks import QUICK, IncidentTest, wait_until
 from certificates import Authority
+from codec_test import POLICIES
 from harness import HOST, free_port, slow
 from links import Links
-from resp import Resp
+from resp import Error, Resp
 from shard_faults import ask, restart_empty
 
 DAY = 86400
@@ -210,6 +211,46 @@ class Servers(HintsTest):
         self.assertEqual(self.cli(member.proxy, "status").returncode, 0)
         self.obey(incident)
         self.assert_repaired(member.proxy)
+
+
+class Values(HintsTest):
+    ENCRYPTED = {"encrypt_prefixes": ["k"], "encrypt_keys": POLICIES["encrypt_keys"]}
+
+    @covers("encryption_key_missing")
+    def test_a_proxy_with_another_key_gets_the_key_of_the_pool(self):
+        voter = self.one_member([self.redis()], **self.ENCRYPTED)
+        observer = self.join("o", [voter], {"backends": voter.pools["p"]["backends"], **self.ENCRYPTED,
+                                            "encrypt_keys": ["A" * 43 + "="]}, role="observer")
+        incident = self.hint(observer.proxy, "encryption_key_missing:p", "copy the encrypt_keys of another proxy")
+        key_id, = voter.proxy.status()["pools"][0]["policies"]["key_ids"]
+        sentence = f"p refuses keys that begin with 'k': encrypt_keys lacks the key {key_id}"
+        code, lines = observer.get("/readyz?verbose")
+        self.assertEqual(code, 503)
+        self.assertIn(f"[-]service: {sentence}", lines)
+        status = observer.cli("status")
+        self.assertEqual(status.returncode, 1)
+        self.assertIn(f"{key_id} (missing)", status.stdout)
+        self.assertEqual([isinstance(one, Error) for one in self.answers(observer.proxy, [("GET", "k1"), ("GET", "x")])], [True, False])
+        self.incident(voter.proxy, "proxy_impaired:o", "refuses keys that begin with 'k'", key_id)
+        self.assertEqual(voter.get("/readyz")[0], 200)
+        observer.pools["p"].update(self.ENCRYPTED)
+        observer.write_config()
+        self.obey(incident)
+        observer.proxy.wait_until_ready()
+        self.assert_repaired(observer.proxy)
+        self.assert_repaired(voter.proxy)
+
+    @slow
+    @covers("decode_errors")
+    def test_a_value_that_was_changed_at_the_server_is_written_again(self):
+        proxy, (server,) = self.redis_pool(1, **self.ENCRYPTED)
+        self.fill(proxy)
+        ask(server, "APPEND", "k1", "!")
+        wait_until(lambda: self.answers(proxy, [("GET", "k1")]) and proxy.events("values cannot be decoded"), "the log's line")
+        self.assertIn("were changed", self.hint(proxy, "decode_errors:p", "write these values again")["why"])
+        self.assertEqual(proxy.get("/readyz")[0], 200)
+        self.answers(proxy, [("SET", "k1", "k1")])
+        self.assert_repaired(proxy)
 
 
 class Copies(HintsTest):

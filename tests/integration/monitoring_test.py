@@ -68,7 +68,7 @@ class Files(Test):
 class Names(ClusterTest):
     def proxy_with_all_metrics(self):
         addresses = [self.redis().address for _ in range(5)]
-        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]]}}
+        self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:]], "compress_prefixes": [""]}}
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
         voter, = self.found("a", {"consistency": "quorum", "backends": addresses[:3]})
         wait_until(lambda: all(name in voter.get("/metrics")[1]
@@ -125,7 +125,7 @@ class Scraped(ClusterTest):
         servers = [self.redis() for _ in range(7)]
         addresses = [server.address for server in servers]
         self.other_pools = {"shard": {"consistency": "async", "backends": [addresses[3:5]]},
-                            "cache": {"backends": addresses[5:]}}
+                            "cache": {"backends": addresses[5:], "compress_prefixes": ["k"]}}
         pool = {"consistency": "quorum", "backends": addresses[:3]}
         self.top = {"tls": {"site": Authority(self.folder).issue().profile()}}
         voter, = self.found("a", pool)

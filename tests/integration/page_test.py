@@ -107,6 +107,17 @@ class PageTest(ClusterTest):
         again.freeze()
         tab.wait_for("#health", "The proxy does not answer", "no answer within")
 
+    def test_a_pool_with_lists_shows_the_bytes_saved_and_the_decode_errors(self):
+        server = self.redis()
+        proxy = self.quorate({"p": {"backends": [server.address], "compress_prefixes": [""]},
+                              "bare": {"backends": [self.redis().address]}})
+        with Resp(server.address) as direct, Resp(proxy.address()) as client:
+            direct.ask("SET", "bad", b"\xf5QV\1\1")
+            client.ask_all([("SET", "k", "v" * 20480), ("SET", "short", "v" * 1000), ("GET", "bad")])
+        tab = self.page(proxy)
+        self.assertEqual(tab.texts("#pools .values"), ["since the start: 20 KiB saved of 21 KiB written, 1 decode error"])
+        self.check_sound(tab)
+
     def test_the_keyboard_finds_a_key_and_updates_take_nothing_away(self):
         proxy, servers = self.redis_pool(3, on_eject="rehash", hash_tag="{}")
         tab = self.page(proxy)

@@ -1,7 +1,7 @@
 // The pools, each with its requests, errors and p99 over ten minutes.
 import {byId, h, show} from './dom.js';
 import {Limit, note, state} from './pieces.js';
-import {count, counted, latency} from './words.js';
+import {bytes, count, counted, latency} from './words.js';
 
 const limit = new Limit(12);
 
@@ -51,6 +51,13 @@ function kindOf({settings, shards}) {
     (shards ? counted(shards.length, 'shard') : `${settings.replicas} copies`);
 }
 
+/** Says what compression has saved in the writes of this proxy, which is not the servers' memory. */
+function valuesOf({compression_input_bytes: input, compression_output_bytes: output, decode_errors: errors}) {
+  const saved = input > 0 ? `${bytes(Math.max(0, input - output))} saved of ${bytes(input)} written, ` : '';
+  const total = Object.values(errors).reduce((sum, one) => sum + one, 0);
+  return h('p.soft.small.values', `since the start: ${saved}${counted(total, 'decode error')}`);
+}
+
 /** Returns the minutes that the curves span: fewer than ten while the proxy is young. */
 function minutesOf(history) {
   const steps = Math.max(0, ...Object.values(history.pools).map(pool => pool.requests.length));
@@ -72,7 +79,8 @@ export function showPools(status, history) {
       h('div',
         h('div.name', h('h3', pool.name), state(...condition)),
         h('p.soft.small', `${pool.protocol} · ${kindOf(pool)} · ${counted(pool.clients, 'client')}`),
-        h('p.soft.small', (pool.listen ?? []).join(' '))),
+        h('p.soft.small', (pool.listen ?? []).join(' ')),
+        pool.values && valuesOf(pool.values)),
       stat('requests/s', rate, count, past.requests, width),
       stat('errors/s', errors, count, past.errors, width),
       stat('p99', p99, latency, past.p99_us, width));

@@ -26,7 +26,8 @@ export function length(milliseconds) {
 
 export function bytes(value) {
   if (value < 1024) return `${value} B`;
-  return value < 2 ** 20 ? `${count(value / 1024)} KiB` : `${count(value / 2 ** 20)} MiB`;
+  if (value < 2 ** 20) return `${count(value / 1024)} KiB`;
+  return value < 2 ** 30 ? `${count(value / 2 ** 20)} MiB` : `${count(value / 2 ** 30)} GiB`;
 }
 
 /** Returns "14:00:03", with the day if that is not today. Times are in UTC, as in the log. */

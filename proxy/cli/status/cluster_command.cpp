@@ -17,6 +17,7 @@
 #include "proxy/cli/status/backend_table.h"
 #include "proxy/cli/status/incident_text.h"
 #include "proxy/cli/status/shard_tables.h"
+#include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/control/incidents/phrases.h"
 #include "proxy/exit_code.h"
@@ -178,6 +179,7 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
     write_incidents(*reply.incidents, options.has_colour, out);
     write_expiring(reply, options.has_colour, out);
     write_migrations(reply, out);
+    write_rollouts(reply, out);
     if (reply.drill) write_running_drill(*reply.drill, options.has_colour, out);
     out << "\n";
   }
@@ -194,6 +196,8 @@ int run_status(const ClusterOptions& options, std::ostream& out, std::ostream& e
   write_backend_table(status, out);
   write_shards(reply, kForm, out);
   write_replication(reply, kForm, out);
+  write_listed_prefixes(reply, out);
+  write_value_counts(status.at("pools"), out);
   if (status.contains("memory")) write_memory(status.at("memory"), kForm, out);
   write_replica_warnings(status, err);
   write_version_note(cluster, err);

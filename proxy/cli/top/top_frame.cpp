@@ -11,6 +11,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "proxy/cli/status/value_tables.h"
 #include "proxy/cli/table.h"
 #include "proxy/config/utf8.h"
 #include "proxy/control/incidents/phrases.h"
@@ -60,11 +61,13 @@ std::vector<TopSection> sections_of(const TopJson& top) {
   TopSection pools{with_stat_headings({"POOL"})};
   TopSection backends{with_stat_headings({"BACKEND", "POOL"})};
   TopSection commands{with_stat_headings({"COMMAND", "POOL"})};
+  TopSection values{value_counts_heading()};
   TopSection hot{{"POOL", "RATE", "SHARE", "HOT-KEY"}};
   TopSection large{{"POOL", "BYTES", "COMMAND", "LARGE-KEY"}};
   for (const TopJson& pool : top.at("pools")) {
     const std::string name = name_in(pool, "name");
     pools.rows.push_back({{}, with_stats({name}, pool.at("stats"))});
+    if (pool.contains("values")) values.rows.push_back({{}, value_counts_row(pool)});
     for (const TopJson& backend : pool.at("backends")) {
       const TopJson& stats = backend.at("stats");
       backends.rows.push_back({{number_in(stats, "error_rate"), number_in(stats, "p50_us")},
@@ -87,7 +90,7 @@ std::vector<TopSection> sections_of(const TopJson& top) {
            {name, fmt::format("{:.0f}", bytes), name_in(key, "command"), name_in(key, "key")}});
     }
   }
-  std::vector<TopSection> sections = {pools, backends, commands, hot, large};
+  std::vector<TopSection> sections = {pools, values, backends, commands, hot, large};
   std::erase_if(sections, [](const TopSection& section) { return section.rows.empty(); });
   return sections;
 }
@@ -118,7 +121,7 @@ std::string top_frame(const TopJson& top, size_t rows) {
     std::ranges::stable_sort(section.rows, std::greater(), &TopSection::Row::rank);
     Table table(section.heading);
     for (size_t i = 0; i < section.shown; ++i) table.add(std::move(section.rows[i].cells));
-    table.write(OutputForm::kTable, out);  // also in a pipe: five tables need their headings
+    table.write(OutputForm::kTable, out);  // also in a pipe: the tables need their headings
     const size_t left_out = section.rows.size() - section.shown;
     if (left_out != 0) out << "(" << left_out << " more)";
     if (left_out != 0 || lacks_keys || &section != &sections.back()) out << "\n";

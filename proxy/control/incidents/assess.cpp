@@ -11,6 +11,7 @@
 #include "consensus/cluster/stop_reasons.h"
 #include "proxy/control/incidents/peer_incidents.h"
 #include "proxy/control/incidents/phrases.h"
+#include "proxy/control/incidents/policy_assessment.h"
 #include "proxy/control/incidents/pool_assessment.h"
 #include "proxy/control/incidents/ring_assessment.h"
 #include "proxy/control/incidents/situation.h"
@@ -437,6 +438,7 @@ std::vector<Finding> assess(const Situation& situation, KeyShares& shares) {
   std::vector<Finding> findings;
   for (const auto& pool : situation.plan.pools) {
     if (pool == nullptr) continue;
+    assess_policies(situation, *pool, findings);
     PoolAssessment(situation, *pool, shares, findings).run();
     assess_locks(situation, *pool, findings);
     assess_scripts(situation, *pool, findings);

@@ -32,6 +32,8 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"commands_fail", "commands fail", "commands succeed again"},
     {"migration", "migration is stuck", "migration is no longer stuck"},
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
+    {"encryption_key_missing", "encryption key is missing", "encryption key is no longer missing"},
+    {"decode_errors", "values cannot be decoded", "no more decode errors"},
     {"no_leader", "majority lost", "majority regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},

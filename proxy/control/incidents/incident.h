@@ -18,24 +18,26 @@ namespace quorate::control {
 
 enum class IncidentKind : uint8_t {
   // Of a pool.
-  kUnavailable,       ///< some or all keys have no server, or no majority of their servers
-  kNotServed,         ///< this proxy does not know the pool's servers
-  kWritesRefused,     ///< servers answer writes with OOM, READONLY and the like
-  kPrefixRefused,     ///< a prefix rule names a pool that refuses commands
-  kDiscovery,         ///< the seeds do not tell where the servers are
-  kOneCopy,           ///< shards would not survive the loss of a server
-  kFewerCopies,       ///< slots have fewer copies than the pool's `replicas`
-  kDamage,            ///< servers have damaged data
-  kGcLags,            ///< expired keys or tombstones are not freed in time
-  kServerSetup,       ///< servers are in use, but their configuration will make something fail
-  kSilent,            ///< servers do not answer, but may only be busy
-  kBackendsOut,       ///< backends are not in use, and no key depends on them
-  kKeyLocked,         ///< a committed transaction cannot write a key, which stays locked
-  kScriptRefused,     ///< scripts have kept servers busy, and are refused
-  kOwnerUnreachable,  ///< this proxy has no link to the owners of some slots
-  kCommandsFail,      ///< commands keep failing, and no other incident says so
-  kMigration,         ///< a migration does not advance
-  kOrphans,           ///< a change of the ring has left keys on servers that do not own them
+  kUnavailable,           ///< some or all keys have no server, or no majority of their servers
+  kNotServed,             ///< this proxy does not know the pool's servers
+  kWritesRefused,         ///< servers answer writes with OOM, READONLY and the like
+  kPrefixRefused,         ///< a prefix rule names a pool that refuses commands
+  kDiscovery,             ///< the seeds do not tell where the servers are
+  kOneCopy,               ///< shards would not survive the loss of a server
+  kFewerCopies,           ///< slots have fewer copies than the pool's `replicas`
+  kDamage,                ///< servers have damaged data
+  kGcLags,                ///< expired keys or tombstones are not freed in time
+  kServerSetup,           ///< servers are in use, but their configuration will make something fail
+  kSilent,                ///< servers do not answer, but may only be busy
+  kBackendsOut,           ///< backends are not in use, and no key depends on them
+  kKeyLocked,             ///< a committed transaction cannot write a key, which stays locked
+  kScriptRefused,         ///< scripts have kept servers busy, and are refused
+  kOwnerUnreachable,      ///< this proxy has no link to the owners of some slots
+  kCommandsFail,          ///< commands keep failing, and no other incident says so
+  kMigration,             ///< a migration does not advance
+  kOrphans,               ///< a change of the ring has left keys on servers that do not own them
+  kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool
+  kDecodeErrors,          ///< stored values cannot be decompressed or decrypted
   // Of the cluster.
   kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end

@@ -304,6 +304,12 @@ void assess_fleet(const Situation& situation, std::vector<Finding>& findings) {
 }
 
 void ReadinessCheck::on_incidents(const IncidentList& incidents, const Situation& situation) {
+  const auto lack =
+      std::ranges::find(incidents.active, IncidentKind::kEncryptionKeyMissing, &Incident::kind);
+  if (lack != incidents.active.end()) {
+    reason_ = lack->sentence();
+    return;
+  }
   const FleetComparison comparison(incidents, situation);
   const uint64_t now_ms = situation.now_ms;
   if (!comparison.refuses()) {

@@ -23,7 +23,7 @@ void assess_fleet(const Situation& situation, std::vector<Finding>& findings);
 std::string cause_told_as_observer(const Situation& situation, const std::string& name);
 
 /// A proxy that refuses commands is unready, unless it knows that no proxy serves everything. So a
-/// fault that all proxies share leaves them all ready.
+/// fault that all proxies share leaves them all ready. A missing encryption key is the exception.
 class ReadinessCheck {
  public:
   /// Must be called with each new incident list.

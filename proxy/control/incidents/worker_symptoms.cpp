@@ -7,6 +7,7 @@
 
 #include "consensus/base/format.h"
 #include "proxy/control/incidents/phrases.h"
+#include "proxy/control/metrics/value_counts.h"
 #include "proxy/quorum/repair/copy_problems.h"
 
 namespace quorate::control {
@@ -38,6 +39,7 @@ std::string damage_text(const quorum::ServerDamage& damage) {
 void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
                                 const relay::ServingPlan& plan, const BackendTracker& tracker,
                                 uint64_t now_ms) {
+  note_decode_errors(reports, plan, now_ms);
   damage_.clear();
   gc_lags_.clear();
   for (auto& [pool, unowned] : unowned_) unowned.slots = 0;
@@ -70,6 +72,23 @@ void WorkerSymptoms::on_reports(const std::vector<relay::WorkerReport>& reports,
     const relay::PoolPlan& pool = *plan.pools[condition->pool_id];
     compare(backends_[id], std::move(counts), condition->in_use,
             pool.follows_servers || pool.has_shard_replicas(), now_ms);
+  }
+}
+
+void WorkerSymptoms::note_decode_errors(const std::vector<relay::WorkerReport>& reports,
+                                        const relay::ServingPlan& plan, uint64_t now_ms) {
+  std::erase_if(decode_errors_, [&](const auto& one) {
+    return one.first >= plan.pools.size() || plan.pools[one.first] == nullptr;
+  });
+  for (const auto& pool : plan.pools) {
+    if (pool == nullptr || !(pool->has_policies() || decode_errors_.contains(pool->id))) continue;
+    const auto counts = value_counts_of(reports, pool->id).decode_errors;
+    for (size_t reason = 0; reason < counts.size(); ++reason) {
+      DecodeErrors& errors = decode_errors_[pool->id][reason];
+      if (counts[reason] > errors.count) errors.last_ms = now_ms;
+      if (elapsed_ms(errors.last_ms, now_ms) > kKeptMs) errors.last_ms = 0;
+      errors.count = counts[reason];
+    }
   }
 }
 
@@ -128,6 +147,11 @@ std::string WorkerSymptoms::damage_at(cluster::BackendSerial serial) const {
 base::Duration WorkerSymptoms::gc_lag(cluster::PoolId pool) const {
   const auto found = gc_lags_.find(pool);
   return found != gc_lags_.end() ? found->second : base::Duration{};
+}
+
+uint64_t WorkerSymptoms::last_decode_error_ms(cluster::PoolId pool, size_t reason) const {
+  const auto found = decode_errors_.find(pool);
+  return found != decode_errors_.end() ? found->second.at(reason).last_ms : 0;
 }
 
 uint32_t WorkerSymptoms::unowned_slots(cluster::PoolId pool) const {

@@ -1,6 +1,6 @@
 // WorkerSymptoms: the problems that only the workers see, because the health checks pass: refused
-// writes, refused connections, damaged data, slots without an owner, and garbage that is not freed.
-// Pure.
+// writes, refused connections, damaged data, values that cannot be decoded, slots without an owner,
+// and garbage that is not freed. Pure.
 //
 // The workers report about once a second. A refusal shows only while clients send commands, so it
 // is kept for kKeptMs after the last one.
@@ -44,6 +44,8 @@ class WorkerSymptoms {
   uint32_t unowned_slots(cluster::PoolId pool) const;
   /// Returns the highest quorum::Alarms::gc_lag of the workers.
   base::Duration gc_lag(cluster::PoolId pool) const;
+  /// Returns the time of the last error with this codec::DecodeError, or 0 if none is recent.
+  uint64_t last_decode_error_ms(cluster::PoolId pool, size_t reason) const;
 
  private:
   static constexpr size_t kWriteErrors = 5;
@@ -70,6 +72,13 @@ class WorkerSymptoms {
     uint32_t reports = 0;  ///< in a row, that had such slots
   };
 
+  struct DecodeErrors {
+    uint64_t count = 0;
+    uint64_t last_ms = 0;
+  };
+
+  void note_decode_errors(const std::vector<relay::WorkerReport>& reports,
+                          const relay::ServingPlan& plan, uint64_t now_ms);
   static void compare(Backend& backend, Counts counts, bool is_in_use, bool may_fail_over,
                       uint64_t now_ms);
 
@@ -77,6 +86,8 @@ class WorkerSymptoms {
   std::map<cluster::BackendSerial, std::string> damage_;
   std::map<cluster::PoolId, Unowned> unowned_;
   std::map<cluster::PoolId, base::Duration> gc_lags_;
+  std::map<cluster::PoolId, std::array<DecodeErrors, link::kDecodeErrorNames.size()>>
+      decode_errors_;
 };
 
 }  // namespace quorate::control

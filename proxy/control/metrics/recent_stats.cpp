@@ -77,6 +77,7 @@ void RecentStats::read_pools(const relay::ServingPlan& plan,
       while (pool.history.size() > kHistorySteps) pool.history.pop_front();
     }
     keep_reading(pool.readings, reading);
+    if (planned->has_policies()) pool.values = value_counts_of(reports, planned->id);
   }
   pools_ = std::move(kept);
 }
@@ -114,6 +115,11 @@ Stats RecentStats::of_pool(const std::string& name) const {
   const auto pool = pools_.find(name);
   if (pool == pools_.end()) return {};
   return stats_between(pool->second.readings.front(), pool->second.readings.back());
+}
+
+ValueCounts RecentStats::values_of(const std::string& pool) const {
+  const auto found = pools_.find(pool);
+  return found != pools_.end() ? found->second.values : ValueCounts();
 }
 
 Stats RecentStats::of_backend(const relay::BackendPlan& backend) const {

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "proxy/control/metrics/stats.h"
+#include "proxy/control/metrics/value_counts.h"
 #include "proxy/relay/shared/serving_plan.h"
 #include "proxy/relay/shared/worker_report.h"
 
@@ -32,6 +33,8 @@ class RecentStats {
   /// These two return empty stats until two reports have come.
   Stats of_pool(const std::string& name) const;
   Stats of_backend(const relay::BackendPlan& backend) const;
+  /// Returns the counts of the last report.
+  ValueCounts values_of(const std::string& pool) const;
   /// Returns the body of /api/v1/history. `now_ms` is `now` in ms since 1970.
   std::string history_json(base::Instant now, uint64_t now_ms) const;
   /// Drops the stats of a pool, because a later pool with its name counts from zero.
@@ -58,6 +61,7 @@ class RecentStats {
   struct Pool {
     std::vector<PoolReading> readings;  ///< the oldest first
     std::deque<Point> history;
+    ValueCounts values;
   };
   struct Backend {
     cluster::BackendSerial serial{};  ///< the id of a removed backend may be used again

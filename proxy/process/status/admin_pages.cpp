@@ -13,6 +13,7 @@
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/tls_report.h"
 #include "proxy/control/metrics/top_page.h"
+#include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/control/plan/where.h"
 #include "proxy/control/shards/shard_report.h"
@@ -158,6 +159,7 @@ void AdminPages::metrics(bool is_full, std::function<void(std::string)> answer) 
                                              from_.incident_tracker.backends().failing(),
                                              from_.progress, is_compact) +
                control::render_migration_metrics(from_.topology.map()) + incident_metrics() +
+               control::render_value_metrics(from_.topology.plan(), reports) +
                control::render_tls_metrics(from_.settings, tls::Tally::of_process().counts(),
                                            common::calendar_now()) +
                control::render_refusals(from_.access.refusals().counts(), membership_->refusals()));

@@ -17,6 +17,7 @@
 #include "proxy/config/expiry.h"
 #include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/metrics/metrics.h"
+#include "proxy/control/metrics/value_counts.h"
 #include "proxy/control/migration/migration_report.h"
 #include "proxy/drill/api/io/drill_agent.h"
 #include "proxy/member/group_log.h"
@@ -302,6 +303,8 @@ Json pool_json(const StatusPage& page, const relay::PoolPlan& pool) {
   json["clients"] = clients;
   describe_timeouts(page, pool, json);
   json["stats"] = control::json_of(page.recent.of_pool(pool.name));
+  if (pool.has_policies())
+    json["values"] = control::json_of(control::value_counts_of(page.reports, pool.id));
   for (const relay::PrefixPlan& rule : pool.prefixes) {
     json["prefixes"].push_back(admin::json_of(prefix_reply(rule)));
   }
