@@ -15,7 +15,7 @@ void Backend::reuse(std::string label, uint32_t reuses, base::Instant now) {
   described = {};
   last_refusal.clear();
   known_fence = 0;
-  newer_fence = 0;
+  newer_fence = rollout_fence = 0;
   refuses_echo = false;
   end_backoff(now);
 }

@@ -237,6 +237,7 @@ class Backend {
   std::string last_refusal;       ///< the error that ended the last handshake
   uint32_t known_fence = 0;       ///< for cluster::MarkCheck::judge()
   uint64_t newer_fence = 0;       ///< the server's migration fence if it is above the plan's, or 0
+  uint64_t rollout_fence = 0;  ///< memcached: the highest Rollout::fence that the server has shown
 
   bool refuses_echo = false;              ///< redis: fences take the form that needs no ECHO
   base::Instant may_refuse_echo_until{};  ///< redis: a fence got -BUSY or -LOADING lately

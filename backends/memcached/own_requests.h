@@ -29,6 +29,8 @@ CommandSet command_set_of(std::string_view version);
 
 /// The item with the server's cluster::DataMark.
 inline constexpr std::string_view kOriginMark = "~q:origin";
+/// With the pool's cluster::fence_name_of() behind it: the item with its Rollout::fence.
+inline constexpr std::string_view kFenceItemPrefix = "~q:fence:";
 
 /// Returns true if classic commands can name the key.
 bool is_plain_key(std::string_view key);

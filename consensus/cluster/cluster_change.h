@@ -357,7 +357,7 @@ struct SetPolicies {
   PoolSerial pool{};
   KeyPolicies from;  ///< refused unless these are the pool's policies
   KeyPolicies policies;
-  bool force = false;  ///< also if some proxies or values are not ready for the stage
+  bool force = false;  ///< also if some proxies lack a key, or the values were not rewritten
 };
 struct NotePolicies {  ///< sets Session::policies_epoch and Session::keys
   SessionId session{};
@@ -368,7 +368,8 @@ struct AdvanceRollout {
   PoolSerial pool{};
   uint64_t epoch = 0;  ///< refused unless this is Rollout::epoch
   RolloutState state{};
-  bool force = false;  ///< also if some proxies are neither known to have the change, nor fenced
+  bool force = false;     ///< also if some proxies are neither known to have the change, nor fenced
+  std::string problem{};  ///< Rollout::problem
 };
 
 /// The order of the alternatives is part of the encoding: add new alternatives at the end.

@@ -66,7 +66,9 @@ struct Format {
   static void fields(auto& io, Is<PrefixRule> auto& m) { io(m.prefix, m.consistency, m.pool); }
   static void fields(auto& io, Is<ListedPrefix> auto& m) { io(m.feature, m.prefix, m.stage); }
   static void fields(auto& io, Is<KeyPolicies> auto& m) { io(m.prefixes, m.key_ids); }
-  static void fields(auto& io, Is<Rollout> auto& m) { io(m.epoch, m.state, m.fence); }
+  static void fields(auto& io, Is<Rollout> auto& m) {
+    io(m.epoch, m.state, m.fence, m.fencing_epoch, m.former, m.problem);
+  }
   static void fields(auto& io, Is<PoolSpec> auto& m) {
     io(m.name, m.protocol, m.consistency, m.on_eject, m.replicas, m.min_up, m.placement,
        m.detection);
@@ -259,7 +261,7 @@ struct Format {
   static void fields(auto& io, Is<SetPolicies> auto& m) { io(m.pool, m.from, m.policies, m.force); }
   static void fields(auto& io, Is<NotePolicies> auto& m) { io(m.session, m.epoch, m.keys); }
   static void fields(auto& io, Is<AdvanceRollout> auto& m) {
-    io(m.pool, m.epoch, m.state, m.force);
+    io(m.pool, m.epoch, m.state, m.force, m.problem);
   }
 };
 

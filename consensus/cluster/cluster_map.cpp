@@ -56,6 +56,8 @@ class Inspection {
       require(number(id) < map_.next_session, "a session with a number not given yet");
       require(session.member == MemberId{} || map_.members.contains(session.member),
               "a session of a member that is not there");
+      require(session.policies_epoch <= map_.epoch && session.keys.size() <= kMaxPools,
+              "a session with policies that there cannot be");
     }
   }
 
@@ -71,6 +73,11 @@ class Inspection {
       require(pool.epoch > 0 && pool.epoch <= map_.epoch, "a pool with an epoch not given yet");
       require(!steps::problem_with(pool.spec), "a pool that could not be defined");
       require(!steps::placement_problem(map_, pool), "a pool that could not be placed");
+      const Rollout& rollout = pool.rollout;
+      require(rollout.fence <= rollout.epoch && rollout.epoch <= map_.epoch &&
+                  rollout.fencing_epoch <= pool.migration_fence &&
+                  rollout.problem.size() <= kMaxTextBytes && !steps::problem_with(rollout.former),
+              "a rollout that could not have begun");
       inspect_slots(pool);
       inspect_shards(pool);
       if (!problem_) problem_ = steps::migration_problem(map_, pool);

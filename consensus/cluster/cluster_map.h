@@ -106,7 +106,8 @@ struct Session {
   /// timeout, which is below a second.
   uint32_t ttl_ms = 0;
   std::string zone{};  ///< may be empty
-  /// The process uses no key policies that were replaced at this epoch or before.
+  /// The process uses no key policies that were replaced at this epoch or before. Its connections
+  /// have the fences of that epoch in their names.
   uint64_t policies_epoch = 0;
   bool has_named_keys = false;
   std::vector<PoolKeys> keys{};  ///< ascending by pool
@@ -227,7 +228,8 @@ struct Pool {
   std::vector<SessionId> excluded_owners{};
   std::optional<Migration> migration{};
   EndedMigration last_migration{};
-  /// The epoch of the last pause of a migration, or 0. The servers refuse proxies that lack it.
+  /// The epoch of the last pause of a migration or of the last fencing of a rollout, or 0. Redis
+  /// servers refuse proxies that lack it.
   uint64_t migration_fence = 0;
   Orphans orphans{};
   ReleaseStage release = ReleaseStage::kManaged;

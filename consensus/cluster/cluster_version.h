@@ -23,6 +23,8 @@
 //                     ReleasePool, Pool::release
 //                     HashKind::kRedisCluster, and its ranges of slots (slot_targets.h)
 //                     migrations (migration.h) and their changes, NoteOrphans, Pool::orphans
+//                     key policies and their rollout (key_policies.h): SetPolicies, NotePolicies,
+//                     AdvanceRollout, fences in memcached and quorum pools, epochs in forwards
 //
 // A released version never changes. To add something in the next release:
 //  - Raise kNewestClusterVersion, once per release, and add a line to the table.

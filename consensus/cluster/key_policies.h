@@ -1,5 +1,5 @@
 // Key policies: the prefixes of a pool whose values are compressed or encrypted, and the state of
-// their rollout. docs/internals/codec.md says why a prefix passes its stages one at a time.
+// their rollout. docs/internals/rollout.md says why a prefix passes its stages one at a time.
 //
 // Unlike a prefix rule, every matching prefix applies to a key, not only the longest. Pure.
 #pragma once
@@ -76,7 +76,16 @@ struct Rollout {
   uint64_t epoch = 0;  ///< of the last change; 0 if the pool has the policies of its creation
   RolloutState state = RolloutState::kComplete;
   uint64_t fence = 0;  ///< the epoch of the last change that has reached kFencing
+  /// The epoch at which it has reached kFencing. Pool::migration_fence is at least this.
+  uint64_t fencing_epoch = 0;
+  KeyPolicies former{};   ///< until kComplete: the policies before the change
+  std::string problem{};  ///< in kFencing: why a server does not have the fence
 
+  bool is_complete() const { return state >= RolloutState::kComplete; }
+  /// Returns the Session::policies_epoch that each session needs before the next state.
+  uint64_t awaited_epoch() const {
+    return is_complete() ? 0 : state == RolloutState::kAdopting ? epoch : fencing_epoch;
+  }
   bool operator==(const Rollout&) const = default;
 };
 

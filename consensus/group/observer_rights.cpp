@@ -20,21 +20,30 @@ std::optional<Refused> ObserverRights::judge(ConnectionId connection, const Requ
   const auto found = restricted_.find(connection);
   if (found == restricted_.end()) return std::nullopt;
   auto& [name, own] = found->second;
-  const auto* open = std::get_if<cluster::OpenSession>(std::get_if<cluster::Change>(&request));
-  if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce) ||
-      (!name.empty() && name != open->name)) {
+  const auto* change = std::get_if<cluster::Change>(&request);
+  const auto* open = std::get_if<cluster::OpenSession>(change);
+  if (const auto* note = std::get_if<cluster::NotePolicies>(change)) {
+    // A connection that replaces a lost one opens no session, so `own` may be unknown.
+    const auto session = map.sessions.find(note->session);
+    if (!may_confirm(connection, note->session, map) || (own && own != session->second.nonce) ||
+        (!name.empty() && name != session->second.name)) {
+      return Refused{Refused::Reason::kInvalid, kObserverRefusal};
+    }
+    own = session->second.nonce;
+  } else if (open == nullptr || !is_session_of_observer(*open) || (own && own != open->nonce) ||
+             (!name.empty() && name != open->name)) {
     refused_.push_back(connection);
     return Refused{Refused::Reason::kInvalid, kObserverRefusal};
-  }
-  own = open->nonce;
-  if (map.sessions.size() >= kMaxObserverSessions) {
-    return Refused{Refused::Reason::kInvalid, "too many observers have a session"};
+  } else {
+    own = open->nonce;
+    if (map.sessions.size() >= kMaxObserverSessions)
+      return Refused{Refused::Reason::kInvalid, "too many observers have a session"};
   }
   if (now >= second_ends_) {
     second_ends_ = now + std::chrono::seconds(1);
-    opened_in_this_second_ = 0;
+    requests_in_this_second_ = 0;
   }
-  if (++opened_in_this_second_ > kSessionsPerSecond) {
+  if (++requests_in_this_second_ > kSessionsPerSecond) {
     return Refused{Refused::Reason::kBusy, "too many observers ask for a session"};
   }
   return std::nullopt;

@@ -1,7 +1,7 @@
 // ObserverRights: limits the requests of *restricted* observers, which have proved only
-// observer_secret. Such an observer gets the map and may open one session that owns nothing. It
-// cannot make other changes, keep a member's session alive, fill the session table, or put its own
-// words into the status of other proxies.
+// observer_secret. Such an observer gets the map and may open one session that owns nothing, and
+// note its key policies there. It cannot make other changes, keep a member's session alive, fill
+// the session table, or put its own words into the status of other proxies.
 #pragma once
 
 #include <cstddef>
@@ -52,7 +52,7 @@ class ObserverRights {
   std::map<ConnectionId, Restricted> restricted_;
   std::vector<ConnectionId> refused_;
   Instant second_ends_{};
-  size_t opened_in_this_second_ = 0;
+  size_t requests_in_this_second_ = 0;
 };
 
 }  // namespace quorate::group

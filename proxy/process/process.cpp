@@ -18,6 +18,8 @@
 #include "proxy/control/plan/io/file_pools.h"
 #include "proxy/control/plan/io/removed_backends.h"
 #include "proxy/control/plan/seed.h"
+#include "proxy/control/rollout/io/policy_reporter.h"
+#include "proxy/control/rollout/io/rollout_runner.h"
 #include "proxy/exit_code.h"
 #include "proxy/process/random_hex.h"
 #include "proxy/process/ready_file.h"
@@ -180,6 +182,8 @@ void Process::list_components() {
   components_.add(health_checker_);
   components_.add(shards_);  // shards_ and service_ show the incidents of the same tick
   components_.add(migrations_);
+  components_.emplace<control::PolicyReporter>(settings_, topology_, queries_, facts_);
+  components_.emplace<control::RolloutRunner>(settings_, topology_);
   components_.add(discoverer_);
   components_.add(resolver_);
   components_.add(service_);

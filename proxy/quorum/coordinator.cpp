@@ -115,6 +115,12 @@ void Coordinator::on_request_lost(RequestId id, bool certainly_not_sent, Now now
   finish_event();
 }
 
+void Coordinator::end_commands(Now now) {
+  begin_event(now);
+  scheduler_.run_deadlines(true);
+  finish_event();
+}
+
 void Coordinator::on_time(Now now) {
   begin_event(now);
   scheduler_.on_time();

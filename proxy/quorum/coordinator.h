@@ -110,6 +110,8 @@ class Coordinator final : private Operations::Listener,
   /// Changes Options::sweep_rate. Produces no output.
   void set_sweep_rate(uint32_t rate) { context_.set_sweep_rate(rate); }
 
+  /// Ends all commands as if their deadlines were over.
+  void end_commands(Now now);
   void on_time(Now now);
   /// Returns the time at which on_time() is due, or kNever.
   base::Instant next_deadline() const;

@@ -42,11 +42,15 @@ void Scheduler::run_queues() {
   } while (operations_.has_woken_keys());
 }
 
+void Scheduler::run_deadlines(bool all) {
+  const auto deadline = [this](Operation& operation) { on_deadline(operation); };
+  timers_.run(Timer::kForwardedDeadline, deadline, all);
+  timers_.run(Timer::kClientDeadline, deadline, all);
+}
+
 void Scheduler::on_time() {
   // Deadlines run first: a retry of an overdue operation could make its outcome unknown.
-  const auto deadline = [this](Operation& operation) { on_deadline(operation); };
-  timers_.run(Timer::kForwardedDeadline, deadline);
-  timers_.run(Timer::kClientDeadline, deadline);
+  run_deadlines(false);
   const auto hedge = [this](Operation& operation) { on_hedge(operation); };
   timers_.run(Timer::kHedge, hedge);
   timers_.run(Timer::kSweepTimeout, hedge);

@@ -31,6 +31,8 @@ class Scheduler {
   /// Advances the queues that have changed. Called after every event.
   void run_queues();
   void on_time();
+  /// Ends the operations whose deadline is over, or `all` that have one.
+  void run_deadlines(bool all);
 
  private:
   void run_queue(Key& key);

@@ -39,16 +39,16 @@ class Timers {
   /// Arms kHedge, so that a read is judged again even if no further answer arrives.
   void judge_later(Operation& operation);
 
-  /// Calls `visit(operation)` for each timer of this kind that is due.
+  /// Calls `visit(operation)` for each timer of this kind that is due, or for `all`.
   template <class Visit>
-  void run(Timer timer, Visit visit) {
+  void run(Timer timer, Visit visit, bool all = false) {
     const bool is_deadline = timer == Timer::kForwardedDeadline || timer == Timer::kClientDeadline;
     base::RingBuffer<Entry>& queue = queue_of(timer);
     while (!queue.empty()) {
       const Entry entry = queue.front();
       Operation* operation = operations_.find(entry.operation);
       const bool is_wanted = operation != nullptr && (is_deadline || operation->step == entry.step);
-      if (is_wanted && entry.at > context_.now()) return;
+      if (is_wanted && entry.at > context_.now() && !all) return;
       queue.pop_front();
       if (is_wanted) visit(*operation);
     }

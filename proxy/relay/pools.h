@@ -21,6 +21,8 @@ struct PoolRuntime {
   wire::RequestLimits request_limits;  ///< Redis: the limits for framing, from the plan
   Sampler sampler;
   link::PoolCounters counters;
+  /// No command of this worker that is still open is older than this Rollout::epoch.
+  uint64_t adopted_epoch = 0;
   bool is_gone = false;  ///< the next plan with this id has another pool
 };
 

@@ -37,6 +37,10 @@ void Receivers::finish_event() {
   }
 }
 
+bool Receivers::any_has_old_policies() const {
+  return std::ranges::any_of(all_, [](Receiver* one) { return one->has_old_policies(); });
+}
+
 bool Receivers::any_needs(uint32_t pool) const {
   return std::ranges::any_of(all_, [pool](Receiver* receiver) { return receiver->needs(pool); });
 }

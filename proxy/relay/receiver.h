@@ -68,6 +68,11 @@ class Receiver {
   /// Returns true if this receiver has work that a leaving pool must wait for. That work must end
   /// by itself once the pool has no clients. The next on_plan() may then lack the pool.
   virtual bool needs(uint32_t /*pool*/) { return false; }
+  /// A rollout of the pool has gone on without this worker. The receiver must end the commands
+  /// that it has for the pool. The pool's links are closed afterwards.
+  virtual void on_rollout_missed(uint32_t /*pool*/) {}
+  /// Returns true while a command runs that a fence of the present plan would refuse.
+  virtual bool has_old_policies() { return false; }
   /// A timer event checks this backend. on_time() follows after the last backend.
   virtual void check_timeouts(link::Backend&) {}
   virtual void on_time() {}
@@ -97,6 +102,7 @@ class Receivers {
   /// Returns false if no receiver takes the piece in on_push().
   bool offer_push(link::Link& link, const link::ReplyPiece& piece) const;
   bool any_needs(uint32_t pool) const;
+  bool any_has_old_policies() const;
 
   /// Requests a call of after_event(), when the current event and its sessions are done.
   void call_after_event(Receiver& receiver);

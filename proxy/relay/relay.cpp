@@ -90,6 +90,8 @@ void Relay::adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now) {
   if (former != nullptr && former->drill.secret != plan->drill.secret) {
     for (Session* canary : core_.clients.on_drill_changed()) core_.clients.kill(*canary);
   }
+  adoption_.adopt(former.get());
+  fence_lease_.on_plan();
   const bool has_new_fence = migration_pause_.adopt(former.get());
   recovery_.on_primaries_changed(changes);
   for (const auto& server : plan->backends) {
@@ -155,6 +157,11 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
   if (plan.limits.preconnect) core_.backends.preconnect(core_.pools[id]);
   if (plan.limits.client_idle_timeout > base::Duration::zero())
     core_.turn.wake_at(core_.turn.now());
+}
+
+bool Relay::has_old_policies() const {
+  return adoption_.has_old_commands() || migration_pause_.has_outdated_links() ||
+         core_.receivers.any_has_old_policies();
 }
 
 void Relay::renew_users(cluster::PoolId id) {
@@ -256,6 +263,8 @@ void Relay::on_time(base::Instant now) {
   core_.logins.on_time();
   core_.receivers.notify(&Receiver::on_time);
   migration_pause_.on_time();
+  adoption_.on_time();
+  fence_lease_.on_time();
   core_.held.retry(false);
   core_.primaries.on_time();
   exits_.on_time();
@@ -289,6 +298,11 @@ void Relay::drain(base::Instant now) {
     disconnects_.end_input(session);
     if (session.wait == Wait::kBlocked) core_.dialects.of(session).unblock_for_shutdown(session);
   });
+  run_ready_work();
+}
+
+void Relay::renew_fence_lease() {
+  fence_lease_.renew();
   run_ready_work();
 }
 

@@ -15,6 +15,7 @@
 #include <memory>
 #include <vector>
 
+#include "proxy/relay/backends/fence_lease.h"
 #include "proxy/relay/backends/link_reader.h"
 #include "proxy/relay/backends/migration_pause.h"
 #include "proxy/relay/backends/script_errors.h"
@@ -22,6 +23,7 @@
 #include "proxy/relay/clients/client_reader.h"
 #include "proxy/relay/clients/shedding.h"
 #include "proxy/relay/core.h"
+#include "proxy/relay/policy_adoption.h"
 #include "proxy/relay/pool_exits.h"
 #include "proxy/relay/shards/replica_acks.h"
 
@@ -39,6 +41,9 @@ class Relay {
   void adopt(std::shared_ptr<const ServingPlan> plan, base::Instant now);
   /// Returns the leaving pools that on_time() has found to be done.
   std::vector<FinishedExit> take_finished_exits() { return exits_.take_finished(); }
+  /// Returns true while a rollout must wait for this worker: for its commands under former key
+  /// policies, or for the names of its links.
+  bool has_old_policies() const;
 
   // --- clients ---
 
@@ -75,6 +80,8 @@ class Relay {
   /// Finishes the turn's work on replies that wait for replicas. The io layer calls it each time
   /// before it writes to the links.
   void before_writing() {
+    if (fence_lease_.has_ended()) [[unlikely]]
+      renew_fence_lease();
     if (acks_.is_used()) [[unlikely]]
       run_acks();
   }
@@ -97,6 +104,7 @@ class Relay {
   /// Runs the links, sessions and receivers that the current event has scheduled.
   void run_ready_work();
   void run_acks();
+  void renew_fence_lease();
   void run_ready_work_if_any() {
     if (core_.turn.has_ready_work()) [[unlikely]]
       run_ready_work();
@@ -113,6 +121,8 @@ class Relay {
   ScriptErrors script_errors_;
   LinkReader link_reader_;
   MigrationPause migration_pause_{core_, handshakes_};
+  PolicyAdoption adoption_{core_};
+  FenceLease fence_lease_{core_};
   Shedding shedding_{core_};
   PoolExits exits_{core_, disconnects_};
   bool draining_ = false;

@@ -62,16 +62,17 @@ enum class Wait : uint8_t {
 
 /// The proxy's share of the state of MULTI and WATCH. The backend has the rest.
 struct Transaction {
-  bool open = false;         ///< the client has sent MULTI
-  std::string multi;         ///< MULTI in the client's spelling, which MONITOR shows
-  bool aborted = false;      ///< a command was refused, so EXEC will fail
-  bool begun = false;        ///< MULTI was sent to the backend
-  bool writes = false;       ///< a queued command is subject to CLIENT PAUSE WRITE
-  bool runs_script = false;  ///< a queued command is a script
-  bool needs_acks = false;   ///< a command or watched key is not exempt from replica acks
-  bool watching = false;     ///< keys are watched on the pinned connection
-  bool watch_lost = false;   ///< the state at WATCH is lost, which counts as a changed key
-  bool keys_moved = false;   ///< a migration may have given the keys of `queued` other owners
+  bool open = false;              ///< the client has sent MULTI
+  std::string multi;              ///< MULTI in the client's spelling, which MONITOR shows
+  bool aborted = false;           ///< a command was refused, so EXEC will fail
+  bool begun = false;             ///< MULTI was sent to the backend
+  bool writes = false;            ///< a queued command is subject to CLIENT PAUSE WRITE
+  bool runs_script = false;       ///< a queued command is a script
+  bool needs_acks = false;        ///< a command or watched key is not exempt from replica acks
+  bool watching = false;          ///< keys are watched on the pinned connection
+  bool watch_lost = false;        ///< the state at WATCH is lost, which counts as a changed key
+  bool keys_moved = false;        ///< a migration may have given the keys of `queued` other owners
+  bool has_old_policies = false;  ///< the key policies have changed since MULTI
   std::unique_ptr<redis::QuorumCommand> quorum_command;  ///< a quorum pool's queued commands
   WatchedKeys watched;                                   ///< only in a quorum pool
   /// An element of EXEC's reply that the proxy makes itself, or changes.

@@ -228,6 +228,16 @@ void release_migrations(ClusterMap& map, SessionId runner);
 /// over, and then the copies are the only ones.
 void abandon_migration(ClusterMap& map, Pool& pool);
 
+// ---- Key policies (policy_changes.cpp).
+
+/// Returns an error text if the policies are invalid.
+std::optional<std::string> problem_with(const KeyPolicies& policies);
+/// Refuses a new rule of `spec` that takes encrypted keys to a pool that does not encrypt them.
+Verdict advise_on_rules(const ClusterMap& map, const Pool& pool, const PoolSpec& spec);
+/// Rolls the policies out again after a forced recovery: the lost majority may have changed them,
+/// and raised the fence at the servers. REQUIRES: the pool has a new epoch.
+void restart_rollout(Pool& pool);
+
 // ---- Losses (loss_changes.cpp).
 
 /// Appends a Loss to the pool if `next` has another primary than `before`, and not by plan.

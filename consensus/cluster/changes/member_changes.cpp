@@ -105,6 +105,7 @@ Applied carry_out(ClusterMap& map, const Recover& change) {
       raise_configurations(pool, 0, kSlots, change.raise_configurations_by);
     }
     raise_views(pool, change.raise_configurations_by);
+    restart_rollout(pool);
     abandon_migration(map, pool);
   }
   return {change.generation, map.epoch};

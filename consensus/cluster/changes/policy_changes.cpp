@@ -1,11 +1,195 @@
-// The changes of a pool's key policies, and of their rollout.
-#include "consensus/cluster/changes/change_steps.h"
+// The changes of a pool's key policies, and of their rollout. docs/internals/rollout.md says why
+// proxies on the two sides of an allowed step do each other no harm.
+#include <algorithm>
+#include <set>
+#include <tuple>
 
-namespace quorate::cluster::steps {
+#include "consensus/cluster/changes/change_steps.h"
+#include "consensus/cluster/changes/rollout.h"
+
+namespace quorate::cluster {
+namespace {
+
+/// Returns 0 for a prefix that `policies` lacks, and 1, 2 or 3 for its stage.
+int stage_number(const KeyPolicies& policies, const ListedPrefix& wanted) {
+  for (const ListedPrefix& listed : policies.prefixes) {
+    if (listed.feature == wanted.feature && listed.prefix == wanted.prefix)
+      return 1 + static_cast<int>(listed.stage);
+  }
+  return 0;
+}
+
+bool has_key_id(const std::vector<KeyId>& ids, KeyId id) {
+  return std::ranges::count(ids, id) != 0;
+}
+
+/// Returns the names of the first sessions that match, or "".
+template <class Matches>
+std::string names_of_sessions(const ClusterMap& map, Matches matches) {
+  constexpr size_t kNamed = 5;
+  std::string names;
+  size_t count = 0;
+  for (const auto& [id, session] : map.sessions) {
+    if (!matches(session) || ++count > kNamed) continue;
+    names.append(count > 1 ? ", " : "")
+        .append(session.name.empty() ? "session " + std::to_string(number(id)) : session.name);
+  }
+  return count > kNamed ? names + " and " + std::to_string(count - kNamed) + " more" : names;
+}
+
+/// Returns why a proxy with `to` could write a value that a proxy with `from` cannot read.
+std::optional<std::string> write_problem(const KeyPolicies& from, const KeyPolicies& to) {
+  for (const ListedPrefix& listed : to.prefixes) {
+    if (stage_number(to, listed) > stage_number(from, listed) + 1) {
+      return "the prefix \"" + listed.prefix +
+             "\" would skip a stage: the order is off, read, write, strict, and the same backwards";
+    }
+  }
+  if (!to.of_any_key("").encrypts() || has_key_id(from.key_ids, to.key_ids.front()))
+    return std::nullopt;
+  return "the key " + to_string(to.key_ids.front()) +
+         " encrypts, so it must be a later key in the step before it is first, and in the step "
+         "after";
+}
+
+/// Returns why some proxy would refuse the encrypted prefixes of `to`.
+std::optional<std::string> missing_key_problem(const ClusterMap& map, const Pool& pool,
+                                               const KeyPolicies& to) {
+  const KeyPolicies& from = pool.spec.policies;
+  const bool begins = to.has(Feature::kEncrypt) && !from.has(Feature::kEncrypt);
+  for (const KeyId id : to.key_ids) {
+    if (has_key_id(from.key_ids, id) && !begins) continue;
+    const std::string names = names_of_sessions(map, [&](const Session& session) {
+      const PoolKeys* keys = keys_of(session, pool.serial);
+      return !session.has_named_keys || (keys != nullptr && !has_key_id(keys->ids, id));
+    });
+    if (names.empty()) continue;
+    return "these proxies lack the key " + to_string(id) + " of pool " + pool.spec.name + ": " +
+           names + "; add it to encrypt_keys in their files, and reload them";
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string lagging_proxies(const ClusterMap& map, const Pool& pool) {
+  const uint64_t epoch = pool.rollout.awaited_epoch();
+  return names_of_sessions(map, [epoch](const Session& one) { return one.policies_epoch < epoch; });
+}
+
+const PoolKeys* keys_of(const Session& session, PoolSerial pool) {
+  const auto found = std::ranges::find(session.keys, pool, &PoolKeys::pool);
+  return found != session.keys.end() ? &*found : nullptr;
+}
+
+std::string rollout_waits_for(const ClusterMap& map, const Pool& pool) {
+  if (pool.rollout.is_complete()) return {};
+  const std::string waits = "the rollout of pool " + pool.spec.name + " waits for ";
+  if (const std::string names = lagging_proxies(map, pool); !names.empty())
+    return waits + "these proxies to adopt the change: " + names;
+  const bool has_runner = std::ranges::any_of(map.sessions, [&](const auto& entry) {
+    return entry.second.member != MemberId{} && keys_of(entry.second, pool.serial) != nullptr;
+  });
+  if (!has_runner) return waits + "a voter that has the pool in its file";
+  if (pool.rollout.problem.empty()) return waits + "the servers to refuse older proxies";
+  return waits + "a server that must refuse older proxies: " + pool.rollout.problem +
+         ". Repair or remove that server. If each running proxy has the change, quorate pool "
+         "rollout -p " +
+         pool.spec.name + " --force is safe, too";
+}
+
+bool needs_rewrite(const KeyPolicies& from, const KeyPolicies& to) {
+  const auto becomes_strict = [&](const ListedPrefix& listed) {
+    return listed.stage == RolloutStage::kStrict && !from.of(listed.prefix).is_strict();
+  };
+  const auto leaves = [&](const ListedPrefix& listed) {
+    const KeyPolicy policy = to.of(listed.prefix);
+    return !(listed.feature == Feature::kEncrypt ? policy.encrypt : policy.compress);
+  };
+  const auto is_removed = [&](KeyId id) { return !has_key_id(to.key_ids, id); };
+  return std::ranges::any_of(to.prefixes, becomes_strict) ||
+         std::ranges::any_of(from.prefixes, leaves) ||
+         (from.has(Feature::kEncrypt) && std::ranges::any_of(from.key_ids, is_removed));
+}
+
+namespace steps {
+
+std::optional<std::string> problem_with(const KeyPolicies& policies) {
+  // During a rollout, the map has the lists of two files.
+  const std::vector<ListedPrefix>& prefixes = policies.prefixes;
+  for (const Feature feature : {Feature::kCompress, Feature::kEncrypt}) {
+    if (std::ranges::count(prefixes, feature, &ListedPrefix::feature) > 2 * int{kMaxListedPrefixes})
+      return "a pool has too many prefixes to compress or encrypt";
+  }
+  for (size_t i = 0; i < prefixes.size(); ++i) {
+    const auto& [feature, prefix, stage] = prefixes[i];
+    if (auto problem = prefix_problem(prefix); problem && !prefix.empty())
+      return "a prefix " + *problem;
+    if (feature == Feature::kCompress && stage == RolloutStage::kStrict)
+      return "compression has no stage \"strict\"";
+    if (i > 0 &&
+        std::tie(prefixes[i - 1].feature, prefixes[i - 1].prefix) >= std::tie(feature, prefix))
+      return "the prefixes to compress or encrypt must differ, and be in ascending order";
+  }
+  const std::vector<KeyId>& ids = policies.key_ids;
+  if (ids.size() > 2 * kMaxEncryptionKeys) return "a pool has too many encryption keys";
+  if (std::set(ids.begin(), ids.end()).size() != ids.size()) return "a pool has one key twice";
+  if (ids.empty() && policies.has(Feature::kEncrypt)) return "a prefix to encrypt needs a key";
+  return std::nullopt;
+}
+
+Verdict advise_on_rules(const ClusterMap& map, const Pool& pool, const PoolSpec& spec) {
+  for (const PrefixRule& rule : spec.prefixes) {
+    const Pool* target = map.find_pool(rule.pool);
+    if (target == nullptr || std::ranges::count(pool.spec.prefixes, rule) != 0) continue;
+    for (const ListedPrefix& listed : pool.spec.policies.prefixes) {
+      const std::string& key = listed.prefix.starts_with(rule.prefix) ? listed.prefix : rule.prefix;
+      if (rule_for(spec.prefixes, key) != &rule || !pool.spec.policies.of(key).encrypts() ||
+          target->spec.policies.of(key).encrypts()) {
+        continue;
+      }
+      return refuse(RefusalKind::kConflict,
+                    "pool " + spec.name + " encrypts the keys under \"" + key + "\", and pool " +
+                        rule.pool + " would store them as plaintext: first encrypt them there");
+    }
+  }
+  return std::nullopt;
+}
+
+void restart_rollout(Pool& pool) {
+  if (pool.rollout.epoch == 0 || pool.is_released()) return;
+  pool.migration_fence = pool.epoch;
+  pool.rollout = {.epoch = pool.epoch,
+                  .state = RolloutState::kAdopting,
+                  .fence = pool.rollout.fence,
+                  .fencing_epoch = pool.rollout.fencing_epoch,
+                  .former = pool.spec.policies};
+}
 
 Verdict check(const ClusterMap& map, const SetPolicies& change) {
-  if (!map.pools.contains(change.pool)) return Refusal{RefusalKind::kNotFound, "no such pool"};
-  return std::nullopt;
+  const auto found = map.pools.find(change.pool);
+  if (found == map.pools.end()) return no_such("pool");
+  const Pool& pool = found->second;
+  const KeyPolicies& from = pool.spec.policies;
+  const KeyPolicies& to = change.policies;
+  if (change.from != from)
+    return refuse(RefusalKind::kConflict, "the pool has changed in the meantime: try again");
+  if (auto problem = problem_with(to)) return refuse(RefusalKind::kInvalid, *problem);
+  if (auto problem = write_problem(from, to)) return refuse(RefusalKind::kInvalid, *problem);
+  if (auto problem = write_problem(to, from)) return refuse(RefusalKind::kInvalid, *problem);
+  // Some proxies may still have the former policies, so these fit the stored values.
+  const bool goes_back = !pool.rollout.is_complete() && to == pool.rollout.former;
+  if (!pool.rollout.is_complete() && !goes_back)
+    return refuse(RefusalKind::kConflict, rollout_waits_for(map, pool));
+  if (change.force || goes_back) return std::nullopt;
+  if (auto problem = missing_key_problem(map, pool, to))
+    return refuse(RefusalKind::kConflict, *problem);
+  if (pool.rollout.state == RolloutState::kRewritten || !needs_rewrite(from, to))
+    return std::nullopt;
+  return refuse(RefusalKind::kConflict,
+                "some stored values may be unreadable after this step: first run quorate pool "
+                "reencrypt -p " +
+                    pool.spec.name);
 }
 
 Applied carry_out(ClusterMap& map, const SetPolicies& change) {
@@ -13,32 +197,67 @@ Applied carry_out(ClusterMap& map, const SetPolicies& change) {
   pool.spec.policies = change.policies;
   pool.rollout.epoch = ++map.epoch;
   pool.rollout.state = RolloutState::kAdopting;
+  pool.rollout.former = change.from;
+  pool.rollout.problem.clear();
   return {number(pool.serial), pool.rollout.epoch};
 }
 
 Verdict check(const ClusterMap& map, const NotePolicies& change) {
-  if (!map.sessions.contains(change.session))
-    return Refusal{RefusalKind::kNotFound, "no such session"};
-  return std::nullopt;
+  if (!map.sessions.contains(change.session)) return no_such("session");
+  PoolSerial last{};
+  for (const PoolKeys& keys : change.keys) {
+    if (!map.pools.contains(keys.pool)) return no_such("pool");
+    // A process has the keys of its file, and those that the map has named before a reload.
+    if (keys.pool <= last || keys.ids.size() > 3 * kMaxEncryptionKeys)
+      return refuse(RefusalKind::kInvalid, "the lists of keys are not valid");
+    last = keys.pool;
+  }
+  return change.epoch > map.epoch ? no_such("epoch") : std::nullopt;
 }
 
 Applied carry_out(ClusterMap& map, const NotePolicies& change) {
   Session& session = map.sessions.at(change.session);
-  session.policies_epoch = change.epoch;
+  session.policies_epoch = std::max(session.policies_epoch, change.epoch);
   session.has_named_keys = true;
   session.keys = change.keys;
   return {number(session.id)};
 }
 
 Verdict check(const ClusterMap& map, const AdvanceRollout& change) {
-  if (!map.pools.contains(change.pool)) return Refusal{RefusalKind::kNotFound, "no such pool"};
-  return std::nullopt;
+  using enum RolloutState;
+  const auto found = map.pools.find(change.pool);
+  if (found == map.pools.end()) return no_such("pool");
+  const Pool& pool = found->second;
+  const Rollout& rollout = pool.rollout;
+  if (change.problem.size() > kMaxTextBytes || change.state == kAdopting)
+    return refuse(RefusalKind::kInvalid, "the state of the rollout is not valid");
+  if (change.epoch != rollout.epoch) {
+    return refuse(RefusalKind::kConflict,
+                  "the key policies of pool " + pool.spec.name + " have changed in the meantime");
+  }
+  if (rollout.is_complete()) {
+    if (change.state == kRewritten) return std::nullopt;
+    return refuse(RefusalKind::kConflict, "the rollout of pool " + pool.spec.name + " is complete");
+  }
+  const bool is_next = change.state == kFencing || rollout.state == kFencing;
+  if (change.state != kRewritten &&
+      (change.force || (is_next && lagging_proxies(map, pool).empty())))
+    return std::nullopt;
+  return refuse(RefusalKind::kConflict, rollout_waits_for(map, pool));
 }
 
 Applied carry_out(ClusterMap& map, const AdvanceRollout& change) {
   Pool& pool = map.pools.at(change.pool);
-  pool.rollout.state = change.state;
-  return {number(pool.serial), pool.rollout.epoch};
+  Rollout& rollout = pool.rollout;
+  if (rollout.state == RolloutState::kAdopting) {
+    rollout.fence = rollout.epoch;
+    rollout.fencing_epoch = pool.migration_fence = ++map.epoch;
+  }
+  rollout.state = change.state;
+  rollout.problem = rollout.is_complete() ? "" : change.problem;
+  if (rollout.is_complete()) rollout.former = {};
+  return {number(pool.serial), rollout.epoch};
 }
 
-}  // namespace quorate::cluster::steps
+}  // namespace steps
+}  // namespace quorate::cluster

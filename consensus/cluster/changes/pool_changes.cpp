@@ -368,7 +368,10 @@ Applied carry_out(ClusterMap& map, const DefinePool& change) {
     }
   }
   const uint64_t epoch = change_ring(map, serial, [&] {
-    map.pools.at(serial).spec = change.spec;
+    // Only SetPolicies changes the policies of a cluster. A proxy that is alone follows its file.
+    PoolSpec next = change.spec;
+    if (!map.members.empty()) next.policies = before.policies;
+    map.pools.at(serial).spec = std::move(next);
     std::set<std::string_view> named;
     for (const BackendSpec& spec : change.backends) {
       named.insert(spec.name);
@@ -457,7 +460,7 @@ Verdict advise(const ClusterMap& map, const DefinePool& change) {
     if (is_as_before) continue;
     if (Verdict refusal = check_address(map, change.spec, spec.address, known)) return refusal;
   }
-  return std::nullopt;
+  return pool != nullptr ? advise_on_rules(map, *pool, change.spec) : std::nullopt;
 }
 
 Verdict advise(const ClusterMap& map, const AddBackend& change) {

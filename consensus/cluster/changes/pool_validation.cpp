@@ -149,6 +149,7 @@ std::optional<std::string> problem_with(const PoolSpec& spec) {
   }
   if (auto problem = shard_replicas_problem(spec)) return problem;
   if (auto problem = prefixes_problem(spec)) return problem;
+  if (auto problem = steps::problem_with(spec.policies)) return problem;
   return problem_with(spec.detection);
 }
 

@@ -20,7 +20,7 @@ PoolSerial pool_reconfigured_by(const ClusterMap& map, const Kind& change) {
     const auto backend = map.backends.find(change.backend);
     return backend != map.backends.end() ? backend->second.pool : PoolSerial{};
   } else if constexpr (kIsAnyOf<Kind, AddBackend, SetShard, RemoveShard, AdoptServers,
-                                BeginMigration>) {
+                                BeginMigration, SetPolicies>) {
     return change.pool;
   } else {
     return {};

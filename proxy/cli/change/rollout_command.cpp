@@ -4,6 +4,7 @@
 #include <sstream>
 #include <string>
 
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/apply/comparison.h"
 #include "proxy/cli/change/await_job.h"
@@ -22,8 +23,7 @@ std::string pending_in_rollout(const std::string& admin, const std::string& name
   if (map.value().index < index) return admin + " has not applied the change";
   const cluster::Pool* pool = map.value().find_pool(name);
   if (pool == nullptr) return "the cluster has no pool " + name;
-  if (pool->rollout.state >= cluster::RolloutState::kComplete) return {};
-  return "some proxies lack the change";
+  return cluster::rollout_waits_for(map.value(), *pool);
 }
 
 }  // namespace
@@ -63,7 +63,7 @@ int await_rollout(const ChangeOptions& options, const nlohmann::ordered_json& do
     const std::string pending = config::printable(
         pending_in_rollout(options.admin, pool, done.value("index", uint64_t{0})));
     if (pending.empty()) return {.exit_code = kExitOk};
-    if (waited < 1min) return {.progress = "waiting: " + pending};
+    if (waited < 1min) return {.progress = pending};
     return {.exit_code = kExitFailed,
             .message = "quorate: the rollout is not complete yet: " + pending +
                        "\nthe cluster keeps trying; quorate pool rollout -p " + pool +

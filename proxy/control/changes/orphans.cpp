@@ -136,7 +136,7 @@ bool OrphanFinder::covers(uint32_t database) const {
 
 bool OrphanFinder::count(std::string_view key, OrphanCount& counts) const {
   // The cluster keeps keys of its own on the servers of a shard. A former shard keeps its fence.
-  const bool is_fence = key == cluster::kViewKey || key == redis::kMigrationFenceKey;
+  const bool is_fence = key == cluster::kViewKey || key.starts_with(redis::kMigrationFenceKey);
   if (now_.pool->shards.empty() ? is_fence : key.starts_with("~q:")) return false;
   ++counts.keys;
   const bool is_own = now_.has(key);

@@ -176,7 +176,7 @@ void advise_of_failure(const Situation& situation, const relay::PoolPlan& pool,
                              : "start the servers again; for each that is lost for good";
     incident.command = fmt::format("quorate backend replace {} NEW-ADDRESS -p {}{}",
                                    backend.address, pool.name, situation.admin_option);
-    if (!pool.migration.fence_name.empty() && pool.shards.empty())
+    if (!pool.migration.fence_name.empty() && pool.shards.empty() && !pool.is_quorum())
       incident.command += " --no-migrate";
   }
 }

@@ -4,6 +4,7 @@
 #include <functional>
 #include <set>
 
+#include "backends/memcached/own_requests.h"
 #include "consensus/base/assert.h"
 #include "proxy/config/login.h"
 #include "proxy/control/plan/cluster_nodes.h"
@@ -201,7 +202,10 @@ void PlanBuilder::place(relay::ServingPlan& plan, relay::PoolPlan& pool,
     if (one.node.on_ring) pool.holders.insert(server);
   }
   pool.epoch = view.epoch;
-  if (may_migrate) {
+  if (is_in_cluster_ && agreed.spec.protocol == cluster::Protocol::kMemcached) {
+    pool.fence_item =
+        std::string(memcached::kFenceItemPrefix) + cluster::fence_name_of(map, agreed);
+  } else if (is_in_cluster_) {
     pool.migration = {cluster::fence_name_of(map, agreed), agreed.migration_fence, {}};
     if (agreed.migration) pool.migration.state = agreed.migration->state;
     pool.migration.has_begun_any = agreed.migration || agreed.last_migration.id != 0;

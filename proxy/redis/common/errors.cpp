@@ -19,7 +19,7 @@ void append_no_reply(std::string& out, const link::Backend& backend, RequestEnd 
       out.append("-ERR backend ").append(backend.label()).append(" unavailable");
       if (backend.is_paused()) {
         out.append(backend.newer_fence != 0
-                       ? ": keys have migrated, and this proxy lacks the new map"
+                       ? ": the pool has changed, and this proxy lacks the new map"
                        : ": the pool is paused for a migration");
       }
       out.append("\r\n");

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "consensus/base/fields.h"
 #include "consensus/base/release.h"
 #include "proxy/quorum/limits.h"
 #include "proxy/redis/common/queued_commands.h"
@@ -15,6 +16,21 @@ namespace {
 constexpr std::string_view kNoRoom = "no room";
 /// Enough for what QuorumCommand::encode() puts before the arguments of most commands.
 constexpr size_t kCommandHeadBytes = 64;
+
+/// After a pool's first rollout, and so only from cluster version 3 on, a command has this byte in
+/// front, and the sender's PoolRuntime::adopted_epoch. No encoded command begins with it.
+constexpr char kHasAdoptedEpoch = 'E';
+struct EpochFormat {};
+
+/// Returns the epoch in front of a command, or 0, and removes it.
+uint64_t take_adopted_epoch(std::string_view& bytes) {
+  if (!bytes.starts_with(kHasAdoptedEpoch)) return 0;
+  base::FieldReader<EpochFormat> reader(bytes.substr(1));
+  uint64_t epoch = 0;
+  reader.unbounded(epoch);
+  bytes = reader.bad() ? std::string_view() : reader.rest();
+  return epoch;
+}
 
 /// Returns one byte for `end`, followed by the reply.
 std::string encode_outcome(End end, std::string_view reply) {
@@ -53,6 +69,10 @@ void Forwards::send(const QuorumPool& pool, const quorum::Output::Forwarded& for
                     .id = static_cast<uint64_t>(forwarded.id),
                     .seen = forwarded.seen};
   forward.bytes.reserve(forwarded.command->size() + kCommandHeadBytes);
+  if (const uint64_t epoch = relay_.pools[pool.id].adopted_epoch; epoch != 0) {
+    forward.bytes.push_back(kHasAdoptedEpoch);
+    base::FieldWriter<EpochFormat>{forward.bytes}(epoch);
+  }
   forwarded.command->encode(forward.bytes);
   forward.is_local = forwarded.to == relay_.pools.plan().session;
   relay_.turn.forwards.push_back(std::move(forward));
@@ -75,6 +95,13 @@ void Forwards::on_forward(const relay::Forward& forward) {
   }
   ForwardedCommand& forwarded_command = forwarded_commands_.emplace(forward);
   const base::SlabId id = forwarded_command.id;
+  std::string_view bytes = forward.bytes;
+  forwarded_command.adopted_epoch = take_adopted_epoch(bytes);
+  if (pool != nullptr) {
+    forwarded_command.pool = pool->id;
+    // The sender tries again, and may have adopted the change by then.
+    if (is_fenced(forwarded_command)) return answer_forwarded(id, End::kNotDelivered, kNoRoom);
+  }
   // A local command has had its reservation. The sender repeats a refused command.
   const bool has_room =
       pool == nullptr || forward.is_local || has_room_for(*pool, forward.bytes.size());
@@ -83,10 +110,10 @@ void Forwards::on_forward(const relay::Forward& forward) {
   // none; the coordinator bounds such steps.
   const bool is_urgent = (!has_room || is_crowded) &&
                          forward.bytes.size() <= quorum::limits::kSmallValueBytes &&
-                         command_.decode(forward.bytes) && command_.step().frees_keys();
+                         command_.decode(bytes) && command_.step().frees_keys();
   if (!has_room && !is_urgent) return answer_forwarded(id, End::kNotDelivered, kNoRoom);
   if (pool == nullptr || (is_crowded && !is_urgent) ||
-      forward.header.to != relay_.pools.plan().session || !command_.decode(forward.bytes)) {
+      forward.header.to != relay_.pools.plan().session || !command_.decode(bytes)) {
     return answer_forwarded(id, End::kNotOwner, "0:0");
   }
   if (forward.is_restricted && !command_.is_allowed_to_clients()) {
@@ -96,6 +123,16 @@ void Forwards::on_forward(const relay::Forward& forward) {
   pools_.coordinator_of(*pool).on_forward(quorum::ForwardedCommandId{number_of(id)}, command_,
                                           forward.header.seen, pools_.now());
   if (command_.size() > quorum::limits::kWarmBytes) base::release(command_);
+}
+
+bool Forwards::is_fenced(const ForwardedCommand& command) const {
+  return command.adopted_epoch < relay_.pools[command.pool].plan->rollout.fence;
+}
+
+bool Forwards::has_old_policies() {
+  bool has_any = false;
+  forwarded_commands_.for_each([&](const auto& one) { has_any = has_any || is_fenced(one); });
+  return has_any;
 }
 
 bool Forwards::has_room_for(const QuorumPool& pool, size_t bytes) const {

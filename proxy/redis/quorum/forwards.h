@@ -23,6 +23,8 @@ class Forwards {
   void on_forward(const relay::Forward& forward);
   /// Sends a forwarded command's outcome back to its worker.
   void answer_forwarded(base::SlabId id, quorum::End end, std::string_view reply);
+  /// Returns true while a forwarded command runs whose sender a rollout has fenced since.
+  bool has_old_policies();
   /// Notifies all coordinators: see Coordinator::on_peer_lost().
   void on_peer_lost(cluster::SessionId session);
   /// Notifies all coordinators: see Coordinator::on_peer_absent().
@@ -50,8 +52,11 @@ class Forwards {
     const relay::ForwardHeader header;
     const uint64_t reply_to;
     const bool is_local;
+    cluster::PoolId pool{};
+    uint64_t adopted_epoch = 0;  ///< of the sender
   };
 
+  bool is_fenced(const ForwardedCommand& command) const;
   /// Returns true if max_memory has room for a command of another proxy.
   bool has_room_for(const QuorumPool& pool, size_t bytes) const;
 

@@ -38,6 +38,14 @@ bool QuorumDriver::needs(uint32_t pool) {
           multi_key_.has_any_in(pool) || listings_.has_any_in(pool));
 }
 
+void QuorumDriver::on_rollout_missed(uint32_t pool) {
+  QuorumPool* quorum_pool = pools_.find(pool);
+  if (quorum_pool == nullptr) return;
+  pools_.coordinator_of(*quorum_pool).end_commands(pools_.now());
+  carry_out(*quorum_pool);
+  requests_.send(*quorum_pool);  // so the requests of this turn end with the links
+}
+
 void QuorumDriver::on_time() {
   pools_.for_each([this](QuorumPool& pool) {
     pool.publications.send(requests_);

@@ -42,6 +42,8 @@ class QuorumDriver final : public Receiver {
 
   void on_plan() override;
   bool needs(uint32_t pool) override;
+  void on_rollout_missed(uint32_t pool) override;
+  bool has_old_policies() override { return forwards_.has_old_policies(); }
   void on_time() override;
 
  private:

@@ -1,9 +1,12 @@
 #include "proxy/relay/backends/handshakes.h"
 
+#include <algorithm>
+
 #include "backends/memcached/own_requests.h"
 #include "backends/redis/connection_names.h"
 #include "backends/redis/handshake.h"
 #include "backends/redis/shard_poll.h"
+#include "consensus/base/text.h"
 
 namespace quorate::relay {
 
@@ -15,6 +18,8 @@ namespace {
 
 /// The time between two connections to a server that has fenced this worker out.
 constexpr base::Duration kFencedRetry = std::chrono::milliseconds(500);
+constexpr const char* kFencedOut =
+    "a migration or a rollout has fenced this proxy, whose map is too old";
 
 }  // namespace
 
@@ -45,13 +50,16 @@ void Handshakes::begin(Link& link) {
   if (has_fence(link))
     credentials.fence_name = backends_.migration_of(backends_.of(link)).fence_name;
   auto greeting = dialects_.of(link.flavor()).greeting(link, credentials);
-  if (check && !link.speaks_resp()) {
+  const auto get_item = [&](std::string_view key) {
     const bool is_binary = link.flavor() == link::Flavor::kMemcachedBinary;
     memcached::append_get(greeting.bytes,
                           is_binary ? memcached::CommandSet::kBinary : memcached::CommandSet::kText,
-                          memcached::kOriginMark);
-    greeting.mark_reply = ++greeting.replies;
-  }
+                          key);
+    return ++greeting.replies;
+  };
+  if (check && !link.speaks_resp()) greeting.mark_reply = get_item(memcached::kOriginMark);
+  const std::string& fence_item = backends_.pool_of(link).plan->fence_item;
+  if (!fence_item.empty()) greeting.fence_reply = get_item(fence_item);
   link.on_connected(chunks_, greeting.bytes, greeting.replies);
   const auto left_at = [&greeting](uint32_t reply) {
     return reply != 0 ? greeting.replies + 1 - reply : 0;
@@ -75,6 +83,14 @@ std::string Handshakes::judge_mark(Backend& backend, const Link& link, std::stri
                   backend.known_fence);
   if (verdict.may_pass) primaries_.expect_plan(backend);
   return std::move(verdict.refusal);
+}
+
+std::string Handshakes::judge_fence_item(Backend& backend, const Link& link,
+                                         std::string_view reply) {
+  // The server may forget the item, so the worker remembers it.
+  const auto fence = base::parse_integer<uint64_t>(memcached::value_in(reply).value_or(""));
+  backend.rollout_fence = std::max(backend.rollout_fence, fence.value_or(0));
+  return backend.rollout_fence > backends_.pool_of(link).adopted_epoch ? kFencedOut : "";
 }
 
 void Handshakes::on_new_view(Backend& backend, uint32_t former_fence) {
@@ -116,7 +132,7 @@ bool Handshakes::passes_fence(Backend& backend, Link& link, uint64_t fence) {
   if (backend.newer_fence != 0) {
     link.times.not_before = turn_.now() + kFencedRetry;
     turn_.wake_at(link.times.not_before);
-    backend.last_refusal = "a migration has fenced this proxy, whose map is too old";
+    backend.last_refusal = kFencedOut;
     if (!was_behind)
       backends_.report(link.backend(), LinkEvent::Kind::kFailed, LinkLoss::kGreeting);
     losses_.refuse_waiters(backend);
@@ -135,6 +151,8 @@ void Handshakes::on_reply(Link& link, const ReplyPiece& piece) {
     verdict.refusal = judge_mark(backend, link, reply);
   } else if (!link.awaits_migration_fence()) {
     verdict = dialects_.of(link.flavor()).judge_greeting(link, reply);
+  } else if (!link.speaks_resp()) {
+    verdict.refusal = judge_fence_item(backend, link, reply);
   } else if (redis::is_transient_error(reply)) {
     // The server may have the fence of a migration that this proxy has never heard of.
     verdict.refusal = reply.substr(1, reply.find('\r') - 1);

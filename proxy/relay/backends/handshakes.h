@@ -2,7 +2,7 @@
 // requests leave only after the handshake, so a failed handshake executes no command.
 //
 // In a cluster, the handshake also checks the server's mark (consensus/cluster/mark_check.h).
-// It reads the fence of migrations too (migration_pause.h).
+// It reads the fence of migrations and rollouts too (migration_pause.h, fence_lease.h).
 #pragma once
 
 #include "consensus/base/byte_chain.h"
@@ -53,7 +53,9 @@ class Handshakes {
   std::string name_of(const link::Link& link, uint64_t fence) const;
   /// Returns false if the link is closed, because the server has fenced it out.
   bool passes_fence(link::Backend& backend, link::Link& link, uint64_t fence);
-  /// Returns why the server must not be used, or "".
+  /// These two return why the server must not be used, or "".
+  std::string judge_fence_item(link::Backend& backend, const link::Link& link,
+                               std::string_view reply);
   std::string judge_mark(link::Backend& backend, const link::Link& link, std::string_view reply);
   void on_ready(link::Backend& backend, link::Link& link);
 

@@ -120,6 +120,22 @@ void HeldRequests::on_new_fence(cluster::PoolId pool) {
   }
 }
 
+void HeldRequests::refuse_all(cluster::PoolId pool, std::string_view reply) {
+  for (HeldRequest& held : std::exchange(queue_, {})) {
+    if (backends_[held.backend].pool() != pool || held.pending.is_blocking) {
+      queue_.push_back(std::move(held));
+      continue;
+    }
+    held_bytes_ -= held.bytes.size();
+    held.answer = reply;
+    if (Session* session = joins_.session_of(held.pending)) {
+      --session->deferred;
+      held.is_lost = false;
+    }
+    give_up(held);
+  }
+}
+
 bool HeldRequests::substitute_reply(const Pending& pending) {
   const Session* session = joins_.session_of(pending);
   if (session == nullptr) return false;

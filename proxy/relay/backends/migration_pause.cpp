@@ -13,6 +13,7 @@ using link::LinkState;
 namespace {
 
 constexpr base::Duration kLookAtOldNames = std::chrono::milliseconds(1);
+constexpr base::Duration kGraceOfLentLinks = std::chrono::seconds(2);
 
 bool uploads_to(const Session& session, const Link& link) {
   return session.large != nullptr && session.large->link == &link;
@@ -25,6 +26,7 @@ bool MigrationPause::adopt(const ServingPlan* former) {
     core_.primaries.update_pause(backend, core_.backends.migration_of(backend));
   });
   bool has_new_fence = false;
+  bool may_move_keys = has_old_names_ && grace_until_ == base::Instant{};
   for (const auto& pool : core_.pools.plan().pools) {
     if (pool == nullptr || former == nullptr || pool->id >= former->pools.size()) continue;
     if (former->pools[pool->id] == nullptr) continue;
@@ -32,7 +34,10 @@ bool MigrationPause::adopt(const ServingPlan* former) {
     const MigrationPlan& migration = pool->migration;
     const bool has_new_name = migration.fence_name != before.fence_name;
     const bool is_new = has_new_name || migration.fence != before.fence;
-    if (is_new || before.is_paused()) {
+    // A pause gives the pool a new epoch.
+    const bool is_rollout = !has_new_name && pool->epoch == former->pools[pool->id]->epoch &&
+                            migration.fence == pool->rollout.fencing_epoch;
+    if ((is_new && !is_rollout) || before.is_paused()) {
       core_.clients.for_each([](Session& session) {
         if (session.transaction != nullptr) session.transaction->keys_moved = true;
       });
@@ -40,10 +45,26 @@ bool MigrationPause::adopt(const ServingPlan* former) {
     if (is_new && !migration.fence_name.empty()) {
       on_new_fence(*pool, has_new_name);
       has_new_fence = true;
+      may_move_keys = may_move_keys || !is_rollout;
     }
   }
-  if (has_new_fence) leave_old_names();
-  return has_new_fence;
+  if (!has_new_fence) return false;
+  grace_until_ = may_move_keys ? base::Instant{} : core_.turn.now() + kGraceOfLentLinks;
+  leave_old_names();
+  return true;
+}
+
+bool MigrationPause::has_outdated_links() const {
+  bool has_any = false;
+  core_.backends.for_each([&](Backend& backend) {
+    if (backend.removed()) return;
+    backend.for_each_link([&](const Link& link) {
+      if (link.state() == LinkState::kClosed || !handshakes_.has_fence(link)) return;
+      has_any = has_any || link.redis.fence != core_.backends.migration_of(backend).fence ||
+                link.front_begin() < link.redis.renamed_at;
+    });
+  });
+  return has_any;
 }
 
 void MigrationPause::on_new_fence(const PoolPlan& pool, bool has_new_name) {
@@ -86,7 +107,19 @@ bool MigrationPause::leave_old_name(Link& link, uint64_t fence) {
       return true;
     }
     const bool has_state = owner->pin == &link && (owner->holds_pin || owner->is_blocked());
-    if (has_state || uploads_to(*owner, link)) return close_lent(link, *owner);
+    const bool uploads = uploads_to(*owner, link);
+    if (core_.turn.now() >= grace_until_ || (has_state && owner->is_blocked())) {
+      if (has_state || uploads) return close_lent(link, *owner);
+    } else if (uploads) {
+      // The link closes after the reply, so the upload may take any time.
+      if (!has_state && owner->tracking == nullptr && link.state() == LinkState::kReady &&
+          !link.pendings().empty()) {
+        link.retire();
+      }
+      return false;
+    } else if (has_state && owner->transaction != nullptr && owner->transaction->begun) {
+      return false;  // the server would queue the new name
+    }
   }
   link.redis.fence = fence;
   handshakes_.rename(link);

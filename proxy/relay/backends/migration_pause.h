@@ -10,6 +10,9 @@
 //   WATCH, or MULTI at the server        closed after its last reply; the transaction fails
 //   a blocked command                    unblocked and closed; the command is dispatched again
 //   an incomplete upload                 closed; the command is dispatched again
+//
+// A rollout raises the same fence, but moves no key (docs/internals/rollout.md). Then WATCH stays,
+// and an upload or a MULTI may end first.
 #pragma once
 
 #include "backends/link/link.h"
@@ -27,6 +30,8 @@ class MigrationPause {
   bool adopt(const ServingPlan* former);
   /// Renames the links that had to wait, and asks the servers with a newer fence again.
   void on_time();
+  /// Returns true while a server may know a link of this worker by an older fence.
+  bool has_outdated_links() const;
 
  private:
   /// Makes sure that no request of the pool goes out by the old ring, except on its present link.
@@ -40,6 +45,7 @@ class MigrationPause {
   Core& core_;
   Handshakes& handshakes_;
   bool has_old_names_ = false;
+  base::Instant grace_until_{};  // set while the old names are only those of a rollout
 };
 
 }  // namespace quorate::relay

@@ -51,6 +51,8 @@ struct ProcessFacts {
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const GroupFacts>> group{std::make_shared<const GroupFacts>()};
   std::atomic<bool> has_leader{true};  ///< a copy of group->has_leader that is cheap to read
+  /// The last time at which the process had a leader, and that leader's map (fence_lease.h).
+  std::atomic<base::Instant> up_to_date_at{};
   /// The control thread replaces the whole value. Never nullptr.
   std::atomic<std::shared_ptr<const ShardFacts>> shards{std::make_shared<const ShardFacts>()};
 

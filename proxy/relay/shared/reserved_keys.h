@@ -12,6 +12,7 @@
 #include <array>
 #include <string_view>
 
+#include "backends/memcached/own_requests.h"
 #include "backends/redis/connection_names.h"
 #include "consensus/cluster/canary_keys.h"
 #include "consensus/cluster/data_mark.h"
@@ -52,10 +53,16 @@ inline constexpr auto kReservedKeys = std::to_array<ReservedKey>({
      .refused_prefix = cluster::kReservedKeyPrefix,
      .error = kReservedKey},
     {.name = redis::kMigrationFenceKey,
-     .is_used_in = [](const PoolPlan& pool) { return pool.migration.has_fence_key(); },
+     .is_used_in =
+         [](const PoolPlan& pool) { return pool.migration.has_fence_key() && !pool.is_quorum(); },
      .refused_prefix = redis::kMigrationFenceKey,
-     .error =
-         "ERR keys that begin with \"~q:fence\" are the proxy's own in a pool that has migrated"},
+     .error = "ERR keys that begin with \"~q:fence\" are the proxy's own after a migration or a "
+              "rollout"},
+    {.name = memcached::kFenceItemPrefix,
+     .is_used_in =
+         [](const PoolPlan& pool) { return !pool.fence_item.empty() && pool.rollout.fence != 0; },
+     .refused_prefix = memcached::kFenceItemPrefix,
+     .error = kReservedKey},
 });
 
 inline bool has_reserved_keys(const PoolPlan& pool) {

@@ -97,7 +97,7 @@ struct ClusterNodes {
 
 /// What the workers know of a pool's migrations. See docs/internals/migration.md.
 struct MigrationPlan {
-  std::string fence_name;  ///< cluster::fence_name_of(); empty if the pool's keys cannot migrate
+  std::string fence_name;  ///< cluster::fence_name_of(); only for Redis servers of a cluster
   uint64_t fence = 0;      ///< Pool::migration_fence
   std::optional<cluster::MigrationState> state;  ///< set while a migration runs
   bool has_begun_any = false;                    ///< a migration runs or has run
@@ -165,6 +165,7 @@ struct PoolPlan {
   cluster::KeyPolicies policies;
   codec::Keyring keyring;  ///< the keys that `policies` names
   cluster::Rollout rollout;
+  std::string fence_item;  ///< memcached in a cluster: the key whose value is Rollout::fence
 
   Presence presence = Presence::kServed;
   uint64_t exit = 0;              ///< unless kServed: a new number for each change of `presence`
@@ -175,7 +176,8 @@ struct PoolPlan {
   bool looks_at_keys() const { return routes_keys || reserves_keys(); }
   /// Returns true for a memcached pool whose servers hold keys of a drill, or marks of the proxies.
   bool reserves_keys() const {
-    return protocol == cluster::Protocol::kMemcached && (is_drilled || !shards.empty());
+    return protocol == cluster::Protocol::kMemcached &&
+           (is_drilled || !shards.empty() || rollout.fence != 0);
   }
   bool is_quorum() const { return cluster::is_quorum(consistency); }
   /// Returns true if a replica of a shard may be promoted.

@@ -42,7 +42,7 @@ struct WorkerReport {
   static constexpr size_t kLargestClients = 5;
 
   uint32_t worker = 0;
-  uint64_t policies_epoch = 0;  ///< see cluster::Session::policies_epoch
+  bool has_old_policies = false;  ///< see Relay::has_old_policies()
   std::vector<Pool> pools;
   std::vector<Backend> backends;
   size_t buffered_bytes = 0;  ///< replies not yet sent, requests not yet answered

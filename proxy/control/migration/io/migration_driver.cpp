@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "backends/redis/connection_names.h"
+#include "consensus/cluster/changes/rollout.h"
 #include "proxy/client/keys/error.h"
 #include "proxy/common/clock.h"
 #include "proxy/common/log.h"
@@ -159,7 +160,9 @@ void MigrationDriver::restore_fences() {
   };
   std::vector<Fence> fences;
   for (const auto& [serial, pool] : topology_.map().pools) {
+    // A rollout raises its fence only when each proxy knows it.
     if (pool.migration_fence == 0 || pool.is_released() || !may_serve(pool) ||
+        !cluster::lagging_proxies(topology_.map(), pool).empty() ||
         !membership_->member_status().leads)
       continue;
     const relay::PoolPlan& served = *topology_.plan().pool_named(pool.spec.name);

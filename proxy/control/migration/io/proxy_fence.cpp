@@ -13,24 +13,29 @@
 
 namespace quorate::control {
 
-void ProxyFence::raise(uint64_t epoch) {
-  for (auto& [index, node] : nodes_) raise_migration_fence(node.keyspace(), pool_, epoch);
-}
+namespace {
 
-std::vector<uint64_t> ProxyFence::older_at(keys::Keyspace& server, std::string_view kind,
-                                           uint64_t epoch) const {
+std::vector<uint64_t> older_at(keys::Keyspace& server, std::string_view kind, std::string_view pool,
+                               uint64_t epoch) {
   // A connection that has subscribed can run commands too, in RESP3. So no type is left out.
   const auto list = server.ask_all(0, client::redis_command({server.client_command(), "LIST"}), 1);
-  return redis::connections_before(list.front().text, kind, pool_, epoch);
+  return redis::connections_before(list.front().text, kind, pool, epoch);
 }
 
-void ProxyFence::kill_at(keys::Keyspace& server, std::string_view kind, uint64_t epoch) const {
-  const std::vector<uint64_t> ids = older_at(server, kind, epoch);
+}  // namespace
+
+void kill_older(keys::Keyspace& server, std::string_view kind, std::string_view pool,
+                uint64_t epoch) {
+  const std::vector<uint64_t> ids = older_at(server, kind, pool, epoch);
   std::string requests;
   for (const uint64_t id : ids) {
     wire::append_command(requests, {server.client_command(), "KILL", "ID", std::to_string(id)});
   }
   server.ask_all(0, requests, ids.size());
+}
+
+void ProxyFence::raise(uint64_t epoch) {
+  for (auto& [index, node] : nodes_) raise_migration_fence(node.keyspace(), pool_, epoch);
 }
 
 bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_done) const {
@@ -45,7 +50,8 @@ bool ProxyFence::poll(base::Instant deadline, const std::function<bool()>& is_do
 CopierResult ProxyFence::await_proxies(const CopierTask& task) {
   const base::Instant deadline = common::monotonic_now() + task.timeout;
   const auto have_paused = [&](keys::Keyspace& server) {
-    return poll(deadline, [&] { return older_at(server, redis::kWorkerName, task.epoch).empty(); });
+    return poll(deadline,
+                [&] { return older_at(server, redis::kWorkerName, pool_, task.epoch).empty(); });
   };
   for (auto& [index, node] : nodes_) {
     if (!have_paused(node.keyspace())) return {CopierResult::End::kNotYet};
@@ -59,7 +65,7 @@ CopierResult ProxyFence::await_proxies(const CopierTask& task) {
 }
 
 void ProxyFence::kill(std::string_view kind, uint64_t epoch) {
-  for (auto& [index, node] : nodes_) kill_at(node.keyspace(), kind, epoch);
+  for (auto& [index, node] : nodes_) kill_older(node.keyspace(), kind, pool_, epoch);
 }
 
 CopierResult ProxyFence::await_replicas(const CopierTask& task, const EndpointOf& endpoint_of) {
@@ -92,7 +98,7 @@ CopierResult ProxyFence::await_replicas(const CopierTask& task, const EndpointOf
 }
 
 void ProxyFence::kill_at_replicas(uint64_t epoch) {
-  for (auto& [serial, replica] : replicas_) kill_at(replica, redis::kWorkerName, epoch);
+  for (auto& [serial, replica] : replicas_) kill_older(replica, redis::kWorkerName, pool_, epoch);
 }
 
 }  // namespace quorate::control

@@ -15,6 +15,10 @@ namespace quorate::control {
 
 using NodeConnections = std::map<size_t, NodeConnection>;
 
+/// Ends the server's connections of this kind (connection_names.h) and pool with an older epoch.
+void kill_older(keys::Keyspace& server, std::string_view kind, std::string_view pool,
+                uint64_t epoch);
+
 class ProxyFence {
  public:
   using EndpointOf = std::function<keys::Endpoint(cluster::BackendSerial)>;
@@ -29,15 +33,12 @@ class ProxyFence {
 
   void raise(uint64_t epoch);
   CopierResult await_proxies(const CopierTask& task);
-  /// Ends the connections of this kind (connection_names.h) with an older epoch.
+  /// Calls kill_older() for each node.
   void kill(std::string_view kind, uint64_t epoch);
   CopierResult await_replicas(const CopierTask& task, const EndpointOf& endpoint_of);
   void kill_at_replicas(uint64_t epoch);
 
  private:
-  std::vector<uint64_t> older_at(keys::Keyspace& server, std::string_view kind,
-                                 uint64_t epoch) const;
-  void kill_at(keys::Keyspace& server, std::string_view kind, uint64_t epoch) const;
   /// Calls `is_done` until it returns true, or `deadline` has passed. Returns its last result.
   bool poll(base::Instant deadline, const std::function<bool()>& is_done) const;
 

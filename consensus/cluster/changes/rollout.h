@@ -1,0 +1,19 @@
+// What the map says about the rollout of a pool's key policies (docs/internals/rollout.md). Pure.
+#pragma once
+
+#include <string>
+
+#include "consensus/cluster/cluster_map.h"
+
+namespace quorate::cluster {
+
+/// Returns the names of the proxies that must still send NotePolicies for the rollout, or "".
+std::string lagging_proxies(const ClusterMap& map, const Pool& pool);
+/// Returns nullptr unless the session has named the pool among those that it serves.
+const PoolKeys* keys_of(const Session& session, PoolSerial pool);
+/// Returns a sentence that says what the rollout waits for, or "" if it is complete.
+std::string rollout_waits_for(const ClusterMap& map, const Pool& pool);
+/// Returns true if the step is safe only after `pool reencrypt` has run under `from`.
+bool needs_rewrite(const KeyPolicies& from, const KeyPolicies& to);
+
+}  // namespace quorate::cluster

@@ -1,0 +1,69 @@
+#include "proxy/control/rollout/io/policy_reporter.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "proxy/relay/backends/fence_lease.h"
+
+namespace quorate::control {
+
+void PolicyReporter::on_plan() {
+  keys_.clear();
+  for (const auto& [serial, pool] : topology_.map().pools) {
+    const auto own =
+        std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
+    if (own == settings_.pools.end() || own->protocol != pool.spec.protocol) continue;
+    keys_.push_back({serial});
+    for (const codec::Key& key : own->available_keys()) keys_.back().ids.push_back(key.id);
+  }
+}
+
+void PolicyReporter::on_tick(const Tick& tick) {
+  if (!settings_.cluster.grouped()) return;
+  note_up_to_date(tick);
+  const cluster::ClusterMap& map = topology_.map();
+  const auto self = map.sessions.find(tick.membership.session());
+  if (self == map.sessions.end()) return;
+  uint64_t awaited = 0;
+  for (const auto& [serial, pool] : map.pools)
+    awaited = std::max(awaited, pool.rollout.awaited_epoch());
+  if (adopted_epoch_ < awaited && !is_asking_) ask_workers(awaited);
+
+  const cluster::Session& session = self->second;
+  // Once one proxy has a key, the map must know which proxies lack it.
+  const bool is_new =
+      session.has_named_keys
+          ? session.keys != keys_ || session.policies_epoch < std::min(awaited, adopted_epoch_)
+          : awaited != 0 ||
+                std::ranges::any_of(keys_, [](const auto& one) { return !one.ids.empty(); }) ||
+                std::ranges::any_of(map.sessions,
+                                    [](const auto& entry) { return entry.second.has_named_keys; });
+  if (!is_new || is_requesting_) return;
+  cluster::Change note = cluster::NotePolicies{session.id, adopted_epoch_, keys_};
+  if (cluster::validate(map, note)) return;
+  is_requesting_ = true;
+  tick.membership.request(std::move(note),
+                          [this](const group::Outcome&) { is_requesting_ = false; });
+}
+
+void PolicyReporter::ask_workers(uint64_t epoch) {
+  is_asking_ = true;
+  // Each worker gets the question after the plan of that epoch.
+  queries_.gather_counters([this, epoch](const std::vector<relay::WorkerReport>& reports) {
+    is_asking_ = false;
+    if (std::ranges::none_of(reports, &relay::WorkerReport::has_old_policies))
+      adopted_epoch_ = epoch;
+  });
+}
+
+void PolicyReporter::note_up_to_date(const Tick& tick) {
+  // A process that was frozen believes in its leader until its timeouts have run.
+  if (tick.now - relay::FenceLease::kInterval > std::exchange(last_tick_, tick.now))
+    trusts_status_from_ =
+        tick.now + relay::FenceLease::kLongest + 2 * settings_.cluster.election_timeout;
+  const member::MemberStatus status = tick.membership.member_status();
+  if (tick.now >= trusts_status_from_ && status.has_leader && status.behind == 0U)
+    facts_.up_to_date_at = tick.now;
+}
+
+}  // namespace quorate::control

@@ -1,0 +1,42 @@
+// PolicyReporter: records in the map which encryption keys this process has, and which rollouts its
+// workers have adopted. It also tells the workers when the map was last up to date. A cluster
+// without keys and rollouts gets no entry from it. A component of Process.
+#pragma once
+
+#include <cstdint>
+#include <vector>
+
+#include "proxy/control/io/component.h"
+#include "proxy/control/io/worker_queries.h"
+#include "proxy/control/plan/io/topology.h"
+#include "proxy/relay/shared/process_facts.h"
+
+namespace quorate::control {
+
+class PolicyReporter final : public Component {
+ public:
+  /// The references must outlive this object.
+  PolicyReporter(const config::Settings& settings, const Topology& topology, WorkerQueries& queries,
+                 relay::ProcessFacts& facts)
+      : settings_(settings), topology_(topology), queries_(queries), facts_(facts) {}
+
+  void on_plan() override;
+  void on_tick(const Tick& tick) override;
+
+ private:
+  void note_up_to_date(const Tick& tick);
+  void ask_workers(uint64_t epoch);
+
+  const config::Settings& settings_;
+  const Topology& topology_;
+  WorkerQueries& queries_;
+  relay::ProcessFacts& facts_;
+  std::vector<cluster::PoolKeys> keys_;
+  uint64_t adopted_epoch_ = 0;  // by all workers
+  bool is_asking_ = false;
+  bool is_requesting_ = false;
+  base::Instant last_tick_ = base::kNever;
+  base::Instant trusts_status_from_{};
+};
+
+}  // namespace quorate::control
