@@ -115,6 +115,20 @@ class Backups(StoredValues):
         for command in commands[:2]:
             self.refused(self.cli(proxy, *command, "-p", "target", "--replace"), 'key "s:hash" is not a string')
 
+    def test_items_of_memcached_are_saved_encrypted(self):
+        pools = {name: {"protocol": "memcached", "backends": [self.memcached().address], **settings}
+                 for name, settings in {"p": BOTH, "target": {**BOTH, "encrypt_keys": [NEW, OLD]}, "plain": {}}.items()}
+        proxy = self.quorate(pools)
+        values = {key.encode(): value for key, value in VALUES.items()}
+        self.meta(proxy.address(), b"".join(b"ms %s %d F5\r\n%s\r\n" % (key, len(value), value) for key, value in values.items()))
+        self.meta(pools["p"]["backends"][0], b"ms s:damaged 60\r\n%s\r\n" % (header(OLD) + bytes(51)))
+        self.assertIn("saved 7 keys", self.ok(self.cli(proxy, "backup", "-p", "p", self.file)))
+        self.assert_no_secret(self.commands())
+        self.refused(self.cli(proxy, "restore", "-p", "plain", self.file), "do not cover it", "nothing was written")
+        self.refused(self.cli(proxy, "restore", "-p", "target", self.file), '"s:damaged": SERVER_ERROR cannot decrypt')
+        for key, value in values.items():
+            self.assertTrue(self.meta(proxy.address("target"), b"mg %s v f\r\n" % key) == b"VA %d f5\r\n%s\r\n" % (len(value), value), key)
+
     @slow
     def test_a_quorum_pool_is_saved_and_restored_and_a_pool_with_policies_is_not_released(self):
         self.other_pools = {"all": {"consistency": "all", "backends": [[one.address for one in self.shard_servers()[0]]], **BOTH}}

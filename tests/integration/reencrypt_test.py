@@ -1,5 +1,6 @@
 """Tests `quorate pool reencrypt`."""
 
+import base64
 import os
 import threading
 
@@ -97,6 +98,21 @@ class Reencrypt(PoliciesTest):
         client = self.client(proxy.address())
         self.assertEqual(client.ask("MGET", "s:written", "s:deleted", "s:expiring"), [b"new", None, b"old"])
         self.assertEqual(client.ask("PEXPIRETIME", "s:expiring"), LATER)
+
+    def test_items_of_memcached_are_encrypted_and_rotated_and_keep_their_flags_and_expiry(self):
+        proxy, (server,) = self.memcached_pool(1, **encrypting("write", [OLD, NEW]))
+        binary = base64.b64encode(b"s: \r\n") + b" b"
+        stores = [b"ms s:%d %d F%d T1000\r\n%s\r\n" % (i, len(SECRET), i, SECRET) for i in range(40)]
+        self.meta(server.address, b"".join(stores) + b"ms %s 1 b F7\r\nx\r\nms other 1\r\nx\r\n" % binary[:-2]
+                  + b"ms s:stale 1\r\nx\r\nmd s:stale I\r\nms s:lost 60\r\n%s\r\n" % (header(NEW) + bytes(51)))
+        report = self.reencrypt(proxy, code=1)
+        self.assertEqual((report["rewritten"], {one["key"] for one in report["failed_keys"]}), (41, {"s:stale", "s:lost"}))
+        self.assertRegex(self.meta(server.address, b"md s:lost\r\nmg s:stale\r\nmd s:stale\r\n"), rb"^HD\r\nHD( [WX]){2}\r\nHD")
+        self.reload_with(proxy, encrypt="strict", encrypt_keys=[NEW, OLD])
+        self.assertEqual([self.reencrypt(proxy)["rewritten"] for _ in range(2)], [41, 0])
+        self.assertIn(header(NEW), self.meta(server.address, b"mg s:7 v\r\n"))
+        self.assertRegex(self.meta(proxy.address(), b"mg s:7 v f t\r\nmg %s v f t\r\n" % binary),
+                         rb"^VA 19 f7 t(9..|10..)\r\n%s\r\nVA 1 f7 t-1\r\nx\r\n$" % SECRET)
 
 
 @slow

@@ -3,7 +3,6 @@
 #include <csignal>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <new>
 #include <optional>
@@ -14,66 +13,19 @@
 
 #include "backends/codec/value_codec.h"
 #include "backends/memcached/own_requests.h"
-#include "backends/wire/resp_write.h"
 #include "consensus/base/format.h"
 #include "proxy/cli/backup/archive.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_list.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
 #include "proxy/cli/backup/stop_signals.h"
-#include "proxy/cli/backup/value_limit.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::backup {
 
 namespace {
-
-/// The names of keys, in a scratch file.
-class KeyList {
- public:
-  explicit KeyList(const std::string& path) : file_(path, File::Mode::kScratch) {}
-
-  uint64_t size() const { return size_; }
-
-  void add(const std::string& key) {
-    wire::append_bulk(unwritten_, key);
-    ++size_;
-    if (unwritten_.size() >= kPieceBytes) flush();
-  }
-
-  void clear() {
-    file_.truncate();
-    unwritten_.clear();
-    size_ = 0;
-  }
-
-  /// Passes the keys to `visit`, at most `page_size` at a time.
-  void visit_pages(size_t page_size, const std::function<void(Words&)>& visit) {
-    flush();
-    uint64_t offset = 0;
-    const auto read = [&](std::string& bytes) {
-      const std::string piece = file_.read(offset, kPieceBytes);
-      offset += piece.size();
-      bytes += piece;
-      return !piece.empty();
-    };
-    for (Input input(read, max_value_bytes()); !input.at_end();) {
-      Words page;
-      while (page.size() < page_size && !input.at_end()) page.push_back(input.reply().text);
-      visit(page);
-    }
-  }
-
- private:
-  static constexpr size_t kPieceBytes = size_t{64} << 10;
-
-  void flush() { file_.append(std::exchange(unwritten_, {})); }
-
-  File file_;
-  std::string unwritten_;
-  uint64_t size_ = 0;
-};
 
 class Backup {
  public:
@@ -114,7 +66,7 @@ class Backup {
     Label label{pool_.protocol, pool_.name, began_ms_};
     if (pool_.endpoint.is_raw) label.policies = pool_.policies;
     archive_.emplace(options_.file, label);
-    if (pool_.endpoint.is_raw) save({"QUORATE", "RAW"});
+    if (pool_.endpoint.is_raw) archive_->append(keys::raw_command(pool_.endpoint));
     saved_ = plaintext_ = 0;
     left_out_.clear();
   }
@@ -237,17 +189,16 @@ class Backup {
   }
 
   void save_items() {
-    constexpr size_t kKeysAtOnce = 32;   // their values fit into a pool's max_client_output
-    if (pool_.entrance != pool_.name) {  // a dump lists only the client's own pool
-      throw Error("pool " + pool_.name + " needs a `listen` address to list its keys");
-    }
+    require_own_listener(pool_);
     ItemStore store(pool_.endpoint, retry_policy_);
     KeyList listing(options_.file);
     store.list([&](const std::string& key) { listing.add(key); }, [&] { listing.clear(); });
     progress_.begin("saving", listing.size());
-    listing.visit_pages(kKeysAtOnce, [&](Words& keys) {
+    listing.visit_pages(ItemStore::kKeysAtOnce, [&](Words& keys) {
       std::erase_if(keys, [this](const std::string& key) { return leaves_out(key); });
       store.read(keys, [this](const Item& item) {
+        // A restore would make a stale item look fresh.
+        if (item.is_stale || !may_save(item.key, item.value)) return;
         std::string bytes;
         append_item(bytes, item, false);
         archive_->append(bytes);

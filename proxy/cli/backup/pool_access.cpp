@@ -16,6 +16,7 @@
 #include "proxy/cli/backup/value_limit.h"
 #include "proxy/cli/pool_listeners.h"
 #include "proxy/config/address.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/settings.h"
 #include "proxy/config/substitution.h"
 #include "proxy/exit_code.h"
@@ -159,7 +160,7 @@ cluster::KeyPolicies policies_in(const admin::PoliciesReply& reply) {
   for (const auto& listed : reply.compress) add(cluster::Feature::kCompress, listed);
   for (const auto& listed : reply.encrypt) add(cluster::Feature::kEncrypt, listed);
   for (const std::string& id : reply.key_ids) {
-    policies.key_ids.push_back(static_cast<cluster::KeyId>(std::strtoul(id.c_str(), nullptr, 16)));
+    policies.key_ids.push_back(config::parse_key_id(id).value_or(cluster::KeyId{}));
   }
   return policies;
 }

@@ -54,6 +54,11 @@ void require_all_backends(const PoolAccess& pool) {
                           pool.absent_backend));
 }
 
+void require_own_listener(const PoolAccess& pool) {
+  if (pool.entrance == pool.name) return;
+  throw Error("pool " + pool.name + " needs a `listen` address to list its keys");
+}
+
 void require_same_backends(const PoolAccess& before, const Options& options,
                            const RetryPolicy& retry_policy) {
   if (!before.has_single_copies) return;

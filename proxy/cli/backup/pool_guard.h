@@ -16,6 +16,9 @@ PoolAccess open_pool(const Options& options, RetryPolicy& retry_policy);
 /// error, and a key that is written is lost when the backend returns.
 void require_all_backends(const PoolAccess& pool);
 
+/// The listing of a memcached pool has only the keys of the client's own pool.
+void require_own_listener(const PoolAccess& pool);
+
 /// Throws if keys may have been lost since the status `before`.
 void require_same_backends(const PoolAccess& before, const Options& options,
                            const RetryPolicy& retry_policy);

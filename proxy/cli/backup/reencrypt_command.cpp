@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <cstdlib>
 #include <new>
 #include <ostream>
 #include <sstream>
@@ -15,6 +16,7 @@
 #include "consensus/base/format.h"
 #include "proxy/cli/admin_client.h"
 #include "proxy/cli/backup/commands.h"
+#include "proxy/cli/backup/key_list.h"
 #include "proxy/cli/backup/key_types.h"
 #include "proxy/cli/backup/pool_access.h"
 #include "proxy/cli/backup/pool_guard.h"
@@ -39,7 +41,7 @@ class Reencryption {
     record(true);  // a missing token shows before the work
     for (int passes = 1; !policies().prefixes.empty(); ++passes) {
       const uint64_t rewritten_before = rewritten_;
-      pass(passes == 1 ? "rewriting" : "checking");
+      pass(passes == 1);
       const bool has_same_servers = look_again();
       if (has_same_servers && rewritten_ == rewritten_before) break;
       if (passes < kMaxPasses) continue;
@@ -111,33 +113,52 @@ class Reencryption {
            pool_.rules == before.rules && std::ranges::all_of(pool_.primaries, is_same_process);
   }
 
-  void pass(const std::string& verb) {
+  void pass(bool is_first) {
     constexpr size_t kMaxNamed = 100;
-    checked_ = failed_ = 0;
+    checked_ = failed_ = database_ = 0;
     failures_.clear();
-    uint32_t database = 0;
-    const auto on_failure = [&](const std::string& key, const std::string& reason) {
+    const auto on_failure = [this](const std::string& key, const std::string& reason) {
       if (++failed_ > kMaxNamed) return;
-      failures_.push_back({{"key", printable(key)}, {"database", database}, {"reason", reason}});
+      failures_.push_back({{"key", printable(key)}, {"database", database_}, {"reason", reason}});
     };
+    pool_.endpoint.is_raw = true;
     keys::Rewriter rewriter(pool_.endpoint, policies(), pool_.reads_replicas, retry_policy_,
                             on_failure);
+    if (!is_first) rewriter.stop_compressing();
+    const char* verb = is_first ? "rewriting" : "checking";
+    pool_.endpoint.is_memcached ? pass_items(rewriter, verb) : pass_strings(rewriter, verb);
+  }
+
+  void pass_strings(keys::Rewriter& rewriter, const char* verb) {
     Keyspace keyspace(pool_.endpoint, retry_policy_);
     uint64_t expected = 0;
     for (const auto& size : keyspace.sizes()) expected += size.second;
     progress_.begin(verb, expected);
-    for (const uint32_t databases = keyspace.count_databases(); database < databases; ++database) {
-      keyspace.scan(database, [&](Words& keys) {
-        const size_t all = keys.size();
+    for (const uint32_t databases = keyspace.count_databases(); database_ < databases;
+         ++database_) {
+      keyspace.scan(database_, [&](Words& keys) {
         keep_listed(keys);
-        rewritten_ += rewriter.rewrite_strings(database, keys);
-        progress_.advance(all);
+        rewritten_ += rewriter.rewrite_strings(database_, keys);
         return true;
       });
     }
   }
 
+  void pass_items(keys::Rewriter& rewriter, const char* verb) {
+    require_own_listener(pool_);
+    const char* folder = std::getenv("TMPDIR");
+    KeyList listing(std::string(folder != nullptr ? folder : "/tmp") + "/quorate-keys");
+    ItemStore(pool_.endpoint, retry_policy_)
+        .list([&](const std::string& key) { listing.add(key); }, [&] { listing.clear(); });
+    progress_.begin(verb, listing.size());
+    listing.visit_pages(ItemStore::kKeysAtOnce, [&](Words& keys) {
+      keep_listed(keys);
+      rewritten_ += rewriter.rewrite_items(keys);
+    });
+  }
+
   void keep_listed(Words& keys) {
+    progress_.advance(keys.size());
     std::erase_if(keys, [this](const std::string& key) {
       return pool_.holder_of(key) != pool_.name || !policies().of(key);
     });
@@ -168,6 +189,7 @@ class Reencryption {
   PoolAccess pool_;
   uint64_t rewritten_ = 0;
   // These are about the last pass.
+  uint32_t database_ = 0;
   uint64_t checked_ = 0;
   uint64_t failed_ = 0;
   nlohmann::ordered_json failures_ = nlohmann::ordered_json::array();
@@ -195,9 +217,9 @@ int run_reencrypt(const Options& options, std::ostream& out, std::ostream& err) 
   reencryption.report(problem, out);
   if (code == kExitOk) return code;
   out.flush();
-  progress.note("quorate: " + problem +
-                "\nvalues may be left in a former form: keep all keys and prefixes, and run the "
-                "command again");
+  progress.note("quorate: " + problem);
+  if (code != kExitUsage)
+    progress.note("values may be left in a former form: keep all keys and prefixes for now");
   return code;
 }
 

@@ -50,7 +50,11 @@ class Restore {
     Input input = commands();
     if (pool_.endpoint.is_memcached) {
       if (options_.database) throw Error("memcached has no databases", kExitUsage);
-      while (!input.at_end()) count(parse_item(input).key);
+      while (!input.at_end()) {
+        const Item item = parse_item(input);
+        count(item.key);
+        require_decodable(item.key, item.value);
+      }
     } else {
       examine_records(input);
     }
@@ -87,8 +91,11 @@ class Restore {
   /// Returns the commands behind QUORATE RAW, which each connection sends by itself.
   Input commands() {
     Input input = archive_.commands();
-    if (archive_.label().policies && input.command(2) != Words{"QUORATE", "RAW"})
+    if (!archive_.label().policies) return input;
+    if (pool_.endpoint.is_memcached ? input.line() != "QUORATE RAW"
+                                    : input.command(2) != Words{"QUORATE", "RAW"}) {
       throw Error(options_.file + " does not begin with QUORATE RAW");
+    }
     return input;
   }
 
@@ -211,20 +218,23 @@ class Restore {
   }
 
   void restore_items(Input& input) {
-    ItemStore store(pool_.endpoint, retry_policy_);
+    ItemStore store(endpoint(), retry_policy_);
     while (!input.at_end()) {
       std::vector<Item> items;
       const uint64_t end = input.taken() + kBytesPerWrite;
       while (items.size() < kKeysPerWrite && input.taken() < end && !input.at_end()) {
-        items.push_back(parse_item(input));
+        Item& item = items.emplace_back(parse_item(input));
+        escape(item.key, item.value);
       }
       const size_t all = items.size();
       expired_ += std::erase_if(items, [now_s = unix_ms() / 1000](const Item& item) {
         return item.expires_s != 0 && item.expires_s <= now_s;
       });
-      const uint64_t stored = store.write(items, !options_.replaces);
-      written_ += stored;
-      kept_ += items.size() - stored;
+      write_intact(std::span<const Item>(items), [&](std::span<const Item> some) {
+        const uint64_t stored = store.write(some, !options_.replaces);
+        written_ += stored;
+        kept_ += some.size() - stored;
+      });
       progress_.advance(all);
     }
   }

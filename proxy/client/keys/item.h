@@ -13,6 +13,9 @@ struct Item {
   std::string value;
   uint32_t flags = 0;
   int64_t expires_s = 0;  ///< since 1970; 0 for never
+  // A backup does not hold these two.
+  uint64_t token = 0;  ///< for CAS; 0 from a server with -C
+  bool is_stale = false;
 };
 
 /// Appends the command. With `only_if_new`, the command leaves an existing item alone.

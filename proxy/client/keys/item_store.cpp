@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <string>
+#include <utility>
 
 #include "backends/memcached/own_requests.h"
 #include "proxy/client/keys/error.h"
@@ -53,8 +54,9 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
         const auto now_s = static_cast<int64_t>(common::unix_seconds());
         item.expires_s = now_s + std::min(reply.seconds, INT32_MAX - now_s);
       }
-      // A restore would make a stale item look fresh.
-      if (!reply.is_stale) sink(item);
+      item.token = reply.token;
+      item.is_stale = reply.is_stale;
+      sink(item);
       if (!reply.is_won) continue;
       memcached::begin_meta(returns, "md", keys[done]);
       returns += fmt::format(" I C{}\r\n", reply.token);
@@ -86,6 +88,39 @@ uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
     }
   });
   return stored;
+}
+
+Words ItemStore::compare_and_set(std::span<const Item> items) {
+  constexpr int64_t kLongestTtl = int64_t{30} * 24 * 3600;  // a larger number is a point in time
+  Words replies;
+  retry_policy_.run([&] {
+    const auto now_s = static_cast<int64_t>(common::unix_seconds());
+    std::string requests;
+    for (const Item& item : items.subspan(replies.size())) {
+      // A duration does not depend on the clock of this machine.
+      const int64_t ttl = std::max<int64_t>(item.expires_s - now_s, 1);
+      const int64_t expiry = item.expires_s == 0 || ttl > kLongestTtl ? item.expires_s : ttl;
+      // Unlike `ms`, a `cas` whose value is too large does not delete the item.
+      if (memcached::is_plain_key(item.key)) {
+        requests += fmt::format("cas {} {} {} {} {}", item.key, item.flags, expiry,
+                                item.value.size(), item.token);
+      } else {
+        memcached::begin_meta(requests, "ms", item.key, item.value.size());
+        requests += fmt::format(" F{} T{} C{}", item.flags, expiry, item.token);
+      }
+      requests.append("\r\n").append(item.value).append("\r\n");
+    }
+    server_.send(requests, items.size() - replies.size());
+    while (replies.size() < items.size()) {
+      std::string line = server_.next_reply().line();
+      if (may_pass(line)) {
+        server_.disconnect();
+        server_.refuse(line, named_key(items[replies.size()].key));
+      }
+      replies.push_back(std::move(line));
+    }
+  });
+  return replies;
 }
 
 }  // namespace quorate::keys

@@ -2,6 +2,7 @@
 // commands after a transient error.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <span>
@@ -16,6 +17,8 @@ namespace quorate::keys {
 
 class ItemStore {
  public:
+  static constexpr size_t kKeysAtOnce = 32;  ///< their values fit into a pool's max_client_output
+
   ItemStore(const Endpoint& endpoint, RetryPolicy& retry_policy)
       : server_(endpoint), retry_policy_(retry_policy) {}
 
@@ -27,6 +30,8 @@ class ItemStore {
   void read(const Words& keys, const std::function<void(const Item&)>& sink);
   /// Returns the number of items that were stored.
   uint64_t write(std::span<const Item> items, bool only_if_new);
+  /// Stores each item unless it has changed since read(). Returns the replies of `cas` or `ms`.
+  Words compare_and_set(std::span<const Item> items);
 
  private:
   Server server_;

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <utility>
 
+#include "backends/memcached/own_requests.h"
 #include "proxy/client/keys/error.h"
 
 namespace quorate::keys {
@@ -17,13 +18,13 @@ constexpr const char* kChangesTooOften = "clients change it too often";
 
 }  // namespace
 
-Rewriter::Rewriter(Endpoint endpoint, cluster::KeyPolicies policies, bool reads_replicas,
+Rewriter::Rewriter(const Endpoint& endpoint, cluster::KeyPolicies policies, bool reads_replicas,
                    RetryPolicy& retry_policy, OnFailure on_failure)
     : policies_(std::move(policies)),
       reads_replicas_(reads_replicas),
       retry_policy_(retry_policy),
-      on_failure_(std::move(on_failure)) {
-  endpoint.is_raw = true;
+      on_failure_(std::move(on_failure)),
+      store_(endpoint, retry_policy) {
   while (servers_.size() < kTransactionsAtOnce) servers_.emplace_back(endpoint);
 }
 
@@ -36,7 +37,7 @@ bool Rewriter::may_be_outdated(const std::string& key, std::string_view start, u
   const auto format = codec::format_of(start);
   if (format == codec::Format::kCompressed) return !policy.compresses();
   if (format != codec::Format::kEscaped && start.starts_with(codec::kMagic)) return true;
-  if (!policy.compresses()) return false;
+  if (!policy.compresses() || !compresses_) return false;
   if (start.size() < size) {
     return size >= codec::kMinCompressedValue &&
            size <= codec::kMaxCompressedValue + codec::kHeaderBytes;
@@ -151,6 +152,38 @@ bool Rewriter::has_failed(const std::string& key, const Reply& reply) {
     servers_.front().refuse(reply.text, named_key(key));
   }
   return true;
+}
+
+uint64_t Rewriter::rewrite_items(Words keys) {
+  std::erase_if(keys, [this](const std::string& key) {
+    if (memcached::has_meta_form(key)) return false;
+    on_failure_(key, "only the binary protocol can name it");
+    return true;
+  });
+  uint64_t rewritten = 0;
+  for (int attempts = 0; attempts < kMaxConflicts && !keys.empty(); ++attempts) {
+    std::vector<Item> items;
+    store_.read(std::exchange(keys, {}), [&](const Item& item) {
+      // A server makes an empty item by itself, which stands for a miss.
+      if (item.value.empty() && (item.is_stale || policies_.of(item.key).is_strict())) return;
+      if (!must_rewrite(item.key, item.value)) return;
+      if (item.is_stale) return on_failure_(item.key, "it is stale; store it again or delete it");
+      if (item.token == 0) return on_failure_(item.key, "its server runs without CAS (-C)");
+      items.push_back(item);
+    });
+    const Words replies = store_.compare_and_set(items);
+    for (size_t i = 0; i < items.size(); ++i) {
+      if (replies[i] == "STORED" || replies[i] == "HD") {
+        ++rewritten;
+      } else if (replies[i] == "EXISTS" || replies[i] == "EX") {
+        keys.push_back(items[i].key);
+      } else if (replies[i] != "NOT_FOUND" && replies[i] != "NF") {
+        on_failure_(items[i].key, printable(replies[i].substr(replies[i].find(' ') + 1)));
+      }
+    }
+  }
+  for (const std::string& key : keys) on_failure_(key, kChangesTooOften);
+  return rewritten;
 }
 
 }  // namespace quorate::keys

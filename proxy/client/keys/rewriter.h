@@ -4,6 +4,7 @@
 //
 // WATCH keeps a client's write or deletion from being lost. The keys of one WATCH must be on one
 // server, so each key has a transaction of its own, and several connections work at once.
+// memcached has CAS instead. A `touch` does not change the token, so it can be lost.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@
 #include <vector>
 
 #include "backends/codec/value_codec.h"
+#include "proxy/client/keys/item_store.h"
 #include "proxy/client/keys/retry_policy.h"
 #include "proxy/client/keys/server.h"
 
@@ -24,12 +26,17 @@ class Rewriter {
  public:
   using OnFailure = std::function<void(const std::string& key, const std::string& reason)>;
 
-  /// With `reads_replicas`, only a read after WATCH is believed.
-  Rewriter(Endpoint endpoint, cluster::KeyPolicies policies, bool reads_replicas,
+  /// With `reads_replicas`, only a read after WATCH is believed. REQUIRES: endpoint.is_raw.
+  Rewriter(const Endpoint& endpoint, cluster::KeyPolicies policies, bool reads_replicas,
            RetryPolicy& retry_policy, OnFailure on_failure);
 
   /// Returns the number of values that were rewritten. REQUIRES: the policies list the keys.
   uint64_t rewrite_strings(uint32_t database, const Words& keys);
+  /// Does the same for at most ItemStore::kKeysAtOnce items.
+  uint64_t rewrite_items(Words keys);
+  /// From now on, a value that lacks only its compression is left alone. The proxy may decline to
+  /// compress it, and it does no harm.
+  void stop_compressing() { compresses_ = false; }
 
  private:
   struct Wanted {
@@ -54,7 +61,9 @@ class Rewriter {
   const bool reads_replicas_;
   RetryPolicy& retry_policy_;
   const OnFailure on_failure_;
+  bool compresses_ = true;
   std::deque<Server> servers_;
+  ItemStore store_;
   codec::ValueCodec codec_;
 };
 

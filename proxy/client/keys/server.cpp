@@ -15,6 +15,8 @@ config::Protocol protocol_at(const Endpoint& endpoint) {
   return endpoint.is_memcached ? config::Protocol::kMemcached : config::Protocol::kRedis;
 }
 
+}  // namespace
+
 bool may_pass(std::string_view error) {
   constexpr std::array<std::string_view, 11> kStarts = {"TRYAGAIN",
                                                         "CLUSTERDOWN",
@@ -29,8 +31,6 @@ bool may_pass(std::string_view error) {
                                                         "NOREPLICAS"};
   return std::ranges::any_of(kStarts, [&](std::string_view one) { return error.starts_with(one); });
 }
-
-}  // namespace
 
 client::BlockingClient& Server::connection() {
   if (!is_ready_ || unread_ != 0) connect();
@@ -125,7 +125,7 @@ void Server::connect() {
     require(exchange(client::redis_command({"HELLO", "2", "SETNAME", endpoint_.connection_name})),
             "HELLO");
   }
-  if (endpoint_.is_raw) require(exchange(client::redis_command({"QUORATE", "RAW"})), "QUORATE RAW");
+  if (endpoint_.is_raw) ask_for_stored_values();
   if (!endpoint_.run_id.empty()) {
     const Reply info = require(exchange(client::redis_command({"INFO", "server"})), "INFO");
     if (info_field(info.text, "run_id") != endpoint_.run_id) {
@@ -158,6 +158,13 @@ void Server::log_in() {
   if (const std::string reply = input_.line(); reply != "STORED") refuse(reply, "login");
 }
 
+void Server::ask_for_stored_values() {
+  write(raw_command(endpoint_));
+  const std::string reply = input_.line();
+  if (reply != "+OK" && reply != "OK")
+    refuse(reply.substr(reply.starts_with('-') ? 1 : 0), "QUORATE RAW");
+}
+
 void Server::write(std::string_view bytes) {
   if (client_) client_->send(bytes);
   if (!client_ || !client_->ok()) lose();
@@ -166,6 +173,10 @@ void Server::write(std::string_view bytes) {
 Reply Server::exchange(std::string_view command) {
   write(command);
   return receive();
+}
+
+std::string raw_command(const Endpoint& endpoint) {
+  return endpoint.is_memcached ? "QUORATE RAW\r\n" : client::redis_command({"QUORATE", "RAW"});
 }
 
 std::string info_field(std::string_view info, std::string_view name) {

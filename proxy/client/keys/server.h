@@ -83,6 +83,7 @@ class Server {
   /// Throws the Error for a connection that has ended.
   [[noreturn]] void lose();
   void log_in();
+  void ask_for_stored_values();
   void write(std::string_view bytes);
   Reply exchange(std::string_view command);
 
@@ -95,6 +96,11 @@ class Server {
   uint32_t database_ = 0;
   uint32_t wanted_database_ = 0;
 };
+
+/// Returns true for an error reply of either protocol after which a step is repeated.
+bool may_pass(std::string_view error);
+/// Returns QUORATE RAW in the endpoint's protocol.
+std::string raw_command(const Endpoint& endpoint);
 
 /// Returns the value of `name` in the text of INFO, or "".
 std::string info_field(std::string_view info, std::string_view name);

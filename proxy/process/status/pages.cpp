@@ -15,6 +15,7 @@
 #include "proxy/admin/replies.h"
 #include "proxy/common/clock.h"
 #include "proxy/config/expiry.h"
+#include "proxy/config/policies.h"
 #include "proxy/control/incidents/backend_tracker.h"
 #include "proxy/control/metrics/metrics.h"
 #include "proxy/control/metrics/value_counts.h"
@@ -244,11 +245,8 @@ admin::PoliciesReply policies_reply(const relay::PoolPlan& pool) {
   admin::PoliciesReply reply{.rollout_epoch = pool.rollout.epoch,
                              .rollout_state = kStates.at(static_cast<size_t>(pool.rollout.state))};
   for (const auto& [feature, prefix, stage] : pool.policies.prefixes) {
-    if (feature == cluster::Feature::kEncrypt) {
-      reply.encrypt.push_back({prefix, to_string(stage)});
-    } else {
-      reply.compress.push_back({prefix, stage == cluster::RolloutStage::kRead ? "read" : "on"});
-    }
+    auto& list = feature == cluster::Feature::kEncrypt ? reply.encrypt : reply.compress;
+    list.push_back({prefix, config::stage_word(feature, stage)});
   }
   for (const cluster::KeyId id : pool.policies.key_ids) reply.key_ids.push_back(to_string(id));
   for (const cluster::KeyId id : pool.keyring.missing)
