@@ -7,6 +7,7 @@
 #include "backends/wire/memcached/memcached_login.h"
 #include "backends/wire/memcached/memcached_reply.h"
 #include "consensus/base/release.h"
+#include "consensus/base/text.h"
 #include "proxy/memcached/broadcast.h"
 #include "proxy/memcached/canary_keys.h"
 #include "proxy/memcached/text_request.h"
@@ -68,6 +69,11 @@ relay::Consumed TextDialect::log_in(Session& session, const char* begin, const c
 size_t TextDialect::reject(Session& session, const char* frame) {
   if (request_.verb == TextVerb::kUnknown &&
       log_in_to_drill(relay_, replies_, session, {frame, request_.size})) {
+    return request_.size;
+  }
+  if (base::equal_ignoring_case({frame, request_.size}, "QUORATE RAW\r\n")) {
+    session.is_raw = true;
+    replies_.send(session, "OK");
     return request_.size;
   }
   if (!request_.answer.empty()) {

@@ -68,9 +68,15 @@ void CodecFilter::change(wire::TextRequest& request, std::optional<link::ClientL
   if (!wire::is_storage(request.verb)) return;
 
   const auto size = static_cast<size_t>(request.value_size);
+  std::string_view value(frame_ + request.line_size, exceeded ? 0 : size);
+  if (session_->is_raw && value.starts_with(codec::kMagic)) {
+    const auto decoded = relay_.values.decode({{}, key.pool}, request.key(), value);
+    if (!decoded) return refuse(BinaryStatusCode::kInternal, decoded.error());
+    value = decoded.value();
+  }
   if (exceeded) {
     refuse_large(key, *exceeded);
-  } else if (const auto stored = encode(key, request.key(), {frame_ + request.line_size, size})) {
+  } else if (const auto stored = encode(key, request.key(), value)) {
     request.value_size = static_cast<int64_t>(stored->size());
     wire::append_canonical(request, changed_);
     request.line_size = changed_.size();
@@ -98,6 +104,7 @@ void CodecFilter::change_meta(wire::TextRequest& request, const relay::ListedKey
     if (hooked_.wants_size) note_key(HookedRequest::Kind::kMetaSet, key, request.key());
     return;
   }
+  if (session_->is_raw) return;
   hooked_.wants_value = place_of_flag(request, "v") != 0;
   if (!hooked_.wants_value && !hooked_.wants_size) return;
   note_key(HookedRequest::Kind::kMetaGet, key, request.key());
@@ -191,6 +198,7 @@ void CodecFilter::begin(Session& session, const char* frame) {
 
 void CodecFilter::note_key(HookedRequest::Kind kind, const relay::ListedKey& key,
                            std::string_view name) {
+  if (session_->is_raw) return;
   append_noted_key(note_, key, name);
   if (!key) return;
   hooked_.kind = kind;

@@ -4,6 +4,8 @@
 //
 // A server deletes the old item when it refuses a set for its size. So a set that the filter
 // refuses for its size is sent as a delete.
+//
+// After QUORATE RAW a text client reads stored values, and may write them, as in a Redis pool.
 #pragma once
 
 #include <optional>
