@@ -60,7 +60,8 @@ std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const 
 void Output::fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last) {
   HookedSlot* hooked = session.dead ? nullptr : session.hooks->find(slot);
   const bool is_first = hooked != nullptr && hooked->state == HookedSlot::State::kWaiting;
-  if (is_first && !last) {
+  // The reply of a later slot may be taken back, and the retry may get a value that needs the hook.
+  if (is_first && !last && session.slots.is_head(slot)) {
     bool is_needed = false;
     for_each_hook(*hooked, [&](session::ReplyHandler& handler, std::string_view note) {
       is_needed = is_needed || handler.needs_reply(note, bytes);
