@@ -67,7 +67,9 @@ ReadResult ReplyFramer::scan_piece(ReplyPiece& piece, bool as_lines) {
     // Wait for the rest of a small reply. Pass a large reply on in pieces.
     const bool large = in_large_ || seen + progress.missing > limits::kReadBytes ||
                        static_cast<size_t>(end_ - cursor_) >= limits::kReadBytes;
-    if (!large || seen == 0) {
+    // The first piece of a binary reply must have the key, so that the key can be checked.
+    const bool lacks_key = first && flavor_ == Flavor::kMemcachedBinary && seen < limits::kKiB;
+    if (!large || seen == 0 || lacks_key) {
       scanned_ = seen;
       return ReadResult::kMore;
     }

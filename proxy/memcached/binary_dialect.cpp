@@ -57,6 +57,7 @@ DispatchResult BinaryDialect::begin_large(Session& session, const char* frame) {
   }
   if (names_item(request_) && relay_.values.find(session, request_.key))
     return begin_listed(session, frame);
+  if (codec_.delays_upload(session)) return session::Wait::kAnswered;
   link::Backend& backend = relay_.backends.for_client_key(session, request_.key);
   link::Link* link = nullptr;
   const auto use = relay::use_for_large(static_cast<size_t>(request_.value_size));

@@ -110,6 +110,7 @@ DispatchResult TextDialect::begin_large(Session& session, const char* frame) {
     return replies_.finish(session, "ERROR");
   }
   if (relay_.values.find(session, request_.key())) return begin_listed(session, frame);
+  if (codec_.delays_upload(session)) return session::Wait::kAnswered;
   link::Link* link = nullptr;
   const auto use = request_.has_foreign_flag
                        ? relay::Use::kLarge

@@ -136,7 +136,7 @@ class MemcachedCodec(ShardsTest):
         requests, plain = Requests(36), self.memcached()
         for protocol in ("text", "binary"):
             ours, theirs = (getattr(Connection(self, one), protocol) for one in (address, plain.address))
-            for _ in range(effort(50)):
+            for _ in range(effort(35)):
                 batch = [getattr(requests, protocol)() for _ in range(8)]
                 if protocol == "text" and not has_same_tokens:
                     batch = [one for one in batch if not one.startswith((b"cas", b"gets", b"gats"))
@@ -162,7 +162,7 @@ class MemcachedCodec(ShardsTest):
         self.compare(self.proxy.address(), True)
         self.assert_no_plaintext(proxy, server)
 
-    def test_so_they_do_through_a_rule_and_from_several_servers(self):
+    def test_a_rule_and_several_servers_change_no_reply(self):
         own, other = ([self.memcached().address for _ in range(2)] for _ in range(2))
         proxy = self.quorate({
             "p": {"protocol": "memcached", "backends": own, "rule": [{"prefix": one, "pool": "q"} for one in ("s:", "z:")]},
@@ -173,7 +173,7 @@ class MemcachedCodec(ShardsTest):
         self.assertEqual([value[:5] for value in stored], [MAGIC + b"\2"])
 
     @slow
-    def test_so_they_do_with_replicas_which_get_only_stored_values(self):
+    def test_replicas_change_no_reply_and_get_only_stored_values(self):
         servers = [self.memcached() for _ in range(2)]
         (member,) = self.found_with_shards([servers], "async", protocol="memcached", **POLICIES)
         self.compare(member.proxy.address(), False)

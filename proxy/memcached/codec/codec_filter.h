@@ -30,6 +30,12 @@ class CodecFilter {
     return session.has_policies || relay_.pools[session.listener_pool].plan->routes_keys;
   }
 
+  /// Returns true if a large value must not stream yet. Its link would drop the bytes of earlier
+  /// requests, and nobody could check that their replies name no listed key.
+  bool delays_upload(const Session& session) const {
+    return is_needed(session) && session.side != nullptr && session.slots.in_flight() != 0;
+  }
+
   /// Refuses `request`, or changes it and calls `send` with its new frame. With `exceeded`, the
   /// value is missing, and `frame` has only the bytes before it.
   template <class Request, class Send>

@@ -18,6 +18,13 @@ constexpr std::chrono::seconds kMismatchLogInterval{1};
 /// A server that has refused ECHO is assumed to keep refusing for this long.
 constexpr std::chrono::seconds kRefusalMemory{60};
 
+/// After a quiet upload, a client would take such a reply for the value of its next request.
+bool is_value_for_upload(Link& link, std::string_view reply) {
+  const wire::TextReplyKind kind = wire::classify_text_reply(reply);
+  return link.pendings().front().is_upload &&
+         (kind == wire::TextReplyKind::kValues || kind == wire::TextReplyKind::kMetaValue);
+}
+
 }  // namespace
 
 void ReplyGuard::free_released() { base::release(released_); }
@@ -85,9 +92,9 @@ bool ReplyGuard::accepts_memcached(Link& link, link::ReplyPiece& piece) {
   if (link.flavor() == link::Flavor::kMemcachedBinary) {
     return request.empty() || wire::binary_reply_matches(request, piece.view());
   }
-  const bool matches =
-      request.empty() || (piece.is_plain ? wire::plain_text_reply_matches(request, piece.view())
-                                         : wire::text_reply_matches(request, piece.view()));
+  const bool matches = request.empty()  ? !is_value_for_upload(link, piece.view())
+                       : piece.is_plain ? wire::plain_text_reply_matches(request, piece.view())
+                                        : wire::text_reply_matches(request, piece.view());
   if (!matches) return false;
   const auto added_flag = static_cast<char>(link.pendings().front().detail);
   if (added_flag != 0) {
