@@ -7,6 +7,7 @@
 #include "backends/tls/profile.h"
 #include "consensus/base/format.h"
 #include "proxy/config/expiry.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 
 namespace quorate::config {
@@ -132,6 +133,11 @@ void Comparison::compare_member(const Owner& before, const Owner& after, Member 
     if constexpr (std::is_same_v<Member, std::string Owner::*>) {
       if (field_of(before, member).empty()) what = "set (secret)";
       if (field_of(after, member).empty()) what = "removed (secret)";
+    } else if constexpr (std::is_same_v<Member, decltype(&PoolSettings::encrypt_keys)>) {
+      if (member == &PoolSettings::encrypt_keys) {
+        what = "ids [" + ids_text(ids_of_entries(before.*member)) + "] -> [" +
+               ids_text(ids_of_entries(after.*member)) + "]";
+      }
     }
   }
   add(line.path, std::move(what), line.traits.reload, line.traits.moves_keys);

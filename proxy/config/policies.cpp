@@ -54,6 +54,15 @@ std::optional<cluster::RolloutStage> stage_of(const cluster::KeyPolicies& polici
   return std::nullopt;
 }
 
+void set_stage(cluster::KeyPolicies& policies, cluster::Feature feature, const std::string& prefix,
+               std::optional<cluster::RolloutStage> stage) {
+  std::erase_if(policies.prefixes, [&](const cluster::ListedPrefix& listed) {
+    return listed.feature == feature && listed.prefix == prefix;
+  });
+  if (stage) policies.prefixes.push_back({feature, prefix, *stage});
+  policies.sort();
+}
+
 std::optional<std::string> newly_plain_keys(const cluster::KeyPolicies& before,
                                             const cluster::KeyPolicies& after,
                                             const std::vector<cluster::PrefixRule>& rules,
@@ -65,6 +74,13 @@ std::optional<std::string> newly_plain_keys(const cluster::KeyPolicies& before,
     if (before.of(key).encrypts() && !after.of(key).encrypts()) return key;
   }
   return std::nullopt;
+}
+
+bool ends_encryption(const cluster::KeyPolicies& before, const cluster::KeyPolicies& after) {
+  const auto ends = [&after](const cluster::ListedPrefix& listed) {
+    return listed.feature == cluster::Feature::kEncrypt && !after.of(listed.prefix).encrypt;
+  };
+  return newly_plain_keys(before, after) || std::ranges::any_of(before.prefixes, ends);
 }
 
 }  // namespace quorate::config

@@ -31,6 +31,9 @@ std::string stage_word(cluster::Feature feature, std::optional<cluster::RolloutS
 /// Returns the stage of exactly this prefix, or nullopt if it is not listed.
 std::optional<cluster::RolloutStage> stage_of(const cluster::KeyPolicies& policies,
                                               cluster::Feature feature, std::string_view prefix);
+/// Adds, changes or removes the entry of this prefix.
+void set_stage(cluster::KeyPolicies& policies, cluster::Feature feature, const std::string& prefix,
+               std::optional<cluster::RolloutStage> stage);
 
 /// Returns the start of keys that `before` encrypts and `after` does not. Looks only at the keys
 /// for which the longest of `rules` has the prefix `start`, or at all keys if `start` is empty.
@@ -38,5 +41,8 @@ std::optional<std::string> newly_plain_keys(const cluster::KeyPolicies& before,
                                             const cluster::KeyPolicies& after,
                                             const std::vector<cluster::PrefixRule>& rules = {},
                                             const std::string& start = {});
+/// Returns true if `after` makes the servers get plaintext of keys that `before` protects: by new
+/// writes, or by the `pool reencrypt` that must come before the end of a prefix.
+bool ends_encryption(const cluster::KeyPolicies& before, const cluster::KeyPolicies& after);
 
 }  // namespace quorate::config

@@ -3,6 +3,7 @@
 #include <type_traits>
 #include <variant>
 
+#include "proxy/config/policies.h"
 #include "proxy/config/schema.h"
 #include "proxy/config/text_of.h"
 
@@ -92,6 +93,13 @@ std::string shown_member(const PoolSettings& pool, std::vector<RuleSettings> Poo
         " },\n";
   }
   return text + "]";
+}
+
+std::string shown_member(const PoolSettings& pool, std::vector<std::string> PoolSettings::*list,
+                         const Key<PoolSettings>& key) {
+  const std::string text = shown(pool.*list, key.traits, pool.secrets.contains(key.name));
+  const bool has_keys = list == &PoolSettings::encrypt_keys && !pool.encrypt_keys.empty();
+  return has_keys ? text + "  # ids: " + ids_text(ids_of_entries(pool.encrypt_keys)) : text;
 }
 
 bool applies(const auto& key, const auto&) { return !key.traits.only; }

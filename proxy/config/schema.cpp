@@ -6,6 +6,7 @@
 #include "backends/redis/command_names.h"
 #include "backends/wire/acl.h"
 #include "proxy/config/host_pattern.h"
+#include "proxy/config/policies.h"
 
 namespace quorate::config {
 namespace {
@@ -88,8 +89,12 @@ std::string renamed_command(std::string_view text) {
   return {};
 }
 
+std::string listed_prefix(std::string_view text) {
+  return text.empty() ? "" : cluster::prefix_problem(text).value_or("");
+}
+
 std::string encryption_key(std::string_view text) {
-  if (codec::parse_key(text)) return {};
+  if (id_of_entry(text)) return {};
   return "must be 32 random bytes in base64, as `openssl rand -base64 32` prints them";
 }
 
@@ -273,13 +278,15 @@ constexpr std::array<Key<P>, 59> kPoolKeys{{
     {"password", &P::password, {.validator = credential, .secret = true, .only = Protocol::kRedis}},
     {"users", &P::users, {.validator = acl_users, .secret = true}},
     {"operator_commands", &P::operator_commands, {.only = Protocol::kMemcached}},
-    {"compress_prefixes", &P::compress_prefixes, {.reload = Reload::kAgreed, .may_be_empty = true}},
-    {"compress", &P::compress, agreed()},
-    {"encrypt_prefixes", &P::encrypt_prefixes, {.reload = Reload::kAgreed, .may_be_empty = true}},
+    {"compress_prefixes",
+     &P::compress_prefixes,
+     {.validator = listed_prefix, .may_be_empty = true}},
+    {"compress", &P::compress, live()},
+    {"encrypt_prefixes", &P::encrypt_prefixes, {.validator = listed_prefix, .may_be_empty = true}},
     {"encrypt_keys",
      &P::encrypt_keys,
      {.validator = encryption_key, .may_be_empty = true, .secret = true}},
-    {"encrypt", &P::encrypt, agreed()},
+    {"encrypt", &P::encrypt, live()},
     {"rule", &P::rules, {.moves_keys = true}},
 }};
 

@@ -65,8 +65,11 @@ std::string toml_of(const T& value) {
     return literal(value);
   } else if constexpr (std::is_same_v<T, tls::Choice>) {
     return literal(value.name);
-  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t> ||
-                       std::is_same_v<T, std::vector<std::string>>) {
+  } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+    std::string list;
+    for (const std::string& one : value) list += (list.empty() ? "" : ", ") + literal(one);
+    return "[" + list + "]";
+  } else if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, uint32_t>) {
     return text_of(value);
   } else {
     return literal(text_of(value));

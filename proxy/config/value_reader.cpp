@@ -130,7 +130,10 @@ void ValueReader::read(const Value& value, const Field& field, SecretKeys& secre
   const Array* list = value.array();
   if (list == nullptr) return refuse_type(value, field, "a list of strings");
   target.clear();
-  for (const Value& element : *list) read(element, field, secrets, target.emplace_back());
+  for (const Value& element : *list) {
+    locations_.set(field.path + "." + std::to_string(target.size()), element.location);
+    read(element, field, secrets, target.emplace_back());
+  }
 }
 
 std::optional<Address> ValueReader::read_address(const Value& value, const Field& field,

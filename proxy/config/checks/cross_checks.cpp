@@ -12,6 +12,7 @@
 #include "proxy/config/address.h"
 #include "proxy/config/checks/cluster_checks.h"
 #include "proxy/config/checks/consistency_checks.h"
+#include "proxy/config/checks/policy_checks.h"
 #include "proxy/config/checks/pool_checks.h"
 #include "proxy/config/checks/rule_checks.h"
 #include "proxy/config/checks/table_findings.h"
@@ -183,6 +184,7 @@ void run_cross_checks(const Settings& settings, Scope scope, const Locations& lo
     check_rules(settings, scope, pool, table);
     check_pool(pool, table);
     check_consistency(pool, table, is_alone);
+    check_policies(settings, scope, pool, table);
     check_dns_names(pool, table);
     if (!findings.has_errors()) check_zones(pool, table);
     if (!findings.has_errors()) check_ring_builds(pool, table);

@@ -92,7 +92,7 @@ void Findings::add(Severity severity, const Location& location, std::string_view
   Diagnostic diagnostic;
   diagnostic.severity = severity;
   diagnostic.file = file_name_;
-  diagnostic.message = printable(message);
+  diagnostic.message = printable(without_encryption_keys(message));
   if (location.line > 0) {
     // A location that spans several lines is underlined to the end of its first line.
     const uint32_t end = location.end_line > location.line ? UINT32_MAX : location.end_column;

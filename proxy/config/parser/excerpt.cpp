@@ -129,7 +129,36 @@ std::vector<Glyph> masked(const std::vector<Glyph>& glyphs) {
   return shown;
 }
 
+/// A key that is cut short, or is written in another alphabet, still reveals most of itself.
+bool resembles_key(std::string_view word) {
+  const auto count = [word](char first, char last) {
+    return std::ranges::count_if(word, [=](char c) { return c >= first && c <= last; });
+  };
+  const bool is_hexadecimal = word.find_first_not_of("0123456789abcdefABCDEF") == word.npos;
+  const bool is_mixed = count('A', 'Z') >= 4 && count('a', 'z') >= 4;
+  return is_hexadecimal ? word.size() == 64
+                        : word.size() >= 32 && is_mixed && !word.starts_with('/');
+}
+
+std::string without_keys(std::string_view text, bool masks_similar) {
+  constexpr size_t kKeyDigits = 43;  // of 32 bytes in base64, before the "="
+  const auto is_digit = [](char c) { return base::is_name_character(c) || c == '+' || c == '/'; };
+  std::string shown(text);
+  for (auto begin = shown.begin(); begin != shown.end();) {
+    const auto end = std::find_if_not(begin, shown.end(), is_digit);
+    const std::string_view word(begin, end);
+    const bool is_key = word.size() >= kKeyDigits && end != shown.end() && *end == '=';
+    if (is_key || (masks_similar && resembles_key(word))) std::fill(begin, end, '*');
+    begin = std::find_if(end, shown.end(), is_digit);
+  }
+  return shown;
+}
+
 }  // namespace
+
+std::string without_encryption_keys(std::string_view message) {
+  return without_keys(message, /*masks_similar=*/false);
+}
 
 bool looks_like_password(std::string_view key) {
   const std::string lower = base::lower(key);
@@ -138,7 +167,7 @@ bool looks_like_password(std::string_view key) {
 }
 
 Excerpt make_excerpt(std::string_view line, uint32_t column, uint32_t end_column) {
-  const std::vector<Glyph> glyphs = masked(glyphs_of(line));
+  const std::vector<Glyph> glyphs = masked(glyphs_of(without_keys(line, /*masks_similar=*/true)));
   const auto at_or_behind = [&](uint32_t wanted) {
     const auto found = std::find_if(glyphs.begin(), glyphs.end(),
                                     [&](const Glyph& glyph) { return glyph.column >= wanted; });

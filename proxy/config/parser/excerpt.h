@@ -12,6 +12,9 @@ namespace quorate::config {
 inline constexpr std::string_view kMask = "********";
 /// Returns true if the key's name suggests a password, even if the name is misspelled.
 bool looks_like_password(std::string_view key);
+/// Masks each word that has the form of an encryption key. Such a word may be in a wrong place, so
+/// no name tells it.
+std::string without_encryption_keys(std::string_view message);
 
 struct Excerpt {
   std::string text;
@@ -20,7 +23,8 @@ struct Excerpt {
 };
 
 /// `column` and `end_column` count code points of `line` from 1. The end is exclusive and may lie
-/// past the end of the line. Passwords are masked even if the line does not parse.
+/// past the end of the line. Passwords and encryption keys are masked even if the line does not
+/// parse.
 Excerpt make_excerpt(std::string_view line, uint32_t column, uint32_t end_column);
 
 }  // namespace quorate::config

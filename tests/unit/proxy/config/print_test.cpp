@@ -19,6 +19,8 @@ TEST_CASE("what is printed loads to the same settings, and prints the same again
       pool.sentinel_user.clear();
       pool.sentinel_password.clear();
       pool.users.clear();
+      pool.encrypt_prefixes.clear();
+      pool.encrypt_keys.clear();
       pool.rename_commands.clear();
       for (BackendSettings& backend : pool.backends) {
         backend.user.clear();

@@ -24,6 +24,7 @@ class Draw {
   ClusterSettings cluster();
   PoolSettings pool(size_t index, const ClusterSettings& cluster);
   void replicate(PoolSettings& pool);
+  void draw_policies(PoolSettings& pool);
   void add_tls(Settings& settings);
   BackendSettings backend(const PoolSettings& pool, size_t index);
 
@@ -136,6 +137,14 @@ void Draw::replicate(PoolSettings& pool) {
   pool.limits.request_timeout = std::max<Duration>(pool.limits.request_timeout, 1ms);
 }
 
+void Draw::draw_policies(PoolSettings& pool) {
+  if (!pool.compress_prefixes.empty()) pool.compress_prefixes = {"a\"", "b${"};
+  if (pool.limits.max_value < kKibibyte) pool.encrypt_prefixes.clear();
+  if (!pool.encrypt_prefixes.empty()) pool.encrypt_prefixes = {"c:", "d$${"};
+  if (!pool.encrypt_prefixes.empty() || !pool.encrypt_keys.empty())
+    pool.encrypt_keys = {std::string(42, coin() ? 'a' : 'b') + "A="};
+}
+
 PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   PoolSettings pool;
   fill(pool);
@@ -201,6 +210,7 @@ PoolSettings Draw::pool(size_t index, const ClusterSettings& cluster) {
   pool.limits.reconnect_backoff =
       std::min(pool.limits.reconnect_backoff, pool.limits.reconnect_backoff_max);
   pool.probe_timeout = std::min(pool.probe_timeout, pool.probe_interval);
+  draw_policies(pool);
   return pool;
 }
 

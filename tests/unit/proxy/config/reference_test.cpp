@@ -142,6 +142,8 @@ TEST_CASE("the reference file names every word of an enumeration") {
   check(choices<Consistency>());
   check(choices<Discovery>());
   check(choices<Reads>());
+  check(choices<Compress>());
+  check(choices<RolloutStage>());
   check(choices<tls::Clients>());
   check(choices<tls::UserFrom>());
   check(choices<tls::Version>());

@@ -77,7 +77,7 @@ TEST_CASE("every member of the settings is some key's, and no two keys share one
   CHECK(keys_of<LogSettings>().size() == 3);
   CHECK(keys_of<AdminSettings>().size() == 3);
   CHECK(keys_of<ClusterSettings>().size() == 22);
-  CHECK(keys_of<PoolSettings>().size() == 54);
+  CHECK(keys_of<PoolSettings>().size() == 59);
   CHECK(keys_of<RuleSettings>().size() == 3);
   CHECK(keys_of<BackendSettings>().size() == 11);
   CHECK(keys_of<TlsSettings>().size() == 10);
@@ -126,14 +126,14 @@ TEST_CASE("what decides placement says that a change moves keys") {
                                              "resolve"});
 }
 
-TEST_CASE("passwords, users' hashes and the cluster's secret are secret, and only they") {
+TEST_CASE("passwords, users' hashes, keys and the cluster's secret are secret, and only they") {
   std::set<std::string_view> secret;
   each_key_of_every_table([&](const auto& key, const auto&) {
     if (key.traits.secret) secret.insert(key.name);
   });
   CHECK(secret == std::set<std::string_view>{"password", "users", "secret", "observer_secret",
-                                             "sentinel_password", "key_password",
-                                             "rename_commands"});
+                                             "sentinel_password", "key_password", "rename_commands",
+                                             "encrypt_keys"});
 }
 
 TEST_CASE("another program's word leads to a key that exists") {

@@ -1,0 +1,113 @@
+#include "proxy/config/checks/policy_checks.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "backends/codec/value_codec.h"
+#include "proxy/config/policies.h"
+
+namespace quorate::config {
+namespace {
+
+std::string entry_path(std::string_view key, size_t index) {
+  return fmt::format("{}.{}", key, index);
+}
+
+template <class Entry>
+void check_entries(const std::string& key, const std::vector<Entry>& list, size_t max,
+                   const TableFindings& table) {
+  if (list.size() > max)
+    return table.error(entry_path(key, max), fmt::format("{}: more than {} entries", key, max));
+  for (size_t i = 0; i < list.size(); ++i) {
+    if (std::ranges::find(list, list[i]) != list.begin() + static_cast<ptrdiff_t>(i))
+      table.error(entry_path(key, i), key + ": the list has this entry twice");
+  }
+}
+
+void check_prefix_list(const std::string& key, const std::vector<std::string>& list,
+                       const PoolSettings& pool, const TableFindings& table) {
+  constexpr size_t kLongestMemcachedKey = 250;
+  check_entries(key, list, cluster::kMaxListedPrefixes, table);
+  for (size_t i = 0; i < list.size() && pool.protocol == Protocol::kMemcached; ++i) {
+    if (list[i].size() > kLongestMemcachedKey) {
+      table.error(entry_path(key, i), key + ": a key of memcached has at most 250 bytes");
+    } else if (list[i].find(' ') != std::string::npos) {
+      table.warning(entry_path(key, i), key + ": no key of memcached's text commands has a blank");
+    }
+  }
+}
+
+void check_encryption(Scope scope, const PoolSettings& pool, const TableFindings& table) {
+  check_entries("encrypt_keys", ids_of_entries(pool.encrypt_keys), cluster::kMaxEncryptionKeys,
+                table);
+  for (size_t i = 0; i < pool.encrypt_keys.size() && scope == Scope::kProxy; ++i) {
+    if (!pool.encrypt_keys[i].starts_with(kKeyIdMark)) continue;
+    table.error(entry_path("encrypt_keys", i),
+                "encrypt_keys: a proxy needs the key itself, not its id; write \"${file:/path}\"");
+  }
+  if (pool.encrypt_prefixes.empty()) return;
+  if (pool.encrypt_keys.empty()) {
+    table.error("encrypt_prefixes",
+                "encrypt_prefixes: needs encrypt_keys = [\"${file:/path}\"]; `openssl rand -base64 "
+                "32` prints a new key");
+  }
+  if (pool.limits.max_value <= codec::kMaxOverhead) {
+    table.error("max_value", fmt::format("max_value: no encrypted value fits, because encryption "
+                                         "adds {} bytes",
+                                         codec::kMaxOverhead));
+  }
+  for (size_t i = 0; i < pool.encrypt_prefixes.size(); ++i) {
+    if (!pool.policies().of_any_key(pool.encrypt_prefixes[i]).compress) continue;
+    table.error(entry_path("encrypt_prefixes", i),
+                "encrypt_prefixes: compress_prefixes has some of these keys, too; an encrypted "
+                "value is never compressed, because its length could reveal its content");
+  }
+}
+
+/// The lists of the pool that has a key apply to it.
+void check_encryption_under_rules(const Settings& settings, const PoolSettings& pool,
+                                  const TableFindings& table) {
+  for (size_t i = 0; i < pool.rules.size(); ++i) {
+    const RuleSettings& rule = pool.rules[i];
+    const auto target = std::ranges::find(settings.pools, rule.pool, &PoolSettings::name);
+    if (target == settings.pools.end() ||
+        !newly_plain_keys(pool.policies(), target->policies(), pool.prefix_rules(), rule.prefix)) {
+      continue;
+    }
+    table.rule(i).error("pool",
+                        "pool: this rule sends keys under encrypt_prefixes to a pool that would "
+                        "store them as plaintext; encrypt them in that pool, too");
+  }
+}
+
+}  // namespace
+
+void check_policies(const Settings& settings, Scope scope, const PoolSettings& pool,
+                    const TableFindings& table) {
+  if (!table.are_valid({"protocol", "compress_prefixes", "encrypt_prefixes", "encrypt_keys"}))
+    return;
+  check_prefix_list("compress_prefixes", pool.compress_prefixes, pool, table);
+  check_prefix_list("encrypt_prefixes", pool.encrypt_prefixes, pool, table);
+  if (std::max({pool.compress_prefixes.size(), pool.encrypt_prefixes.size(), pool.rules.size()}) >
+      cluster::kMaxListedPrefixes) {
+    return;
+  }
+  check_encryption(scope, pool, table);
+  check_encryption_under_rules(settings, pool, table);
+  if (!pool.compress_prefixes.empty() &&
+      pool.limits.max_hooked_reply() < codec::kMinCompressedValue + limits::kReplyFraming) {
+    table.warning("max_split",
+                  "max_split: is too small to read any value that is compressed (1KiB or more)");
+  }
+  if (settings.cluster.grouped() && pool.discovery != Discovery::kNone &&
+      !pool.policies().prefixes.empty()) {
+    table.warning(table.first_set("encrypt_prefixes", "compress_prefixes"),
+                  "the cluster does not keep the lists of a pool with discovery: give every proxy "
+                  "the same lists and keys, one stage after the other");
+  }
+}
+
+}  // namespace quorate::config
