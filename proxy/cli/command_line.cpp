@@ -479,6 +479,14 @@ void add_apply_commands(CLI::App& app, ApplyOptions& options, std::string& form,
   apply->add_flag("-y,--yes", change.yes, "do not ask for confirmation");
   apply->add_option("--plan", options.plan, "refuse unless the plan has this id of a dry run");
   apply->add_flag("--prune", options.prunes, "remove the pools that the file lacks");
+  apply->add_flag("--allow-plaintext", options.allows_plaintext,
+                  "go on even if values that are encrypted become plaintext");
+  apply->add_option("--user", options.login.user, "`pool reencrypt` logs in as this user");
+  apply
+      ->add_option("--password-file", options.login.password_file,
+                   "a file with the password for `pool reencrypt`\n"
+                   "(default: $QUORATE_PASSWORD, or the pool's password)")
+      ->type_name("FILE");
   add_migration_flags(*apply, change);
   apply->add_flag("--skip-check", change.skips_check, "do not inspect new servers first");
   apply->add_flag("--delete-orphans", change.delete_orphans,

@@ -146,12 +146,13 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
   outcome.diagnostics = config::render(loaded.value().warnings, config::Colour::kNever);
   const config::Settings& wanted = loaded.value().settings;
   config::Settings next = config::live_settings(settings_, wanted);
-  control::keep_leaving_backends(settings_, topology_.map(), next);
+  control::keep_leaving_entries(settings_, topology_.map(), next);
   if (next.cluster.tls && next.cluster.tls.profile != wanted.cluster.tls.profile) {
     outcome.diagnostics += "warning: the peer port keeps its certificates until a restart\n";
   }
 
   std::string why = control::refusal_for_reload(settings_, wanted, topology_.map());
+  if (why.empty()) why = control::refusal_for_policies(settings_, wanted);
   if (std::string upgrading = upgrader_.refusal_for_changes(); !upgrading.empty())
     why = std::move(upgrading);
   if (phase_ != control::Phase::kServing) why = "this process is stopping";

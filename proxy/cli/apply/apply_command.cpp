@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <ostream>
 #include <sstream>
@@ -17,6 +18,8 @@
 #include "proxy/cli/change/await_migration.h"
 #include "proxy/cli/reload_command.h"
 #include "proxy/config/utf8.h"
+#include "proxy/control/apply/policy_steps.h"
+#include "proxy/control/changes/policy_commands.h"
 #include "proxy/exit_code.h"
 
 namespace quorate::cli {
@@ -107,6 +110,14 @@ class Applier {
       if (code != kExitOk) return code;
     }
     auto plan = control::plan_apply(sides_.file, sides_.map, sides_.context);
+    if (!plan.ok() && std::ranges::any_of(sides_.file.pools, [](const config::PoolSettings& pool) {
+          return !pool.encrypt_keys.empty();
+        })) {
+      await_sessions(std::chrono::seconds(1), [&](const cluster::ClusterMap& map) {
+        plan = control::plan_apply(sides_.file, map, sides_.context);
+        return plan.ok();
+      });
+    }
     if (!plan.ok()) return refuse(plan.error());
     plan_ = std::move(plan).value();
     return kExitOk;
@@ -125,6 +136,12 @@ class Applier {
       if (step.removes_pool && !options_.prunes) {
         return refuse(fmt::format(
             "step {} removes a pool that the file lacks; --prune does it anyway", i + 1));
+      }
+      if (step.stores_plaintext && !options_.allows_plaintext) {
+        return refuse(fmt::format(
+            "step {} ends the encryption of some keys, so the servers would get their plaintext. "
+            "Check encrypt_prefixes in the file; --allow-plaintext does it anyway",
+            i + 1));
       }
       if (step.hides_keys && !options_.allows_hidden_keys &&
           !(step.changes_ring && options_.change.no_migrate)) {
@@ -158,6 +175,7 @@ class Applier {
     change.consistency = request.consistency;
     change.bounded_loss = request.bounded_loss;
     change.prefix = request.prefix;
+    change.listed_prefixes = request.listed_prefixes;
     change.to_pool = request.to_pool;
     change.spare = request.spare;
     change.whole_shard = request.whole_shard;
@@ -221,7 +239,8 @@ class Applier {
     size_t number = 0;
     for (const ApplyStep& step : plan_.steps) {
       progress_ << ++number << ". " << config::printable(step.text)
-                << (step.hides_keys ? "  (HIDES KEYS)" : "") << "\n     "
+                << (step.hides_keys ? "  (HIDES KEYS)" : "")
+                << (step.stores_plaintext ? "  (STORES PLAINTEXT)" : "") << "\n     "
                 << config::printable(control::command_line_of(step.request)) << "\n";
       for (const std::string& line : step.consequences)
         progress_ << "     - " << config::printable(line) << "\n";
@@ -255,13 +274,46 @@ class Applier {
 
   int change(const ApplyStep& step) {
     int code = await_map(step.fingerprint, step.needs);
-    if (code == kExitOk) code = run_change(options_for(step), in_, progress_, err_);
+    if (code != kExitOk) return code;
+    if (step.request.action == control::kRolloutAction) {
+      await_sessions(std::chrono::seconds(10), [&](const cluster::ClusterMap& map) {
+        return control::plan_rollout(step.request, map).ok();
+      });
+    }
+    code = step.request.action == control::kReencryptAction
+               ? reencrypt(step.request.pool)
+               : run_change(options_for(step), in_, progress_, err_);
     if (code == kExitOk) ++done_;
     return code;
   }
 
+  int reencrypt(const std::string& pool) {
+    backup::Options rewrite{.admin = sides_.admin,
+                            .pool = pool,
+                            .login = options_.login,
+                            .is_terminal = options_.change.terminal};
+    const auto own = std::ranges::find(sides_.file.pools, pool, &config::PoolSettings::name);
+    rewrite.login.default_password = own->password;
+    return backup::run_reencrypt(rewrite, progress_, err_);
+  }
+
+  /// The map learns a little later which keys a reload has loaded. So a refusal counts only if it
+  /// stays for `timeout`.
+  void await_sessions(base::Duration timeout,
+                      const std::function<bool(const cluster::ClusterMap&)>& is_accepted) {
+    const auto poll = [&](base::Duration waited) -> JobStatus {
+      const auto map = fetch_map(sides_.admin, err_);
+      if (map.ok() && !is_accepted(map.value()) && waited < timeout) return {};
+      return {.exit_code = kExitOk};
+    };
+    await_job({.poll = poll}, err_);
+  }
+
   int reload(const ApplyStep& step) {
     if (const int problem = await_map(step.fingerprint, {}); problem != kExitOk) return problem;
+    for (const std::string& pool : step.rewrites_first) {
+      if (const int problem = reencrypt(pool); problem != kExitOk) return problem;
+    }
     const auto reply = ask_for_reload(
         {.admin = sides_.admin, .allows_hidden_keys = options_.allows_hidden_keys}, err_);
     if (!reply.ok()) return reply.error();
@@ -315,6 +367,7 @@ class Applier {
                        {"what", step.text},
                        {"consequences", step.consequences},
                        {"hides_keys", step.hides_keys},
+                       {"stores_plaintext", step.stores_plaintext},
                        {"done", steps.size() < done_}});
     }
     const nlohmann::ordered_json result{

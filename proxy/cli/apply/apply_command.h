@@ -6,6 +6,7 @@
 #include <iosfwd>
 #include <string>
 
+#include "proxy/cli/backup/commands.h"
 #include "proxy/cli/change/change_command.h"
 
 namespace quorate::cli {
@@ -17,7 +18,9 @@ struct ApplyOptions {
   bool takes_admin_from_file = false;
   std::string plan;  ///< the id that the plan must have, or empty
   bool allows_hidden_keys = false;
-  bool prunes = false;  ///< pools may be removed
+  bool allows_plaintext = false;  ///< the encryption of a prefix may end
+  backup::LoginOptions login;     ///< for `pool reencrypt`
+  bool prunes = false;            ///< pools may be removed
 };
 
 /// Returns kExitFailed if there are differences.

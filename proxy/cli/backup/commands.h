@@ -17,6 +17,7 @@ namespace quorate::backup {
 struct LoginOptions {
   std::string user;
   std::string password_file;
+  std::string default_password{};  ///< if neither the file nor the environment gives one
 };
 
 struct Options {

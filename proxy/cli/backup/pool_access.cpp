@@ -182,7 +182,7 @@ std::string password_of(const LoginOptions& login, const char* variable) {
   constexpr size_t kLongest = size_t{64} << 10;
   if (login.password_file.empty()) {
     const char* value = std::getenv(variable);
-    return value == nullptr ? "" : value;
+    return value == nullptr ? login.default_password : value;
   }
   const auto text = config::read_file(login.password_file, kLongest);
   if (!text) throw Error(login.password_file + ": " + text.error(), kExitUsage);

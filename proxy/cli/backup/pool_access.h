@@ -56,7 +56,8 @@ Error printed_error(std::string printed, int exit_code);
 /// Returns true if a listener on `address` takes connections to every address of its machine.
 bool is_wildcard(const config::Address& address);
 
-/// Returns the password in the login's file, or else in the environment's `variable`, or else "".
+/// Returns the password in the login's file, or else in the environment's `variable`, or else its
+/// default.
 std::string password_of(const LoginOptions& login, const char* variable);
 
 }  // namespace quorate::backup

@@ -65,7 +65,7 @@ int await_rollout(const ChangeOptions& options, const nlohmann::ordered_json& do
     if (pending.empty()) return {.exit_code = kExitOk};
     if (waited < 1min) return {.progress = pending};
     return {.exit_code = kExitFailed,
-            .message = "quorate: the rollout is not complete yet: " + pending +
+            .message = "quorate: the wait is over, but " + pending +
                        "\nthe cluster keeps trying; quorate pool rollout -p " + pool +
                        " waits again\n"};
   };

@@ -11,6 +11,7 @@
 #include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
 #include "proxy/control/apply/plan_simulator.h"
+#include "proxy/control/apply/policy_steps.h"
 #include "proxy/control/apply/reload_lines.h"
 #include "proxy/control/plan/seed.h"
 
@@ -54,7 +55,11 @@ class PoolSteps {
 
  private:
   const cluster::Pool& agreed() const { return *simulator_.map().find_pool(pool_.name); }
-  PoolComparison compare() const { return compare_pool(file_, pool_, simulator_.map(), agreed()); }
+  PoolComparison compare() const {
+    PoolComparison pool = compare_pool(file_, pool_, simulator_.map(), agreed());
+    pool.wanted.policies = pool.current.policies;  // see add_policy_steps()
+    return pool;
+  }
   void refuse(const std::string& why) { simulator_.refuse("pool " + pool_.name + ": " + why); }
 
   void add(OperatorRequest request, const std::set<std::string>& needs = {}) {
@@ -372,6 +377,17 @@ class PoolSteps {
   PoolComparison now_;  // with the map that the steps so far leave
 };
 
+void add_policy_steps(PlanSimulator& simulator, const config::PoolSettings& pool,
+                      bool are_rules_set) {
+  while (!simulator.has_refused()) {
+    auto step =
+        next_policy_step(*simulator.map().find_pool(pool.name), pool.policies(), are_rules_set);
+    if (!step) return;
+    step->pool = pool.name;
+    simulator.add(std::move(*step), {});
+  }
+}
+
 bool is_in_scope(const ApplyContext& context, const std::string& pool) {
   return context.only_pool.empty() || context.only_pool == pool;
 }
@@ -427,9 +443,16 @@ ApplyStep reload_step(const config::Settings& file, const cluster::ClusterMap& m
                  .consequences = context.reload_lines,
                  .fingerprint = fingerprint_of(map)};
   step.hides_keys = std::ranges::any_of(context.reload_lines, hides_keys_by_reload);
+  step.stores_plaintext = std::ranges::any_of(context.reload_lines, [](const std::string& line) {
+    return line.ends_with(kStoresPlaintext);
+  });
   step.removes_pool = std::ranges::any_of(
       context.served, [&](const std::string& name) { return !has_pool(file, name); });
   for (const config::PoolSettings& pool : file.pools) {
+    if (std::ranges::count(context.reload_lines, rewrite_line(pool.name)) != 0) {
+      step.rewrites_first.push_back(pool.name);
+      step.consequences.push_back("before the reload: quorate pool reencrypt --pool " + pool.name);
+    }
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (!context.is_alone || agreed == nullptr ||
         !has_other_ring(compare_pool(file, pool, map, *agreed))) {
@@ -470,7 +493,8 @@ void remove_pool(PlanSimulator& simulator, const std::string& name, const ApplyC
 
 std::string shell_word(const std::string& word) {
   const auto is_plain = [](char c) {
-    return base::is_name_character(c) || std::string_view(".:/@").find(c) != std::string_view::npos;
+    return base::is_name_character(c) ||
+           std::string_view(".:/@,").find(c) != std::string_view::npos;
   };
   if (!word.empty() && std::ranges::all_of(word, is_plain)) return word;
   std::string text = "'";
@@ -493,6 +517,11 @@ std::vector<Difference> differences_to_apply(const config::Settings& file,
       if (agreed->is_released()) continue;
       std::ranges::move(differences_in(compare_pool(file, pool, map, *agreed)),
                         std::back_inserter(found));
+      if (!agreed->rollout.is_complete()) {
+        found.push_back({pool.name, "", "a rollout is still running"});
+      } else if (has_unfinished_rotation(*agreed) && agreed->spec.policies == pool.policies()) {
+        found.push_back({pool.name, "", "its values are not yet rewritten with the first key"});
+      }
     } else if (pool.discovery == config::Discovery::kNone) {
       found.push_back({pool.name, "", "+ the pool"});
     }
@@ -526,11 +555,16 @@ OrMessage<ApplyPlan> plan_apply(const config::Settings& file, const cluster::Clu
       add_new_pool(simulator, file, pool, context);
     }
   }
+  std::vector<const config::PoolSettings*> pools;
   for (const config::PoolSettings& pool : file.pools) {
     const cluster::Pool* agreed = map.find_pool(pool.name);
     if (is_in_scope(context, pool.name) && agreed != nullptr && !agreed->is_released())
-      PoolSteps(simulator, file, pool).add_all();
+      pools.push_back(&pool);
+    if (agreed != nullptr && !context.reload_lines.empty()) simulator.load_keys(pool);
   }
+  for (const auto* pool : pools) add_policy_steps(simulator, *pool, /*are_rules_set=*/false);
+  for (const auto* pool : pools) PoolSteps(simulator, file, *pool).add_all();
+  for (const auto* pool : pools) add_policy_steps(simulator, *pool, /*are_rules_set=*/true);
   // A pool with rules goes before the pools that its rules name.
   for (const bool has_rules : {true, false}) {
     for (const std::string& name : surplus_pools(file, map, context)) {
@@ -577,6 +611,7 @@ std::string command_line_of(const OperatorRequest& request) {
            {"to_pool", request.to_pool}}) {
     if (!value.empty()) option(name, value);
   }
+  for (const std::string& prefix : request.listed_prefixes) option("prefix", prefix);
   for (const auto& [key, text] : request.texts) option(key, text);
   if (request.bounded_loss) option("bounded_loss", *request.bounded_loss ? "true" : "false");
   if (request.spare) line += " --spare";

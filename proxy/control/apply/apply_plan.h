@@ -43,8 +43,11 @@ struct ApplyStep {
   AwaitedServers needs{};     ///< before the step
   bool changes_ring = false;  ///< keys get other owners; never in a quorum pool
   bool migrates = false;
-  bool hides_keys = false;  ///< keys that clients find now will not be found
+  bool hides_keys = false;        ///< keys that clients find now will not be found
+  bool stores_plaintext = false;  ///< under a prefix whose values were encrypted
   bool removes_pool = false;
+  /// For a reload: the pools in which `pool reencrypt` must run before it.
+  std::vector<std::string> rewrites_first{};
   /// True if the step is also valid for the present map, so that the proxy can check its servers.
   bool is_valid_now = false;
 };

@@ -11,6 +11,7 @@
 #include "consensus/cluster/shard_name.h"
 #include "consensus/ring/ring_name.h"
 #include "proxy/config/dns_names.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/text_of.h"
 #include "proxy/control/changes/operator_plan.h"
 #include "proxy/control/plan/seed.h"
@@ -84,6 +85,10 @@ std::set<std::string> secrets_of(const config::PoolSettings& pool) {
     if (!rule.secrets.names.empty())
       secrets.insert(to_string(cluster::PrefixRule{rule.prefix, rule.consistency, rule.pool}));
   }
+  for (const cluster::ListedPrefix& listed : pool.policies().prefixes) {
+    if (pool.secrets.contains(config::stage_key(listed.feature) + "_prefixes"))
+      secrets.insert(config::toml_string(listed.prefix));
+  }
   return secrets;
 }
 
@@ -96,6 +101,7 @@ class DifferenceList {
     compare_settings(pool_.current, pool_.wanted);
     compare_rules("- ", pool_.current, pool_.wanted);
     compare_rules("+ ", pool_.wanted, pool_.current);
+    compare_policies(pool_.current.policies, pool_.wanted.policies);
     for (const NodeMatch& node : pool_.nodes) compare_node(node);
     if (pool_.is_reordered) add("backends", "order changed");
     return std::move(found_);
@@ -142,6 +148,27 @@ class DifferenceList {
     for (const cluster::PrefixRule& rule : in.prefixes) {
       if (std::ranges::count(other.prefixes, rule) == 0) add("rule", sign + shown(to_string(rule)));
     }
+  }
+
+  void compare_policies(const cluster::KeyPolicies& current, const cluster::KeyPolicies& wanted) {
+    for (const auto& [feature, prefix, stage] : current.prefixes) {
+      const std::string key = config::stage_key(feature);
+      const std::string name = shown(config::toml_string(prefix));
+      const auto next = config::stage_of(wanted, feature, prefix);
+      if (!next) {
+        add(key + "_prefixes", "- " + name);
+      } else if (next != stage) {
+        add(key, fmt::format("{} -> {} (prefix {})", config::stage_word(feature, stage),
+                             config::stage_word(feature, next), name));
+      }
+    }
+    for (const auto& [feature, prefix, stage] : wanted.prefixes) {
+      if (!config::stage_of(current, feature, prefix))
+        add(config::stage_key(feature) + "_prefixes", "+ " + shown(config::toml_string(prefix)));
+    }
+    if (current.key_ids == wanted.key_ids) return;
+    add("encrypt_keys", fmt::format("ids [{}] -> [{}]", config::ids_text(current.key_ids),
+                                    config::ids_text(wanted.key_ids)));
   }
 
   void list_servers(const char* sign, const std::optional<PoolNode>& in,

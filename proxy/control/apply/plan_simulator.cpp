@@ -4,6 +4,9 @@
 #include <tuple>
 #include <utility>
 
+#include "proxy/control/apply/policy_steps.h"
+#include "proxy/control/changes/policy_commands.h"
+
 namespace quorate::control {
 
 namespace {
@@ -96,6 +99,7 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   if (context_.is_alone && needs_cluster(request)) {
     return refuse(line + " needs a cluster. Without one, apply the proxy's own file");
   }
+  if (request.action == kReencryptAction) return add_rewrite(std::move(request));
   request.dry_run = true;
   request.is_alone = context_.is_alone;
   const bool cannot_migrate = request.no_migrate;
@@ -108,6 +112,8 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   if (const auto removal = parse_operator_request(command.then)) finish_removal(after, *removal);
 
   const cluster::Pool& pool = *map_.find_pool(request.pool);
+  if (request.action == kRolloutAction)
+    after.pools.at(pool.serial).rollout.state = cluster::RolloutState::kComplete;
   const auto planned_now = plan_operator_command(request, first_map_, {});
   std::set<std::string>& awaited = awaited_[request.pool];
   needs.insert(awaited.begin(), awaited.end());
@@ -119,6 +125,7 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
       .needs = {request.pool, std::move(needs)},
       .changes_ring = command.migrates || gives_keys_other_owners(map_, after, pool),
       .migrates = command.migrates,
+      .stores_plaintext = command.stores_plaintext,
       .removes_pool = !command.removed_pool.empty(),
       .is_valid_now = planned_now.ok() && planned_now.value().migrates == command.migrates};
   step.request.no_migrate =
@@ -136,6 +143,31 @@ void PlanSimulator::add(OperatorRequest request, std::set<std::string> needs) {
   }
   steps_.push_back(std::move(step));
   map_ = std::move(after);
+}
+
+void PlanSimulator::add_rewrite(OperatorRequest request) {
+  const std::string name = request.pool;
+  steps_.push_back({.request = std::move(request),
+                    .text = "pool " + name + ": rewrite the values that are in a former form",
+                    .consequences = {"reads every listed key; clients go on meanwhile"},
+                    .fingerprint = fingerprint_of(map_),
+                    .needs = {name, awaited_[name]}});
+  map_.pools.at(map_.find_pool(name)->serial).rollout.state = cluster::RolloutState::kRewritten;
+}
+
+void PlanSimulator::load_keys(const config::PoolSettings& pool) {
+  const cluster::PoolSerial serial = map_.find_pool(pool.name)->serial;
+  for (auto& [id, session] : map_.sessions) {
+    if (name_of(map_, session.member) != context_.member) continue;
+    session.has_named_keys = true;
+    auto keys = std::ranges::find(session.keys, serial, &cluster::PoolKeys::pool);
+    if (keys == session.keys.end()) keys = session.keys.insert(keys, {serial, {}});
+    // The proxy forgets each key that neither its file nor the map has.
+    std::erase_if(keys->ids, [&](cluster::KeyId one) {
+      return std::ranges::count(map_.pools.at(serial).spec.policies.key_ids, one) == 0;
+    });
+    for (const codec::Key& key : pool.available_keys()) keys->ids.push_back(key.id);
+  }
 }
 
 void PlanSimulator::create(cluster::DefinePool seed) {

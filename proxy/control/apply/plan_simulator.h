@@ -23,11 +23,14 @@ class PlanSimulator {
   const cluster::ClusterMap& map() const { return map_; }
   /// Returns true if the last step hides keys.
   bool has_hidden_keys() const { return !steps_.empty() && steps_.back().hides_keys; }
+  bool has_refused() const { return !refusal_.empty(); }
 
   /// The step waits for `needs`, and for all servers that await() has named in its pool.
   void add(OperatorRequest request, std::set<std::string> needs);
   /// Notes a pool that the reload creates.
   void create(cluster::DefinePool seed);
+  /// Notes the encryption keys that the reload gives this proxy.
+  void load_keys(const config::PoolSettings& pool);
   /// Makes the later steps of the pool, and the end of the plan, wait for this server.
   void await(const std::string& pool, const std::string& address);
   void refuse(const std::string& why);
@@ -35,6 +38,8 @@ class PlanSimulator {
   OrMessage<ApplyPlan> finish();
 
  private:
+  void add_rewrite(OperatorRequest request);
+
   const cluster::ClusterMap& first_map_;
   const ApplyContext& context_;
   cluster::ClusterMap map_;

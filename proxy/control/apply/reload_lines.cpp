@@ -11,7 +11,9 @@
 #include "proxy/config/diff.h"
 #include "proxy/config/dns_names.h"
 #include "proxy/config/login.h"
+#include "proxy/config/policies.h"
 #include "proxy/control/apply/drift.h"
+#include "proxy/control/apply/policy_steps.h"
 
 namespace quorate::control {
 
@@ -19,16 +21,19 @@ namespace {
 
 constexpr std::array kAgreedPoolKeys{"consistency",  "replicas", "bounded_loss",  "hash",
                                      "distribution", "points",   "hash_tag",      "on_eject",
-                                     "min_up",       "rule",     "readmit_after", "backends"};
+                                     "min_up",       "rule",     "readmit_after", "backends",
+                                     "compress",     "encrypt"};
 constexpr std::array kAgreedBackendKeys{"address", "name",  "weight",        "zone",
                                         "spare",   "shard", "replicate_from"};
 
-/// Returns "backends" for "backends[a].weight".
-std::string_view table_key(std::string_view key) { return key.substr(0, key.find('[')); }
+/// Returns "backends" for "backends[a].weight". A list of prefixes counts as the key of its stage.
+std::string_view table_key(std::string_view key) {
+  return key.substr(0, std::min(key.find('['), key.find("_prefixes")));
+}
 
 /// Returns true if the cluster keeps this key of a pool's table.
 bool is_agreed_key(std::string_view key) {
-  if (table_key(key) == key) return std::ranges::count(kAgreedPoolKeys, key) != 0;
+  if (key.find('[') == key.npos) return std::ranges::count(kAgreedPoolKeys, table_key(key)) != 0;
   return std::ranges::count(kAgreedBackendKeys, key.substr(key.rfind('.') + 1)) != 0;
 }
 
@@ -40,6 +45,9 @@ std::string line_in_cluster(const config::Change& change, const cluster::Cluster
   if (key.starts_with("pool.") && key.find('.', 5) != std::string_view::npos) {
     pool = key.substr(5, key.find('.', 5) - 5);
     key.remove_prefix(5 + pool.size() + 1);
+    const auto is_its = [&](const Difference& one) { return one.pool == pool && one.key == key; };
+    if (key == "encrypt_keys" && std::ranges::any_of(drift, is_its))
+      return change.text() + "  (loaded; quorate apply makes the cluster use them)";
     if (!is_agreed_key(key)) return config::render(change);
     const cluster::Pool* agreed = map.find_pool(pool);
     if (agreed == nullptr) return change.text();
@@ -121,7 +129,44 @@ bool has_left(const config::BackendSettings& old, const cluster::BackendSpec& ba
          (old.name == backend.name && config::database_for(next, old.address, old.name) != old.db);
 }
 
+/// Only a cluster rolls key policies out, and it keeps no pool with discovery.
+PolicyReplacement replacement_by_reload(const config::Settings& running,
+                                        const config::PoolSettings& pool) {
+  const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
+  if (old == running.pools.end() || old->protocol != pool.protocol ||
+      (running.cluster.grouped() && old->discovery == config::Discovery::kNone &&
+       pool.discovery == config::Discovery::kNone)) {
+    return {};
+  }
+  return judge_replacement(pool.name, old->policies(), pool.policies());
+}
+
+void keep_leaving_keys(const config::PoolSettings& old, const cluster::KeyPolicies& agreed,
+                       config::PoolSettings& next) {
+  const std::vector<cluster::KeyId> kept = config::ids_of_entries(next.encrypt_keys);
+  next.leaving_keys.clear();
+  for (const auto* entries : {&old.encrypt_keys, &old.leaving_keys}) {
+    for (const std::string& entry : *entries) {
+      const auto id = config::id_of_entry(entry);
+      if (id && std::ranges::count(agreed.key_ids, *id) != 0 && std::ranges::count(kept, *id) == 0)
+        next.leaving_keys.push_back(entry);
+    }
+  }
+}
+
 }  // namespace
+
+std::string rewrite_line(const std::string& pool) {
+  return "pool." + pool +
+         ": values that quorate pool reencrypt has not rewritten become unreadable";
+}
+
+std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted) {
+  for (const config::PoolSettings& pool : wanted.pools) {
+    if (auto why = replacement_by_reload(running, pool).refusal; !why.empty()) return why;
+  }
+  return {};
+}
 
 std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
@@ -136,10 +181,16 @@ std::vector<std::string> reload_lines(const config::Settings& running,
       lines.push_back(is_grouped ? line_in_cluster(change, map, drift) : config::render(change));
     }
   }
-  for (const config::PoolSettings& pool : wanted.pools) add_listener_lines(running, pool, lines);
+  for (const config::PoolSettings& pool : wanted.pools) {
+    add_listener_lines(running, pool, lines);
+    const PolicyReplacement policies = replacement_by_reload(running, pool);
+    if (policies.needs_rewrite) lines.push_back(rewrite_line(pool.name));
+    if (policies.stores_plaintext)
+      lines.push_back(fmt::format("pool.{}: ends encryption{}", pool.name, kStoresPlaintext));
+  }
   if (!is_grouped) return lines;
   config::Settings next = wanted;
-  keep_leaving_backends(running, map, next);
+  keep_leaving_entries(running, map, next);
   for (const config::PoolSettings& pool : next.pools) {
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
     const cluster::Pool* agreed = map.find_pool(pool.name);
@@ -149,8 +200,8 @@ std::vector<std::string> reload_lines(const config::Settings& running,
   return lines;
 }
 
-void keep_leaving_backends(const config::Settings& running, const cluster::ClusterMap& map,
-                           config::Settings& next) {
+void keep_leaving_entries(const config::Settings& running, const cluster::ClusterMap& map,
+                          config::Settings& next) {
   if (!running.cluster.grouped()) return;
   for (config::PoolSettings& pool : next.pools) {
     const auto old = std::ranges::find(running.pools, pool.name, &config::PoolSettings::name);
@@ -171,6 +222,7 @@ void keep_leaving_backends(const config::Settings& running, const cluster::Clust
       }
     }
     pool.leaving_backends = std::move(leaving);
+    keep_leaving_keys(*old, agreed->spec.policies, pool);
   }
 }
 

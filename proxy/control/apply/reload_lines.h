@@ -19,6 +19,8 @@ inline constexpr std::string_view kNewDnsName =
     "  (a new DNS name: moves keys, which do not migrate)";
 /// The mark of a line with which a reload gives a listener to another pool.
 inline constexpr std::string_view kOtherPool = "  (new clients find the keys of another pool)";
+/// The mark of a line with which a reload ends the encryption of some keys.
+inline constexpr std::string_view kStoresPlaintext = "  (stores plaintext)";
 /// Follows the name of a pool in the diagnostics of a reload.
 inline constexpr std::string_view kDoesNotStart = " does not start: ";
 
@@ -28,9 +30,15 @@ std::vector<std::string> reload_lines(const config::Settings& running,
                                       const config::Settings& wanted,
                                       const cluster::ClusterMap& map);
 
+/// Returns the line of a reload that is safe only if the values of the pool were rewritten.
+std::string rewrite_line(const std::string& pool);
+/// Returns why a pool whose key policies no cluster keeps cannot get those of `wanted`, or "".
+std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted);
+
 /// Gives `next` the entries of the servers that have left the file, but not yet the cluster. Until
-/// `quorate apply` has moved their keys, they need their password, TLS and database.
-void keep_leaving_backends(const config::Settings& running, const cluster::ClusterMap& map,
-                           config::Settings& next);
+/// `quorate apply` has moved their keys, they need their password, TLS and database. Likewise, it
+/// keeps the encryption keys that the map still names.
+void keep_leaving_entries(const config::Settings& running, const cluster::ClusterMap& map,
+                          config::Settings& next);
 
 }  // namespace quorate::control

@@ -69,6 +69,8 @@ class RolloutPlanner {
       if (config::stage_word(feature, one) == word->second) stage = one;
     }
     if (!stage && word->second != "off") return "--" + key + " has no such stage";
+    if (request_.listed_prefixes.size() > 2 * cluster::kMaxListedPrefixes)
+      return "too many prefixes";
     std::set<std::string> prefixes(request_.listed_prefixes.begin(),
                                    request_.listed_prefixes.end());
     if (prefixes.empty()) {
@@ -90,13 +92,9 @@ class RolloutPlanner {
     for (const std::string& prefix : prefixes) {
       if (config::stage_of(before_, feature, prefix) == stage) continue;
       changed.push_back(config::toml_string(prefix));
-      std::erase_if(after_.prefixes, [&](const cluster::ListedPrefix& listed) {
-        return listed.feature == feature && listed.prefix == prefix;
-      });
-      if (stage) after_.prefixes.push_back({feature, prefix, *stage});
+      config::set_stage(after_, feature, prefix, stage);
     }
     if (changed.empty()) return {};
-    after_.sort();
     parts_.push_back(fmt::format("set {} to \"{}\" for the keys that begin with {}", key,
                                  word->second, fmt::join(changed, ", ")));
     const bool is_overruled = std::ranges::all_of(prefixes, [&](const std::string& prefix) {
@@ -147,12 +145,7 @@ class RolloutPlanner {
   }
 
   std::string propose(const cluster::ClusterMap& map) {
-    // The prefix's last step is `off`, but the `pool reencrypt` before it decrypts the values.
-    for (const cluster::ListedPrefix& listed : before_.prefixes) {
-      command_.stores_plaintext |=
-          listed.feature == Feature::kEncrypt && !after_.of(listed.prefix).encrypt;
-    }
-    command_.stores_plaintext |= config::newly_plain_keys(before_, after_).has_value();
+    command_.stores_plaintext = config::ends_encryption(before_, after_);
     if (request_.force) {
       command_.consequences.emplace_back(
           "--force: a proxy or a value that is not ready for this stage gives errors, or hands out "
@@ -163,7 +156,7 @@ class RolloutPlanner {
   }
 
   std::string await_or_force(const cluster::ClusterMap& map) {
-    if (pool_.rollout.state >= cluster::RolloutState::kComplete) {
+    if (pool_.rollout.is_complete()) {
       parts_ = {"nothing changes, and the last rollout is complete"};
       return {};
     }

@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "proxy/config/policies.h"
+
 namespace quorate::control {
 
 namespace {
@@ -66,6 +68,15 @@ OrMessage<OperatorCommand> plan_prefixes(const OperatorRequest& request,
       "existing keys that begin with \"{}\" stay in pool {} and will not be found: from now on, "
       "pool {} answers for them",
       request.prefix, from, to));
+  const cluster::Pool* old_holder = map.find_pool(from);
+  const cluster::Pool* new_holder = map.find_pool(to);
+  if (old_holder != nullptr && new_holder != nullptr &&
+      config::newly_plain_keys(old_holder->spec.policies, new_holder->spec.policies,
+                               definition.spec.prefixes, request.prefix)) {
+    command.stores_plaintext = true;
+    command.consequences.push_back(
+        fmt::format("pool {} stores keys as plaintext that pool {} encrypts", to, from));
+  }
   if (to != pool.spec.name) {
     command.consequences.push_back("a proxy whose file lacks pool " + to + " refuses these keys");
     command.consequences.push_back(fmt::format(

@@ -7,6 +7,7 @@
 
 #include "proxy/config/address.h"
 #include "proxy/config/dns_names.h"
+#include "proxy/config/policies.h"
 #include "proxy/config/print.h"
 #include "proxy/config/text_of.h"
 #include "proxy/control/changes/operator_plan.h"
@@ -88,6 +89,31 @@ std::string exported_listen(const config::PoolSettings& own) {
   return addresses.empty() ? "" : "listen = " + addresses.front() + "\n";
 }
 
+/// A file has one stage for each list. The highest stage stores no plaintext when it is applied.
+std::string exported_policies(const cluster::KeyPolicies& policies) {
+  std::string text;
+  for (const auto feature : {cluster::Feature::kCompress, cluster::Feature::kEncrypt}) {
+    const cluster::KeyPolicy all = policies.of_any_key("");
+    const auto highest = feature == cluster::Feature::kEncrypt ? all.encrypt : all.compress;
+    if (!highest) continue;
+    std::vector<std::string> prefixes;
+    for (const cluster::ListedPrefix& listed : policies.prefixes) {
+      if (listed.feature != feature) continue;
+      prefixes.push_back(listed.prefix);
+      if (listed.stage == highest) continue;
+      text += fmt::format("# {} is in the stage \"{}\", and `quorate apply` would raise it.\n",
+                          config::toml_string(listed.prefix), to_string(listed.stage));
+    }
+    text += fmt::format("{0}_prefixes = {1}\n{0} = \"{2}\"\n", config::stage_key(feature),
+                        config::toml_of(prefixes), config::stage_word(feature, highest));
+  }
+  std::vector<std::string> ids;
+  for (const cluster::KeyId id : policies.key_ids)
+    ids.push_back(std::string(config::kKeyIdMark) + to_string(id));
+  if (ids.empty()) return text;
+  return text + "encrypt_keys = " + config::toml_of(ids) + "  # a proxy's own file has the keys\n";
+}
+
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,
                           const config::Settings& settings) {
   const cluster::PoolSpec& spec = pool.spec;
@@ -113,6 +139,7 @@ std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& p
   add("readmit_after", spec.detection.readmit_count, usual.readmit_after);
   add("resolve", own.resolve, usual.resolve);
   text += "backends = " + exported_backends(exported_entries(map, pool, own), pool) + "\n";
+  text += exported_policies(spec.policies);
   const cluster::DetectionSpec& probes = spec.detection;
   const cluster::DetectionSpec seeded = control::seed_of(own, settings.cluster).spec.detection;
   if (probes.interval_ms != seeded.interval_ms || probes.deadline_ms != seeded.deadline_ms ||

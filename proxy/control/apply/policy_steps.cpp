@@ -1,0 +1,161 @@
+#include "proxy/control/apply/policy_steps.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "consensus/cluster/changes/rollout.h"
+#include "proxy/config/policies.h"
+#include "proxy/control/changes/policy_commands.h"
+
+namespace quorate::control {
+
+namespace {
+
+using OptionalStage = std::optional<cluster::RolloutStage>;
+
+/// A command, and the policies that it leaves.
+struct PolicyStep {
+  cluster::KeyPolicies policies;
+  OperatorRequest request{.action = kRolloutAction};
+
+  void set_keys(std::vector<cluster::KeyId> ids) {
+    request.texts["keys"] = config::ids_text(ids);
+    policies.key_ids = std::move(ids);
+  }
+};
+
+/// Returns the step for all prefixes that are in the stage `from`, and must reach or pass `to`.
+std::optional<PolicyStep> stage_step(const cluster::KeyPolicies& current,
+                                     const cluster::KeyPolicies& wanted, OptionalStage from,
+                                     OptionalStage to) {
+  for (const auto feature : {cluster::Feature::kEncrypt, cluster::Feature::kCompress}) {
+    PolicyStep step{current};
+    for (const cluster::ListedPrefix& listed : (from < to ? wanted : current).prefixes) {
+      const OptionalStage goal = config::stage_of(wanted, feature, listed.prefix);
+      if (listed.feature == feature && config::stage_of(current, feature, listed.prefix) == from &&
+          (from < to ? goal >= to : goal <= to)) {
+        step.request.listed_prefixes.push_back(listed.prefix);
+        config::set_stage(step.policies, feature, listed.prefix, to);
+      }
+    }
+    if (step.policies == current) continue;
+    step.request.texts[config::stage_key(feature)] = config::stage_word(feature, to);
+    if (feature == cluster::Feature::kEncrypt && current.key_ids.empty())
+      step.set_keys(wanted.key_ids);
+    return step;
+  }
+  return std::nullopt;
+}
+
+std::vector<cluster::KeyId> joined_ids(std::vector<cluster::KeyId> first,
+                                       const std::vector<cluster::KeyId>& others) {
+  for (const cluster::KeyId id : others) {
+    if (std::ranges::count(first, id) == 0) first.push_back(id);
+  }
+  return first;
+}
+
+std::optional<PolicyStep> early_step(const cluster::KeyPolicies& current,
+                                     const cluster::KeyPolicies& wanted) {
+  using enum cluster::RolloutStage;
+  for (const auto& ids :
+       {joined_ids(current.key_ids, wanted.key_ids), joined_ids(wanted.key_ids, current.key_ids)}) {
+    if (current.key_ids.empty() || ids == current.key_ids) continue;
+    PolicyStep step{current};
+    step.set_keys(ids);
+    return step;
+  }
+  const auto step = stage_step(current, wanted, std::nullopt, kRead);
+  return step ? step : stage_step(current, wanted, kRead, kWrite);
+}
+
+std::optional<PolicyStep> late_step(const cluster::KeyPolicies& current,
+                                    const cluster::KeyPolicies& wanted) {
+  using enum cluster::RolloutStage;
+  // A new prefix is strict before an old prefix that covers it is not.
+  auto step = stage_step(current, wanted, kWrite, kStrict);
+  if (!step) {
+    if (auto lower = stage_step(current, wanted, kStrict, kWrite)) return lower;
+    if (auto lower = stage_step(current, wanted, kWrite, kRead)) return lower;
+    step = stage_step(current, wanted, kRead, std::nullopt);
+  }
+  // The old keys leave with the first of these steps, which saves one pass over all values.
+  if (!wanted.key_ids.empty() && wanted.key_ids != current.key_ids) {
+    if (!step) step = PolicyStep{current};
+    step->set_keys(wanted.key_ids);
+  }
+  return step;
+}
+
+}  // namespace
+
+std::optional<OperatorRequest> next_policy_step(const cluster::Pool& pool,
+                                                const cluster::KeyPolicies& wanted,
+                                                bool are_rules_set) {
+  const cluster::KeyPolicies& current = pool.spec.policies;
+  if (!pool.rollout.is_complete()) return OperatorRequest{.action = kRolloutAction};
+  if (const auto step = early_step(current, wanted)) return step->request;
+  if (!are_rules_set) return std::nullopt;
+  const auto step = late_step(current, wanted);
+  if (pool.rollout.state != cluster::RolloutState::kRewritten &&
+      (step ? needs_rewrite(current, step->policies) : has_unfinished_rotation(pool))) {
+    return OperatorRequest{.action = kReencryptAction};
+  }
+  return step ? std::optional(step->request) : std::nullopt;
+}
+
+bool has_unfinished_rotation(const cluster::Pool& pool) {
+  return pool.spec.policies.key_ids.size() > 1 && pool.rollout.epoch != 0 &&
+         pool.rollout.state != cluster::RolloutState::kRewritten;
+}
+
+PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyPolicies& before,
+                                    const cluster::KeyPolicies& after) {
+  using enum cluster::RolloutStage;
+  PolicyReplacement result{.stores_plaintext = config::ends_encryption(before, after)};
+  const auto refuse = [&pool](std::string_view harm, std::string_view first,
+                              std::string_view last) {
+    return PolicyReplacement{fmt::format(
+        "pool {0}: {1}. No cluster keeps this pool's stages, so take these steps, each at all "
+        "proxies: {2}, and reload; run quorate pool reencrypt -p {0}; {3}, and reload",
+        pool, harm, first, last)};
+  };
+  for (const auto& [feature, prefix, stage] : before.prefixes) {
+    const bool encrypts = feature == cluster::Feature::kEncrypt;
+    // Each feature also decodes compressed values.
+    if (encrypts ? after.of(prefix).encrypt.has_value() : bool{after.of(prefix)}) continue;
+    result.needs_rewrite = true;
+    if (stage == kRead) continue;
+    return refuse(
+        fmt::format("without a prefix of {}_prefixes, clients would get stored bytes. If that is a "
+                    "mistake, put the prefix back",
+                    config::stage_key(feature)),
+        encrypts ? R"(set encrypt = "read", which stores plaintext under all prefixes)"
+                 : R"(set compress = "read")",
+        "remove the prefix");
+  }
+  for (const cluster::ListedPrefix& listed : after.prefixes) {
+    const cluster::KeyPolicy was = before.of(listed.prefix);
+    if (listed.stage != kStrict || was.is_strict()) continue;
+    result.needs_rewrite = true;
+    if (was.encrypts()) continue;
+    return refuse(
+        R"(with encrypt = "strict", the values that are not encrypted yet would be errors)",
+        R"(set encrypt = "write" (with several proxies, first "read"))",
+        R"(set encrypt = "strict")");
+  }
+  for (const cluster::KeyId id : before.key_ids) {
+    if (std::ranges::count(after.key_ids, id) != 0) continue;
+    result.needs_rewrite = true;
+    if (id != before.key_ids.front() || !before.of_any_key("").encrypts()) continue;
+    return refuse("without the key " + to_string(id) + ", the stored values could not be read",
+                  "list the new key before the old key (with several proxies, first behind it)",
+                  "remove the old key");
+  }
+  return result;
+}
+
+}  // namespace quorate::control
