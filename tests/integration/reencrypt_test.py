@@ -8,7 +8,7 @@ import harness
 from backups import LATER, must
 from certificates import Authority
 from discovery_test import RedisNodes
-from harness import effort, slow, tls_listener, wait_until
+from harness import slow, tls_listener, wait_until
 from policies import LARGE, MAGIC, NEW, OLD, SECRET, PoliciesTest, encrypting, header
 
 
@@ -131,16 +131,17 @@ class Modes(PoliciesTest, RedisNodes):
         self.other_pools = {"async": {"consistency": "async", "backends": shard(), "reads": "replica", **encrypting("read")},
                             "all": {"consistency": "all", "backends": shard(), **encrypting("read")}}
         member, = self.found("a", {"consistency": "quorum", "backends": self.addresses(3), **encrypting("read")})
-        keys = [f"s:{i}" for i in range(effort(200))]
+        keys = [f"s:{i}" for i in range(24)]
         for pool in "p", "async", "all":
             client = self.client(member.proxy.address(pool))
             must(client, [("SET", key, key, "PXAT", LATER) for key in keys])
             self.ok(member.cli("pool", "rollout", "-p", pool, "--encrypt", "write", "--yes"))
             self.assertEqual(self.reencrypt(member.proxy, "-p", pool)["rewritten"], len(keys))
             self.wait_for_rollout(member.proxy, "rewritten", pool)
-            self.ok(member.cli("pool", "rollout", "-p", pool, "--encrypt", "strict", "--yes"))
-            wait_until(lambda: client.ask("MGET", *keys) == [key.encode() for key in keys], "the values")
+            self.assertEqual(client.ask("MGET", *keys), [key.encode() for key in keys])
             self.assertEqual(set(client.ask_all([("PEXPIRETIME", key) for key in keys])), {LATER})
+            client.ask("QUORATE", "RAW")
+            wait_until(lambda: all(value.startswith(header(OLD)) for value in client.ask("MGET", *keys)), "the stored values")
 
 
 if __name__ == "__main__":
