@@ -101,6 +101,10 @@ bool Stage::understand(std::string_view line) {
     const auto id = static_cast<cluster::PoolId>(size_of(next_word(line)));
     const relay::ServingPlan& plan = loop_->core().pools.plan();
     loop_->adopt(who == "goes" ? without_pool(plan, id) : with_exit(plan, id, duration_of(line)));
+  } else if (who == "adopted?") {
+    say(loop_->relay().has_old_policies() ? "not yet" : "yes");
+  } else if (who == "forward") {
+    take_forward(size_of(line));
   } else if (who == "together") {
     together_ = true;
   } else if (who == "apart") {
@@ -219,6 +223,10 @@ bool Stage::set_option(std::string_view name, std::string_view value) {
     set_migration(value);
   else if (name == "fence")
     settings_.migration.fence = number();
+  else if (name == "rollout")
+    settings_.rollout.epoch = number();
+  else if (name == "fencing")
+    set_fencing(number());
   else if (name == "epoch")
     settings_.epoch = number();
   else if (name == "users")
@@ -259,6 +267,21 @@ void Stage::set_migration(std::string_view state) {
     migration.state = state == "copying" ? kCopying : state == "paused" ? kPaused : kCleaning;
   migration.has_begun_any = migration.has_begun_any || migration.state;
   ++settings_.epoch;
+}
+
+void Stage::take_forward(uint64_t adopted_epoch) {
+  relay::Forward forward;
+  forward.header.pool = loop_->core().pools[0].plan->replica_table->pool();
+  if (adopted_epoch != 0) base::put(forward.bytes.append("E"), adopted_epoch);
+  loop_->redis_dialect().quorum_driver().forwards().on_forward(forward);
+  const auto replies = std::exchange(loop_->core().turn.forwards, {});
+  say(replies.back().bytes == redis::Forwards::no_room() ? "refused" : "passes the fence");
+}
+
+void Stage::set_fencing(uint64_t epoch) {
+  settings_.rollout.fence = settings_.rollout.epoch;
+  settings_.rollout.fencing_epoch = epoch;
+  if (!settings_.migration.fence_name.empty()) settings_.migration.fence = epoch;
 }
 
 void Stage::make_pool(std::string_view text) {

@@ -10,6 +10,9 @@
 //                                 missing
 //   pool redis A B. migration=paused fence=5    a pool that can migrate; B is off the ring. The
 //                                 states: copying, paused, cleaning, none
+//   pool redis A rollout=3 fencing=4    the epochs of a change of the policies, and of its fencing
+//   adopted?                      whether a rollout may go on, as far as this worker is concerned
+//   forward 3                     with quorum=yes: a forward from a proxy that has adopted epoch 3
 //   1> GET a | SET b 2            client 1 sends, in one read; it connects when first named
 //   1/3> GET a                    client 1 sends three bytes at a time
 //   1>> *1\r\n                    client 1 sends exactly these bytes, without an added line end
@@ -78,6 +81,8 @@ class Stage {
   void set_policies(std::string_view name, std::string_view value);
   void set_reads(std::string_view from);
   void set_migration(std::string_view state);
+  void set_fencing(uint64_t epoch);
+  void take_forward(uint64_t adopted_epoch);
   bool speak(std::string_view who, std::string_view text, bool raw);
   bool act(std::string_view who, std::string_view what);
   bool tell_news(std::string_view text);

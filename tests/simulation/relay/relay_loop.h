@@ -79,6 +79,7 @@ class RelayLoop {
   relay::Relay& relay() { return relay_; }
   relay::Core& core() const { return core_; }
   base::Instant now() const { return now_; }
+  redis::RedisDialect& redis_dialect() { return redis_; }
   /// Moves the clock forward. Fires the expired deadlines one by one, and flushes after each.
   void advance_to(base::Instant now);
   base::Instant next_deadline() const { return core().turn.next_deadline(); }

@@ -122,7 +122,13 @@ TEST_CASE("every kind of change survives its bytes, and every cut of them is ref
       CancelMigration{PoolSerial{1}, 2, true, "r"},
       EndMigration{PoolSerial{1}, 2, {.keys_deleted = 3}},
       NoteOrphans{PoolSerial{1}, 2, 3},
-      ReleasePool{PoolSerial{1}, ReleaseStage::kReleased, 2, {3}}};
+      ReleasePool{PoolSerial{1}, ReleaseStage::kReleased, 2, {3}},
+      SetPolicies{PoolSerial{1},
+                  {{{Feature::kCompress, "z", RolloutStage::kRead}}},
+                  {{{Feature::kEncrypt, "s", RolloutStage::kStrict}}, {KeyId{2}}},
+                  true},
+      NotePolicies{SessionId{1}, 2, {{PoolSerial{3}, {KeyId{4}}}}},
+      AdvanceRollout{PoolSerial{1}, 2, RolloutState::kFencing, true, "p"}};
   CHECK(changes.size() == std::variant_size_v<Change>);
   // The bytes of a released kind never change. New kinds go to the end, and get a sum of their own.
   const auto sum_of_first = [&](size_t kinds) {

@@ -357,6 +357,22 @@ TEST_CASE("a restricted observer that has proved its name opens no session under
   CHECK_FALSE(rights.judge(kLine, open("web-1"), {}, {}));
 }
 
+TEST_CASE("a restricted observer notes the key policies of its own session only") {
+  cluster::ClusterMap map;
+  map.sessions[SessionId{1}] = {.id = SessionId{1}, .nonce = {1, 1}, .member = kSelf};
+  map.sessions[SessionId{2}] = {.id = SessionId{2}, .nonce = {2, 2}};
+  map.sessions[SessionId{3}] = {.id = SessionId{3}, .nonce = {3, 3}};
+  ObserverRights rights;
+  rights.restrict(kLine);
+  const auto may_note = [&](uint32_t session) {
+    return !rights.judge(kLine, Request(cluster::NotePolicies{SessionId{session}}), map, {});
+  };
+  CHECK_FALSE(may_note(1));
+  CHECK_FALSE(may_note(4));
+  CHECK(may_note(2));
+  CHECK_FALSE(may_note(3));
+}
+
 TEST_CASE("a restricted observer puts no words of its own into the status of other proxies") {
   const HealthSummary health{{"made up"}, {{"made up", true, "what", "why", "remove member a"}}};
   ObserverRights rights;
