@@ -20,9 +20,12 @@ void PolicyReporter::on_plan() {
 
 void PolicyReporter::on_tick(const Tick& tick) {
   if (!settings_.cluster.grouped()) return;
-  note_up_to_date(tick);
+  const member::MemberStatus status = tick.membership.member_status();
+  note_up_to_date(status, tick.now);
   const cluster::ClusterMap& map = topology_.map();
-  const auto self = map.sessions.find(tick.membership.session());
+  const auto self =
+      map.sessions.find(status.role == "observer" ? static_cast<cluster::SessionId>(status.id)
+                                                  : tick.membership.session());
   if (self == map.sessions.end()) return;
   uint64_t awaited = 0;
   for (const auto& [serial, pool] : map.pools)
@@ -56,14 +59,13 @@ void PolicyReporter::ask_workers(uint64_t epoch) {
   });
 }
 
-void PolicyReporter::note_up_to_date(const Tick& tick) {
+void PolicyReporter::note_up_to_date(const member::MemberStatus& status, base::Instant now) {
   // A process that was frozen believes in its leader until its timeouts have run.
-  if (tick.now - relay::FenceLease::kInterval > std::exchange(last_tick_, tick.now))
+  if (now - relay::FenceLease::kInterval > std::exchange(last_tick_, now))
     trusts_status_from_ =
-        tick.now + relay::FenceLease::kLongest + 2 * settings_.cluster.election_timeout;
-  const member::MemberStatus status = tick.membership.member_status();
-  if (tick.now >= trusts_status_from_ && status.has_leader && status.behind == 0U)
-    facts_.up_to_date_at = tick.now;
+        now + relay::FenceLease::kLongest + 2 * settings_.cluster.election_timeout;
+  if (now >= trusts_status_from_ && status.has_leader && status.behind == 0U)
+    facts_.up_to_date_at = now;
 }
 
 }  // namespace quorate::control

@@ -24,7 +24,7 @@ class PolicyReporter final : public Component {
   void on_tick(const Tick& tick) override;
 
  private:
-  void note_up_to_date(const Tick& tick);
+  void note_up_to_date(const member::MemberStatus& status, base::Instant now);
   void ask_workers(uint64_t epoch);
 
   const config::Settings& settings_;
