@@ -166,7 +166,10 @@ class Rotation(RolloutTest):
     @slow
     def test_a_server_that_is_down_stops_the_rollout_until_the_operator_forces_it(self):
         servers = [self.redis() for _ in range(2)]
-        a, = self.found("a", {"backends": [server.address for server in servers]})
+        pool, secret = {"backends": [server.address for server in servers]}, "a secret that only observers have"
+        a, = self.found("a", pool, observer_secret=secret)
+        # The rollout gets as far as the servers only if this proxy can note the change.
+        self.join("web", [a], pool, role="observer", secret=None, observer_secret=secret).proxy.wait_until_ready()
         servers[1].kill()
         waiting = self.spawn([harness.QUORATE, "pool", "rollout", "--prefix", "z:", "--compress", "read", "--yes",
                               "--admin", a.admin], self.path("rollout.log"), env=self.env)
