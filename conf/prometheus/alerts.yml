@@ -128,6 +128,14 @@ groups:
           summary: 'The migration of pool {{ $labels.pool }} does not advance'
           runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateMigrationStuck.md
 
+      - alert: QuorateRolloutStuck
+        expr: count by (job, pool) (quorate_pool_incident{kind="rollout"} > 0)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 'A change of the compression or encryption of pool {{ $labels.pool }} does not finish'
+          runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRolloutStuck.md
+
       - alert: QuorateOrphanedKeys
         expr: count by (job, pool) (quorate_pool_incident{kind="orphans"} > 0)
         for: 1h

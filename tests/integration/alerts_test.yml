@@ -210,6 +210,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="p",kind="rollout"}', values: 0 1x9}
+      - {series: 'quorate_pool_incident{job="quorate",instance="a:9180",pool="q",kind="rollout"}', values: 0x10}
+    alert_rule_test:
+      - {alertname: QuorateRolloutStuck, eval_time: 5m, exp_alerts: []}
+      - alertname: QuorateRolloutStuck
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: "warning", job: "quorate", pool: "p"}
+            exp_annotations:
+              summary: 'A change of the compression or encryption of pool p does not finish'
+              runbook_url: file:///usr/share/doc/quorate/docs/operating/runbook/QuorateRolloutStuck.md
+
+  - interval: 1m
+    input_series:
       - {series: 'quorate_value_decode_errors_total{job="quorate",instance="a:9180",pool="p",reason="not_authentic"}', values: 0x5 1x10}
       - {series: 'quorate_value_decode_errors_total{job="quorate",instance="a:9180",pool="p",reason="malformed"}', values: 0x16}
     alert_rule_test:

@@ -252,6 +252,22 @@ class Values(HintsTest):
         self.answers(proxy, [("SET", "k1", "k1")])
         self.assert_repaired(proxy)
 
+    @slow
+    @covers("rollout")
+    def test_the_server_for_which_a_rollout_waits_is_started_again(self):
+        server = self.shard_server()
+        member = self.one_member([server])
+        ask(server, "SAVE")
+        server.kill()
+        self.ok(member.cli("pool", "rollout", "--prefix", "k", "--compress", "read", "--yes", "--no-wait"))
+        self.assertIn("\nPool p rolls out a change", member.cli("status").stdout)
+        self.incident(member.proxy, "rollout:p", "waits for a server", server.address)
+        incident = self.hint(member.proxy, "rollout:p", "remove the reason")
+        server.start()
+        self.obey(incident, "--yes")
+        self.assertNotIn("rolls out", member.cli("status").stdout)
+        self.assert_repaired(member.proxy)
+
 
 class Copies(HintsTest):
     @slow

@@ -34,6 +34,7 @@ constexpr std::array<IncidentKindNames, kIncidentKinds> kKindWords = {{
     {"orphans", "pool has orphaned keys", "orphaned keys are no longer reported"},
     {"encryption_key_missing", "encryption key is missing", "encryption key is no longer missing"},
     {"decode_errors", "values cannot be decoded", "no more decode errors"},
+    {"rollout", "rollout is stuck", "rollout is no longer stuck"},
     {"no_leader", "majority lost", "majority regained"},
     {"disk_stalled", "disk is stalled", "disk is no longer stalled"},
     {"overloaded", "host is overloaded", "host is no longer overloaded"},

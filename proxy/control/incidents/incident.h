@@ -38,6 +38,7 @@ enum class IncidentKind : uint8_t {
   kOrphans,               ///< a change of the ring has left keys on servers that do not own them
   kEncryptionKeyMissing,  ///< this proxy lacks an encryption key of the pool
   kDecodeErrors,          ///< stored values cannot be decompressed or decrypted
+  kRollout,               ///< a change of the key policies waits for a proxy or a server
   // Of the cluster.
   kNoLeader,
   kDiskStalled,    ///< a write to this member's Raft log does not end

@@ -8,6 +8,9 @@
 #include <utility>
 
 #include "consensus/base/format.h"
+#include "consensus/cluster/changes/rollout.h"
+#include "proxy/config/utf8.h"
+#include "proxy/control/incidents/causes.h"
 #include "proxy/control/incidents/phrases.h"
 
 namespace quorate::control {
@@ -15,6 +18,8 @@ namespace quorate::control {
 namespace {
 
 constexpr size_t kListedPrefixBytes = 64;
+/// A rollout needs a few seconds, also if a proxy dies meanwhile.
+constexpr uint64_t kLongRolloutMs = 10'000;
 
 struct DecodeErrorText {
   const char* why;
@@ -80,12 +85,35 @@ void assess_decode_errors(const Situation& situation, const relay::PoolPlan& poo
   if (!incident.why.empty()) findings.push_back(std::move(finding));
 }
 
+void assess_rollout(const Situation& situation, const relay::PoolPlan& pool,
+                    std::vector<Finding>& findings) {
+  const cluster::Pool* agreed = situation.map.find_pool(pool.name);
+  if (agreed == nullptr || agreed->rollout.is_complete()) return;
+  const auto seen = situation.epoch_seen_ms.find(agreed->rollout.epoch);
+  if (seen == situation.epoch_seen_ms.end() ||
+      elapsed_ms(seen->second, situation.now_ms) <= kLongRolloutMs) {
+    return;
+  }
+  Incident incident{.kind = IncidentKind::kRollout,
+                    .pool = pool.name,
+                    .what = "has not finished a change of its compression or encryption",
+                    .why = config::printable(rollout_waits_for(situation.map, *agreed)),
+                    .advice = kRestoreLeader,
+                    .since_ms = seen->second};
+  if (situation.cluster.has_leader) {
+    incident.advice = "remove the reason, and the rollout goes on; to wait for its end";
+    incident.command = "quorate pool rollout -p " + pool.name + situation.admin_option;
+  }
+  findings.push_back({std::move(incident)});
+}
+
 }  // namespace
 
 void assess_policies(const Situation& situation, const relay::PoolPlan& pool,
                      std::vector<Finding>& findings) {
   assess_keys(situation, pool, findings);
   assess_decode_errors(situation, pool, findings);
+  assess_rollout(situation, pool, findings);
 }
 
 }  // namespace quorate::control

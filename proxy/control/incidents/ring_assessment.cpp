@@ -63,9 +63,9 @@ std::optional<Finding> assess_migration(const Situation& situation, const cluste
   using enum cluster::MigrationState;
   if (!pool.migration) return std::nullopt;
   const cluster::Migration& migration = *pool.migration;
-  const auto seen = situation.migration_seen_ms.find(migration.epoch);
+  const auto seen = situation.epoch_seen_ms.find(migration.epoch);
   const uint64_t age_ms =
-      seen != situation.migration_seen_ms.end() ? elapsed_ms(seen->second, situation.now_ms) : 0;
+      seen != situation.epoch_seen_ms.end() ? elapsed_ms(seen->second, situation.now_ms) : 0;
   Incident incident{.kind = IncidentKind::kMigration, .pool = pool.spec.name};
   if (migration.state == kPaused && age_ms > migration.max_pause_ms + kRunnerChangeMs) {
     incident.severity = Severity::kDown;

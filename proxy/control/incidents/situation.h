@@ -54,8 +54,8 @@ struct Situation {
   std::map<std::string, std::string> locked_keys{};  ///< by pool: a key, and why it stays locked
   std::set<std::string> dns_pools{};                 ///< those with `resolve = "all"`
   std::set<cluster::PoolId> unacked_pools{};         ///< see ProcessFacts::pool_unacked
-  /// By Migration::epoch: when this proxy has first seen it.
-  std::map<uint64_t, uint64_t> migration_seen_ms{};
+  /// By Migration::epoch and Rollout::epoch: when this proxy has first seen it.
+  std::map<uint64_t, uint64_t> epoch_seen_ms{};
   bool is_overloaded = false;
   bool lacks_descriptors = false;
   FaultTargets injected{};

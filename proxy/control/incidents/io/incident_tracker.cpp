@@ -232,11 +232,13 @@ void IncidentTracker::on_tick(const Tick& tick) {
   publish();
 }
 
-void IncidentTracker::note_migrations() {
-  auto before = std::exchange(migration_seen_ms_, {});
+void IncidentTracker::note_epochs() {
+  auto before = std::exchange(epoch_seen_ms_, {});
   for (const auto& [serial, pool] : from_.topology.map().pools) {
     if (pool.migration)
-      migration_seen_ms_.insert(*before.try_emplace(pool.migration->epoch, now_ms()).first);
+      epoch_seen_ms_.insert(*before.try_emplace(pool.migration->epoch, now_ms()).first);
+    if (!pool.rollout.is_complete())
+      epoch_seen_ms_.insert(*before.try_emplace(pool.rollout.epoch, now_ms()).first);
   }
 }
 
@@ -309,7 +311,7 @@ std::string IncidentTracker::problem_of(const relay::PoolPlan& pool,
 const IncidentList& IncidentTracker::fresh_incidents() {
   const member::MemberStatus member_status = membership_->member_status();
   note_drill();
-  note_migrations();
+  note_epochs();
   note_refusals();
   Situation situation{
       .map = from_.topology.map(),
@@ -323,7 +325,7 @@ const IncidentList& IncidentTracker::fresh_incidents() {
       .expired_certificates = expired_certificates(from_.settings, common::calendar_now()),
       .busy_scripts = from_.facts.busy_scripts.all(),
       .locked_keys = from_.quorum_controller.copy_alarms().locked_keys(from_.topology.map()),
-      .migration_seen_ms = migration_seen_ms_,
+      .epoch_seen_ms = epoch_seen_ms_,
       .is_overloaded =
           local_health_.is_overloaded(common::monotonic_now()) || host_load_.is_overloaded(),
       .lacks_descriptors = common::monotonic_now() < lacks_descriptors_until_,

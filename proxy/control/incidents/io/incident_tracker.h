@@ -90,7 +90,7 @@ class IncidentTracker final : public Component {
   void catch_up(const member::MemberStatus& member_status);
   void note_leader(const member::MemberStatus& member_status);
   void note_drill();
-  void note_migrations();
+  void note_epochs();
   void note_refusals();
   const std::vector<std::string>& drift();
   ClusterCondition cluster_condition(const member::MemberStatus& member_status) const;
@@ -129,7 +129,7 @@ class IncidentTracker final : public Component {
   uint64_t leader_seen_ms_ = 0;
   std::shared_ptr<const group::Connectivity> connectivity_;  ///< at the last tick
   uint64_t assessed_ms_ = 0;
-  std::map<uint64_t, uint64_t> migration_seen_ms_;  ///< see Situation
+  std::map<uint64_t, uint64_t> epoch_seen_ms_;  ///< see Situation
 };
 
 }  // namespace quorate::control

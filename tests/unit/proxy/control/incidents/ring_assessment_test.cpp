@@ -16,14 +16,14 @@ struct MigrationScene : testing::IncidentScene {
     cluster::MigrationRing ring = ring_of(map, pool());
     ring.nodes.pop_back();
     change(cluster::BeginMigration{pool().serial, ring_of(map, pool()), ring});
-    migration_seen_ms = {{pool().migration->epoch, now_ms}};
+    epoch_seen_ms = {{pool().migration->epoch, now_ms}};
   }
 
   const cluster::Pool& pool() const { return map.pools.begin()->second; }
   void set_state(cluster::MigrationState state) {
     change(cluster::SetMigrationState{pool().serial, pool().migration->epoch, state,
                                       map.sessions.begin()->first, true});
-    migration_seen_ms = {{pool().migration->epoch, now_ms}};
+    epoch_seen_ms = {{pool().migration->epoch, now_ms}};
   }
   void report(const cluster::MigrationProgress& progress) {
     apply(cluster::UpdateMigration{pool().serial, pool().migration->id, 0, progress});

@@ -75,7 +75,7 @@ class IncidentScene {
                               .workers = workers,
                               .failures = failures,
                               .cluster = condition,
-                              .migration_seen_ms = migration_seen_ms,
+                              .epoch_seen_ms = epoch_seen_ms,
                               .config_file = "q.toml",
                               .now_ms = now_ms};
     debouncer_.on_findings(assess(situation, shares_), false, now_ms, batch);
@@ -105,7 +105,7 @@ class IncidentScene {
   MapChangeReporter map_reporter{
       [](cluster::PoolSerial, uint64_t) { return std::vector<std::string>(); }};
   ClusterCondition condition;
-  std::map<uint64_t, uint64_t> migration_seen_ms;
+  std::map<uint64_t, uint64_t> epoch_seen_ms;
   EventBatch batch;
 
  private:
