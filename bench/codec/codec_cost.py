@@ -32,8 +32,7 @@ class Redis:
     @staticmethod
     def memory(server):
         with Resp(server.address) as client:
-            info = dict(re.findall(r"(\w+):(\d+)\r", client.ask("INFO", "memory").decode()))
-        return int(info["used_memory"]) - int(info["mem_clients_normal"])
+            return sum(client.ask("MEMORY", "USAGE", key) for key in client.ask("KEYS", "*"))
 
 
 class Memcached:
@@ -103,11 +102,8 @@ def memory_of(protocol, size, keys):
         if variant == "unlisted":
             continue
         with Stage(protocol) as stage:
-            # Redis allocates some memory at the first use of a command.
-            stage.clients[pool].run(pipelines(protocol, "SET", "first:", values[:PIPELINE]))
-            before = protocol.memory(stage.servers[pool])
             stage.clients[pool].run(pipelines(protocol, "SET", prefix, values))
-            result[variant] = (protocol.memory(stage.servers[pool]) - before) / keys
+            result[variant] = protocol.memory(stage.servers[pool]) / keys
             if variant == "compressed":
                 result["stored"] = stage.proxy.metric("quorate_compression_output_bytes_total") / keys
     return result

@@ -62,7 +62,7 @@ def write(results, kept):
         "## The servers' memory", "",
         f"Bytes for each of {effort['keys']:,} keys. The values are up to a quarter larger than their row says, because "
         "the servers round sizes up in such steps.",
-        "The memory is Redis' `used_memory`, or the chunks that memcached uses.", "",
+        "The memory is Redis' `MEMORY USAGE`, or the chunks that memcached uses.", "",
         "| server | JSON | value | value, compressed | memory, plain | memory, compressed | memory, encrypted |",
         "|---|--:|--:|--:|--:|--:|--:|", *of_all(memory_rows), "",
         "## The proxy's CPU time", "",
