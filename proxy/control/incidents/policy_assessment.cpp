@@ -32,7 +32,8 @@ constexpr std::array<DecodeErrorText, link::kDecodeErrorNames.size()> kDecodeErr
     {"values have the codec's header, but are malformed", kFindDirectWriter},
     {"encrypted values were changed, or copied from other keys", kFindDirectWriter},
     {"values were encrypted with a key that the pool does not have",
-     "add that key last to encrypt_keys at every proxy; the clients' errors name its id"},
+     "add that key last to encrypt_keys at every proxy, reload, and in a cluster run `quorate "
+     "apply`; the clients' errors name its id"},
     {"values are not encrypted, and encrypt is \"strict\"",
      "if they are older than their prefix in encrypt_prefixes, set encrypt = \"write\" until "
      "`quorate pool reencrypt` has run; if not, find who writes to the servers without a proxy"},
