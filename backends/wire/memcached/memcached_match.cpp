@@ -97,7 +97,14 @@ bool meta_matches(char verb, std::string_view words, TextReplyKind kind, std::st
   if (wants_key && is_base64) return shows_key(line, "k", key);
   const std::string_view shown = flag_among(line, 'k');
   if (shown.empty() ? wants_key : !wants_key || !is_same_key(shown.substr(1), key)) return false;
-  return flag_among(line, 'O') == flag_among(words, 'O');
+  const std::string_view opaque = flag_among(line, 'O');
+  // A client might believe a second key or opaque, and so take the value for that of another key.
+  const auto repeats = [line](std::string_view flag) {
+    if (flag.empty()) return false;
+    const auto end = static_cast<size_t>(flag.data() - line.data()) + flag.size();
+    return !flag_among(line.substr(end), flag.front()).empty();
+  };
+  return opaque == flag_among(words, 'O') && !repeats(shown) && !repeats(opaque);
 }
 
 }  // namespace

@@ -111,6 +111,13 @@ void CodecFilter::change_meta(wire::TextRequest& request, const relay::ListedKey
   hooked_.is_quiet = request.quiet;
   hooked_.vivifies = place_of_flag(request, "N") != 0;
   hooked_.may_stream = hooked_.wants_value && !key.is_strict();
+  if (hooked_.wants_size) {
+    // With the flag C, newer servers may leave out the value.
+    if (const size_t place = place_of_flag(request, "C"); place != 0) {
+      request.words.erase(request.words.begin() + static_cast<ptrdiff_t>(place));
+      request.as_is = false;
+    }
+  }
   if (hooked_.wants_value) return;
   request.words.emplace_back("v");  // only the value tells its size
   request.as_is = false;
@@ -121,6 +128,11 @@ void CodecFilter::note_retrieval(std::span<const std::string_view> keys) {
     const relay::ListedKey key = relay_.values.find(*session_, name);
     if (!serves(key)) return;
     note_key(HookedRequest::Kind::kRetrieval, key, name);
+  }
+  // A server could add a listed key to the reply, behind a large value.
+  if (keys.size() > 1 && hooked_.kind == HookedRequest::Kind::kNone && !session_->is_raw) {
+    hooked_.policy = relay_.values.of_any_key(*session_, "");
+    if (hooked_.policy.is_strict()) hooked_.kind = HookedRequest::Kind::kRetrieval;
   }
   hooked_.may_stream = keys.size() == 1 && !hooked_.policy.is_strict();
 }

@@ -67,7 +67,7 @@ void append_codec_error(std::string& out, const Session& session, const HookedRe
   out.append(sentence).append("\r\n");
 }
 
-void ReplyDecoder::begin(const Session& session, std::string_view note) {
+void ReplyDecoder::begin(Session& session, std::string_view note) {
   session_ = &session;
   request_ = hooked_request_of(note);
   note_ = note.substr(0, note.size() - sizeof request_);
@@ -83,8 +83,10 @@ void ReplyDecoder::next_key() {
 std::string_view ReplyDecoder::on_reply(Session& session, std::string_view note,
                                         std::string_view reply) {
   using enum HookedRequest::Kind;
-  if (reply.empty() || link::code_of_reply(session.flavor, reply)) return reply;
+  if (reply.empty()) return reply;
   begin(session, note);
+  const bool is_text = request_.kind != kBinaryGet && request_.kind != kDelete;
+  if (is_text && link::code_of_reply(session.flavor, reply)) return reply;
   switch (request_.kind) {
     case kRetrieval: return decode_retrieval(reply);
     case kMetaGet: return decode_meta(reply);
@@ -159,8 +161,13 @@ void ReplyDecoder::append_flags(std::string_view flags, size_t size) {
 
 std::string_view ReplyDecoder::decode_binary(std::string_view reply) {
   const wire::BinaryReplyHeader header = wire::read_binary_reply_header(reply.data());
-  if (header.status != BinaryStatusCode::kOk) return reply;
   next_key();
+  if (header.status != BinaryStatusCode::kOk) {
+    // Some clients ignore the status, and take the bytes behind a key for its value.
+    const bool has_only_key = reply.substr(wire::kBinaryHeaderBytes) == name_;
+    return header.extras_size == 0 && (header.key_size == 0 || has_only_key) ? reply
+                                                                             : fail(kUnfitReply);
+  }
   const bool shows_key =
       request_.opcode == BinaryOpcode::kGetK || request_.opcode == BinaryOpcode::kGetKQ ||
       request_.opcode == BinaryOpcode::kGatK || request_.opcode == BinaryOpcode::kGatKQ;
@@ -193,6 +200,8 @@ std::optional<std::string_view> ReplyDecoder::decode(std::string_view stored) {
                  relay_.values.limit_for(*session_, out_.size() + value.value().size())) {
     fail(*limit);
   } else {
+    if (value.value().size() > limits::kReadBytes)
+      relay_.output.note_large_value(*session_, value.value().size());
     return value.value();
   }
   return std::nullopt;

@@ -59,7 +59,7 @@ class ReplyDecoder final : public session::ReplyHandler {
   void trim() override;
 
  private:
-  void begin(const Session& session, std::string_view note);
+  void begin(Session& session, std::string_view note);
   /// Moves key_ and name_ to the note's next key.
   void next_key();
   std::string_view decode_retrieval(std::string_view reply);
@@ -76,7 +76,7 @@ class ReplyDecoder final : public session::ReplyHandler {
   relay::Core& relay_;
   std::string out_;
   // The state of one on_reply():
-  const Session* session_ = nullptr;
+  Session* session_ = nullptr;
   HookedRequest request_;
   std::string_view note_;
   relay::ListedKey key_;

@@ -32,12 +32,6 @@ uint32_t next_index_in(const session::Transaction& transaction) {
 
 }  // namespace
 
-bool CodecFilter::is_needed(const PoolPlan& pool) const {
-  return pool.has_policies() || std::ranges::any_of(pool.prefixes, [this](const auto& rule) {
-           return relay_.pools[rule.target_pool].plan->has_policies();
-         });
-}
-
 DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   Session& session = command.session;
   if (command.spec.id == RedisCommand::kExec) return exec(command, next);

@@ -20,7 +20,9 @@ class CodecFilter final : public Filter {
   CodecFilter(Core& relay, OwnReplies& replies)
       : relay_(relay), replies_(replies), decoder_(relay) {}
 
-  bool is_needed(const PoolPlan& pool) const override;
+  bool is_needed(const PoolPlan& pool) const override {
+    return relay_.values.has_listed_keys(pool);
+  }
   DispatchResult run(const Command& command, const Next& next) override;
 
  private:

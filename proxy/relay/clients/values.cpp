@@ -6,6 +6,12 @@
 
 namespace quorate::relay {
 
+bool Values::has_listed_keys(const PoolPlan& pool) const {
+  return pool.has_policies() || std::ranges::any_of(pool.prefixes, [this](const PrefixPlan& rule) {
+           return pools_[rule.target_pool].plan->has_policies();
+         });
+}
+
 ListedKey Values::find(const Session& session, std::string_view key) const {
   const PoolPlan* pool = pools_[session.listener_pool].plan.get();
   if (pool->routes_keys) {
