@@ -132,8 +132,12 @@ void orphans(const Call& call) {
 }
 
 void reload(const Call& call) {
+  const auto has = [&](const char* word) {
+    return call.request.body.find(word) != std::string::npos;
+  };
   const ReloadRequest request{.is_dry_run = call.request.path.ends_with("/check"),
-                              .allows_hidden_keys = call.request.body == kAllowHiddenKeys};
+                              .allows_hidden_keys = has(kAllowHiddenKeys),
+                              .force = has(kForcePolicies)};
   call.commands.reload(request, [respond = call.respond](const ReloadOutcome& outcome) {
     const auto body = json_of(ReloadReply{
         .ok = outcome.ok, .changes = outcome.changes, .diagnostics = outcome.diagnostics});

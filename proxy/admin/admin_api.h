@@ -47,12 +47,14 @@ struct Readiness {
   std::vector<std::string> lines;  ///< "[+]pool cache: 3 of 3 backends answer"
 };
 
-/// The body of a reload that starts new pools even if they hide keys.
+// The body of a reload has one of these words for each flag.
 inline constexpr const char* kAllowHiddenKeys = "allow-hidden-keys";
+inline constexpr const char* kForcePolicies = "force";
 
 struct ReloadRequest {
   bool is_dry_run = false;
-  bool allows_hidden_keys = false;
+  bool allows_hidden_keys = false;  ///< new pools start even if they hide keys
+  bool force = false;               ///< see control::refusal_for_policies()
 };
 
 struct ReloadOutcome {

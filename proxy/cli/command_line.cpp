@@ -676,6 +676,8 @@ int run_command_line(int argc, char** argv, std::string_view commit) {
   reload->add_flag("--dry-run", reload_options.dry_run,
                    "show the changes and try the new addresses, but change nothing");
   add_hidden_keys_flag(*reload, reload_options.allows_hidden_keys);
+  reload->add_flag("--force", reload_options.force,
+                   "also if it ends an encryption, or needs an earlier `pool reencrypt`");
   reload->callback([&] { result = run_reload(reload_options, std::cout, std::cerr); });
 
   ApplyOptions apply_options;

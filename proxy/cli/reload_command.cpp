@@ -12,8 +12,9 @@ base::Result<admin::ReloadReply, int> ask_for_reload(const ReloadOptions& option
                                                      std::ostream& err) {
   // A path of its own, because an older proxy would ignore a flag and reload.
   const char* path = options.dry_run ? "/api/v1/reload/check" : "/api/v1/reload";
-  const AdminAnswer answer = admin_post(
-      options.admin, path, options.allows_hidden_keys ? admin::kAllowHiddenKeys : "", err);
+  std::string flags = options.allows_hidden_keys ? admin::kAllowHiddenKeys : "";
+  if (options.force) flags.append(" ").append(admin::kForcePolicies);
+  const AdminAnswer answer = admin_post(options.admin, path, flags, err);
   if (answer.exit_code != kExitOk) return base::Failure{answer.exit_code};
   const auto read = admin::read_reply<admin::ReloadReply>(answer.body);
   if (!read.ok()) {

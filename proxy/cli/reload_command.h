@@ -14,6 +14,7 @@ struct ReloadOptions {
   std::string admin = "127.0.0.1:9180";
   bool dry_run = false;
   bool allows_hidden_keys = false;  ///< see control/inspection/hidden_keys.h
+  bool force = false;               ///< see control::refusal_for_policies()
 };
 
 /// Returns the reply to a reload that has succeeded. Otherwise prints why, and returns the exit

@@ -152,7 +152,8 @@ admin::ReloadOutcome Reloader::try_reload(const ReloadFiles& files, admin::Reloa
   }
 
   std::string why = control::refusal_for_reload(settings_, wanted, topology_.map());
-  if (why.empty()) why = control::refusal_for_policies(settings_, wanted);
+  if (why.empty())
+    why = control::refusal_for_policies(settings_, wanted, flags.force || is_dry_run);
   if (std::string upgrading = upgrader_.refusal_for_changes(); !upgrading.empty())
     why = std::move(upgrading);
   if (phase_ != control::Phase::kServing) why = "this process is stopping";

@@ -41,7 +41,7 @@ class PoliciesTest(BackupTest):
         with open(proxy.config, "w") as file:
             for name, *value in lines:
                 print(" = ".join([name, *([toml(settings[name])] if name in settings else value)]), file=file)
-        self.ok(proxy.reload())
+        self.ok(self.cli(proxy, "reload", "--force"))
 
     def reencrypt(self, proxy, *words, code=0, **variables):
         done = self.cli(proxy, "pool", "reencrypt", "-o", "json", *words, **variables)

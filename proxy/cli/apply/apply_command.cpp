@@ -314,8 +314,11 @@ class Applier {
     for (const std::string& pool : step.rewrites_first) {
       if (const int problem = reencrypt(pool); problem != kExitOk) return problem;
     }
-    const auto reply = ask_for_reload(
-        {.admin = sides_.admin, .allows_hidden_keys = options_.allows_hidden_keys}, err_);
+    const auto reply =
+        ask_for_reload({.admin = sides_.admin,
+                        .allows_hidden_keys = options_.allows_hidden_keys,
+                        .force = !step.rewrites_first.empty() || step.stores_plaintext},
+                       err_);
     if (!reply.ok()) return reply.error();
     ++done_;
     if (sides_.context.is_alone) return plan_rest();

@@ -43,7 +43,7 @@ class Backup {
     pool_.endpoint.is_memcached ? save_items() : save_records();
     const int64_t ended_ms = unix_ms();
     require_same_backends(pool_, options_, retry_policy_);
-    if (pool_.endpoint.is_raw) require_same_policies(pool_, find_pool(options_));
+    require_same_policies(pool_, find_pool(options_));
     const uint64_t bytes = archive_->finish();
     std::string report = fmt::format(
         "saved {} of pool {} in {} ({:.1f} MiB)\neach key is as it was at a moment between {} and "

@@ -68,6 +68,7 @@ class Restore {
     Input input = commands();
     pool_.endpoint.is_memcached ? restore_items(input) : restore_records(input);
     require_same_backends(pool_, options_, retry_policy_);
+    if (archive_.label().policies) require_same_policies(pool_, find_pool(options_));
     std::string report = fmt::format("restored {} into pool {}\n", keys_text(written_), pool_.name);
     if (kept_ != 0) {
       report += fmt::format("kept {} that the pool already had; --replace overwrites such keys\n",
@@ -187,15 +188,18 @@ class Restore {
     progress_.advance(all);
   }
 
+  static bool tells_of_damage(std::string_view error) {
+    return error.find(" cannot decrypt ") != error.npos ||
+           error.find(" cannot decode ") != error.npos;
+  }
+
   /// A value that was damaged on its server must not keep the others from being restored.
   template <class Value, class Write>
   void write_intact(std::span<const Value> values, const Write& write_some) {
     try {
       write_some(values);
     } catch (const Error& error) {
-      const std::string_view text = error.what();
-      if (text.find(" cannot decrypt ") == text.npos && text.find(" cannot decode ") == text.npos)
-        throw;
+      if (!tells_of_damage(error.what())) throw;
       if (values.size() == 1) {
         ++damaged_;
         return progress_.note(error.what());
@@ -230,11 +234,16 @@ class Restore {
       expired_ += std::erase_if(items, [now_s = unix_ms() / 1000](const Item& item) {
         return item.expires_s != 0 && item.expires_s <= now_s;
       });
-      write_intact(std::span<const Item>(items), [&](std::span<const Item> some) {
-        const uint64_t stored = store.write(some, !options_.replaces);
-        written_ += stored;
-        kept_ += some.size() - stored;
-      });
+      const uint64_t damaged_before = damaged_;
+      const uint64_t stored =
+          store.write(items, !options_.replaces, [this](const Item& item, std::string_view error) {
+            if (!tells_of_damage(error)) return false;
+            ++damaged_;
+            progress_.note(fmt::format("{}: {}", named_key(item.key), printable(error)));
+            return true;
+          });
+      written_ += stored;
+      kept_ += items.size() - stored - (damaged_ - damaged_before);
       progress_.advance(all);
     }
   }

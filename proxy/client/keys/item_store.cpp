@@ -71,7 +71,8 @@ void ItemStore::read(const Words& keys, const std::function<void(const Item&)>& 
   });
 }
 
-uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
+uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new,
+                          const std::function<bool(const Item&, std::string_view)>& skips) {
   uint64_t stored = 0;
   retry_policy_.run([&] {
     std::string requests;
@@ -81,7 +82,7 @@ uint64_t ItemStore::write(std::span<const Item> items, bool only_if_new) {
       const std::string line = server_.next_reply().line();
       if (line.starts_with("HD")) {
         ++stored;
-      } else if (!only_if_new || !line.starts_with("NS")) {
+      } else if (!(only_if_new && line.starts_with("NS")) && !skips(items.front(), line)) {
         server_.disconnect();
         server_.refuse(line, named_key(items.front().key));
       }

@@ -120,7 +120,7 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
                               std::string_view last) {
     return PolicyReplacement{fmt::format(
         "pool {0}: {1}. No cluster keeps this pool's stages, so take these steps, each at all "
-        "proxies: {2}, and reload; run quorate pool reencrypt -p {0}; {3}, and reload",
+        "proxies: {2}, and run quorate apply; {3}, and run quorate apply",
         pool, harm, first, last)};
   };
   for (const auto& [feature, prefix, stage] : before.prefixes) {
@@ -133,7 +133,8 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
         fmt::format("without a prefix of {}_prefixes, clients would get stored bytes. If that is a "
                     "mistake, put the prefix back",
                     config::stage_key(feature)),
-        encrypts ? R"(set encrypt = "read", which stores plaintext under all prefixes)"
+        encrypts ? R"(set encrypt = "read" (with several proxies, first "write"), which stores )"
+                   "plaintext under all prefixes"
                  : R"(set compress = "read")",
         "remove the prefix");
   }
@@ -144,7 +145,10 @@ PolicyReplacement judge_replacement(const std::string& pool, const cluster::KeyP
     if (was.encrypts()) continue;
     return refuse(
         R"(with encrypt = "strict", the values that are not encrypted yet would be errors)",
-        R"(set encrypt = "write" (with several proxies, first "read"))",
+        // "read" would end the encryption of the other prefixes.
+        before.of_any_key("").encrypts()
+            ? R"(set encrypt = "write" (before clients use the new prefix at several proxies))"
+            : R"(set encrypt = "write" (with several proxies, first "read"))",
         R"(set encrypt = "strict")");
   }
   for (const cluster::KeyId id : before.key_ids) {

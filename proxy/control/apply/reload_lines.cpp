@@ -161,9 +161,16 @@ std::string rewrite_line(const std::string& pool) {
          ": values that quorate pool reencrypt has not rewritten become unreadable";
 }
 
-std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted) {
+std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted,
+                                 bool force) {
   for (const config::PoolSettings& pool : wanted.pools) {
-    if (auto why = replacement_by_reload(running, pool).refusal; !why.empty()) return why;
+    PolicyReplacement replacement = replacement_by_reload(running, pool);
+    if (!replacement.refusal.empty()) return std::move(replacement.refusal);
+    if (force || !(replacement.needs_rewrite || replacement.stores_plaintext)) continue;
+    return fmt::format("pool {}: {}. Run quorate apply in place of the reload", pool.name,
+                       replacement.stores_plaintext
+                           ? "this file ends the encryption of some keys"
+                           : "this file needs all values to be rewritten first");
   }
   return {};
 }

@@ -33,7 +33,9 @@ std::vector<std::string> reload_lines(const config::Settings& running,
 /// Returns the line of a reload that is safe only if the values of the pool were rewritten.
 std::string rewrite_line(const std::string& pool);
 /// Returns why a pool whose key policies no cluster keeps cannot get those of `wanted`, or "".
-std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted);
+/// Only with `force` may the step end an encryption, or rely on an earlier `pool reencrypt`.
+std::string refusal_for_policies(const config::Settings& running, const config::Settings& wanted,
+                                 bool force);
 
 /// Gives `next` the entries of the servers that have left the file, but not yet the cluster. Until
 /// `quorate apply` has moved their keys, they need their password, TLS and database. Likewise, it
