@@ -139,6 +139,9 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
       if (plan.protocol == cluster::Protocol::kRedis) session.restrict_commands();
     });
   }
+  if (before != nullptr && plan.fence_item != before->fence_item) {
+    for (const cluster::BackendId node : plan.nodes) core_.backends[node].rollout_fence = 0;
+  }
   exits_.adopt(plan);
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {
     if (plan.follows_servers) core_.clients.on_keys_moved(id);

@@ -1,5 +1,7 @@
 #include "proxy/control/rollout/io/rollout_runner.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 #include <vector>
@@ -21,7 +23,9 @@ namespace {
 constexpr base::Duration kFenceRetry = std::chrono::milliseconds(300);
 constexpr base::Duration kFenceRenewal = std::chrono::seconds(10);
 /// The lease of the workers, and the time in which a proxy notices that it has no leader.
-constexpr base::Duration kMemcachedWait = relay::FenceLease::kLongest + std::chrono::seconds(1);
+constexpr base::Duration kMemcachedWait = relay::FenceLease::kLongest + std::chrono::seconds(2);
+/// A proxy without a session notes nothing. It gets this time for each state, before it is fenced.
+constexpr base::Duration kShortestState = std::chrono::milliseconds(200);
 
 struct ServerToFence {
   cluster::BackendSerial serial;
@@ -61,12 +65,26 @@ void fence_memcached(const keys::Endpoint& endpoint, const std::string& item, ui
   client::BlockingClient server(endpoint.address, config::Protocol::kMemcached,
                                 {.user = endpoint.user, .password = endpoint.password},
                                 endpoint.timeout);
-  std::string request;
-  memcached::append_set(request, memcached::CommandSet::kText, item, std::to_string(fence), 0);
-  server.send(request);
-  const std::string reply = server.receive();
-  if (!server.ok()) throw keys::Error(endpoint.name + ": " + server.problem());
-  if (!memcached::is_done(reply))
+  const auto ask = [&](const std::string& request) {
+    server.send(request);
+    std::string reply = server.receive();
+    if (!server.ok()) throw keys::Error(endpoint.name + ": " + server.problem());
+    return reply;
+  };
+  // The fence only rises, also if a former leader is late with an older one.
+  const std::string found = ask("gets " + item + "\r\n");
+  const auto present = memcached::value_in(found);
+  if (present && base::parse_integer<uint64_t>(*present).value_or(0) >= fence) return;
+  const std::string_view line = std::string_view(found).substr(0, found.find('\r'));
+  const std::string_view token = present ? line.substr(line.rfind(' ')) : "";
+  const bool has_token = present && token != " 0";  // a server with -C has none
+  const std::string value = std::to_string(fence);
+  const std::string reply = ask(fmt::format("{} {} 0 0 {}{}\r\n{}\r\n",
+                                            has_token ? "cas"
+                                            : present ? "set"
+                                                      : "add",
+                                            item, value.size(), has_token ? token : "", value));
+  if (!reply.starts_with("STORED"))
     throw keys::Error(endpoint.name + " refuses the fence: " + keys::printable(reply));
 }
 
@@ -86,13 +104,18 @@ void RolloutRunner::on_tick(const Tick& tick) {
         !fences_pool(map, pool, tick.membership.member_status())) {
       continue;
     }
+    Attempt& attempt = attempts_[serial];
+    if (const std::pair state(rollout.epoch, rollout.fencing_epoch); attempt.state != state) {
+      attempt.state = state;
+      attempt.not_before = tick.now + kShortestState;
+    }
+    if (tick.now < attempt.not_before) continue;
     if (rollout.state == cluster::RolloutState::kAdopting) {
       request(tick, {serial, rollout.epoch, cluster::RolloutState::kFencing});
       continue;
     }
     const relay::PoolPlan* served = topology_.plan().pool_named(pool.spec.name);
     if (served == nullptr || served->rollout != rollout) continue;
-    const Attempt& attempt = attempts_[serial];
     const base::Instant due = attempt.fencing_epoch != rollout.fencing_epoch ? base::Instant{}
                               : rollout.is_complete() ? attempt.ended + kFenceRenewal
                                                       : advance(tick, pool, attempt);
@@ -141,7 +164,8 @@ void RolloutRunner::begin_attempt(const cluster::Pool& pool) {
     target.endpoint.client_command = redis::CommandNames{own->rename_commands}("CLIENT");
     servers.insert(target.is_replica ? servers.end() : servers.begin(), std::move(target));
   }
-  Attempt& attempt = attempts_[pool.serial] = {pool.rollout.fencing_epoch};
+  Attempt& attempt = attempts_[pool.serial];
+  attempt = {.fencing_epoch = pool.rollout.fencing_epoch, .state = attempt.state};
   job_.start([this, &attempt, served, all = std::move(servers)] {
     for (const ServerToFence& server : all) {
       if (!job_.interruption().empty()) break;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <utility>
 
 #include "proxy/control/io/component.h"
 #include "proxy/control/io/job.h"
@@ -30,6 +31,8 @@ class RolloutRunner final : public Component {
     uint64_t fencing_epoch = 0;
     base::Instant ended = base::kNever;
     FenceResults results{};
+    std::pair<uint64_t, uint64_t> state{};  ///< the rollout's epoch and fencing epoch, as last seen
+    base::Instant not_before{};
   };
 
   /// Proposes what follows from the attempt. Returns the time for the next attempt.
