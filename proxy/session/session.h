@@ -316,13 +316,13 @@ struct Session : link::Channel, SlowPathFlags {
   /// replies would look like messages.
   bool in_subscriber_mode() const { return is_subscribed() && flavor == link::Flavor::kResp2; }
   bool uses_other_pool() const { return pool != listener_pool; }
-  /// Returns true if commands need extra checks, apart from the prefix rules.
+  /// Returns true if commands need extra checks, apart from prefix rules and key policies.
   bool needs_checks() const {
     return is_quorum() || !authenticated || user != nullptr || transaction != nullptr ||
-           in_subscriber_mode() || reads_replicas || is_canary || has_policies;
+           in_subscriber_mode() || reads_replicas || is_canary;
   }
   /// Recomputes `restricted`. Must be called whenever one of its inputs changes.
-  void restrict_commands() { restricted = needs_checks() || routes_keys; }
+  void restrict_commands() { restricted = needs_checks() || routes_keys || has_policies; }
   void note_lent() {
     has_lent = side != nullptr || pin != nullptr || tracking != nullptr || monitor != nullptr;
     if (!has_lent) buffers_lent = false;

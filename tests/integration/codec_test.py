@@ -205,6 +205,28 @@ class StoredValues(CodecTest):
         self.assert_error(client.ask_all([("MULTI",), *[("STRLEN", "z:1")] * 400, ("EXEC",)])[-1], b"too large")
         self.assertEqual(client.ask("STRLEN", "z:1"), len(value))
 
+    def test_a_client_may_write_a_whole_pipeline_before_it_reads(self):
+        _, client, _ = self.pool()
+        value, name = document(2000), "z:" + "n" * 1500
+        client.ask("SET", name, value)
+        self.assertTrue(client.ask_all([("GET", name)] * 12_000) == [value] * 12_000)
+
+    def test_large_values_stream_or_stay_uncompressed_within_small_limits(self):
+        _, client, _ = self.pool(max_split="1MiB", max_client_output="1MiB")
+        for key, size in (("other", 3_000_000), ("z:1", 800_000)):
+            value = document(size)
+            self.assertEqual(client.ask("SET", key, value), b"OK")
+            self.assertTrue(client.ask("GET", key) == value)
+        self.assertTrue(client.ask_all([("GET", "s:none"), ("GET", "z:1"), ("GET", "z:1")]) == [None, value, value])
+
+    def test_the_work_for_damaged_frames_has_a_bound(self):
+        proxy, client, server = self.pool()
+        client.ask("SET", "z:1", b"x" * (1 << 20))
+        server.ask("SET", "z:1", server.ask("GET", "z:1")[:-4] + b"0000")
+        self.assert_error(client.ask("GET", "z:1"), b"cannot decode the stored value")
+        self.assert_error(client.ask("MGET", *["z:1"] * 1000), b"too large")
+        wait_until(lambda: 1 < proxy.metric("quorate_value_decode_errors_total") < 40, "few errors")
+
     def test_the_largest_value_that_is_stored_can_be_read(self):
         _, client, _ = self.pool(max_client_output="2MiB")
         refusal = client.ask("SET", "s:1", b"x" * (1 << 20))
@@ -212,6 +234,15 @@ class StoredValues(CodecTest):
         value = b"x" * (int(refusal.split(b"most ")[1].split()[0]) - 49)
         self.assertEqual(client.ask("SET", "s:1", value), b"OK")
         self.assertTrue(client.ask("GET", "s:1") == value)
+
+    def test_with_all_keys_listed_the_commands_without_keys_still_work(self):
+        server = self.redis(program=harness.newer_redis("8.8"))
+        proxy = self.quorate({"p": {"backends": [server.address], **POLICIES, "compress_prefixes": [], "encrypt_prefixes": [""]}})
+        client = self.client(proxy.address())
+        for words in ("CLIENT SETINFO LIB-NAME x", "WAITAOF 0 0 0", "SCAN 0 MATCH *", "SPUBLISH news x", "COMMAND DOCS get", "SELECT 1"):
+            self.assertNotIsInstance(client.ask(*words.split()), Error, words)
+        for words in ("MSETEX 1 k v", "SET k v IFEQ old", "DELEX k IFEQ old", "HSETEX k FIELDS 1 f v"):
+            self.assert_error(client.ask(*words.split()), b"encrypt_prefixes")
 
     def test_a_tracking_client_gets_the_value_and_then_its_invalidation(self):
         _, client, server = self.pool()

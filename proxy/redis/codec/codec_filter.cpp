@@ -22,6 +22,16 @@ std::string refusal_under(const Command& command, cluster::KeyPolicy policy,
       .append(policy.setting());
 }
 
+/// Returns true if a server has described the command. Such a description may be a lie.
+bool is_learned(const Command& command) {
+  const wire::CommandSpec& spec = command.spec;
+  const auto id = static_cast<size_t>(spec.id);
+  if (id < wire::kRedisCommandCount && &spec == &wire::redis_command_table()[id]) return false;
+  // The proxy knows these newer commands itself.
+  return !wire::is_option(command.arguments[0], "CLIENT") &&
+         !wire::is_option(command.arguments[0], "WAITAOF");
+}
+
 /// Returns the index of the next command in the servers' reply to EXEC. That reply lacks the
 /// commands that the proxy answers.
 uint32_t next_index_in(const session::Transaction& transaction) {
@@ -38,7 +48,8 @@ DispatchResult CodecFilter::run(const Command& command, const Next& next) {
   if (command.spec.id == RedisCommand::kMulti && session.hooks != nullptr && !in_multi(session))
     session.hooks->exec_note.clear();
   // The keys of SPUBLISH and SSUBSCRIBE are channels.
-  if (command.spec.categories.has(wire::AclCategory::kPubsub)) return next(command);
+  if (command.spec.categories.has(wire::AclCategory::kPubsub) && !is_learned(command))
+    return next(command);
 
   const wire::KeyWalk keys(command.spec, command.arguments);
   frame_.clear();
@@ -73,9 +84,8 @@ std::optional<std::string> CodecFilter::refusal_of_undeclared(const Command& com
                                                               const wire::KeyWalk& keys) const {
   const Arguments arguments = command.arguments;
   const bool has_unknown_keys = keys.error() == wire::KeyError::kAskServer;
-  // A server has told where the keys of a learned command are. COMMAND GETKEYS shows it a command.
-  const bool may_leak = command.spec.id == RedisCommand::kUnknown ||
-                        command.spec.id == RedisCommand::kCommandGetkeys ||
+  // COMMAND GETKEYS shows the server a whole command.
+  const bool may_leak = is_learned(command) || command.spec.id == RedisCommand::kCommandGetkeys ||
                         command.spec.id == RedisCommand::kCommandGetkeysandflags;
   for (size_t i = 1; (has_unknown_keys || may_leak) && i < arguments.size(); ++i) {
     const relay::ListedKey key = relay_.values.find(command.session, arguments[i]);

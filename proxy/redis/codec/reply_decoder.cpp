@@ -1,5 +1,6 @@
 #include "proxy/redis/codec/reply_decoder.h"
 
+#include <algorithm>
 #include <cstring>
 
 #include "backends/wire/resp_cursor.h"
@@ -42,7 +43,7 @@ std::string_view ReplyDecoder::on_reply(Session& session, std::string_view note,
   session_ = &session;
   note_ = note;
   exceeded_.reset();
-  measured_bytes_ = 0;
+  unsent_bytes_ = 0;
   out_.clear();
   next_place();
   if (place_->command == ValuePlace::kNone) {
@@ -102,19 +103,20 @@ void ReplyDecoder::decode_value(std::string_view reply) {
     return;
   }
   const auto value = relay_.values.decode(place.key, name, stored.text);
-  if (!value) {
-    wire::append_error(
-        out_, "ERR " + value.error() + (place.is_write ? "; the command was executed" : ""));
-    return;
-  }
-  const size_t size = value.value().size();
-  if (place.is_length) measured_bytes_ += size;
-  exceeded_ =
-      relay_.values.limit_for(*session_, out_.size() + (place.is_length ? measured_bytes_ : size));
+  const size_t size = value ? value.value().size() : 0;
+  const bool is_sent = value && !place.is_length;
+  const bool was_wasted = !value && codec::format_of(stored.text) == codec::Format::kCompressed;
+  if (!is_sent) unsent_bytes_ += was_wasted ? codec::kMaxCompressedValue : size;
+  const size_t work = std::max(out_.size() + (is_sent ? size : 0), unsent_bytes_);
+  // A single error is more useful than the name of a limit.
+  if (value || unsent_bytes_ > codec::kMaxCompressedValue)
+    exceeded_ = relay_.values.limit_for(*session_, work);
   if (exceeded_) return;
   if (size > limits::kReadBytes) relay_.output.note_large_value(*session_, size);
-  if (place.is_length) return wire::append_integer(out_, static_cast<int64_t>(size));
-  wire::append_bulk(out_, value.value());
+  if (is_sent) return wire::append_bulk(out_, value.value());
+  if (value) return wire::append_integer(out_, static_cast<int64_t>(size));
+  wire::append_error(out_,
+                     "ERR " + value.error() + (place.is_write ? "; the command was executed" : ""));
 }
 
 std::string_view ReplyDecoder::on_too_large(Session&, std::string_view note,

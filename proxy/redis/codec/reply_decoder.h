@@ -54,7 +54,7 @@ class ReplyDecoder final : public session::ReplyHandler {
   std::string_view note_;
   std::optional<ValuePlace> place_;
   std::string_view name_;
-  size_t measured_bytes_ = 0;  // of the values for STRLEN; the limits also bound the work
+  size_t unsent_bytes_ = 0;  // decoded for STRLEN or in vain; the limits also bound this work
   std::optional<link::ClientLimit> exceeded_;
 };
 

@@ -50,6 +50,8 @@ void ClientReader::consume_slow_path(Session& session, const char* begin, const 
     if (!session.authenticated) return clients_.cut_off(session);
     session.pacing.limit_credit(session.held_bytes());
     session.pacing.on_sent_without_reading(fresh);
+    if (session.hooks != nullptr) output_.run_due_hooks(session);
+    if (session.dead) return;
   }
   if (session.wait == Wait::kNone && session.backlog == nullptr) {
     meter_.on_arrival(session);

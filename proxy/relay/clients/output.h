@@ -81,6 +81,9 @@ class Output {
 
   /// Drops `count` bytes that the socket has taken from the session's output.
   void on_sent(Session& session, size_t count);
+  /// Runs the hooks of the oldest slots, while their replies are complete and the client has room.
+  /// REQUIRES: the session has hooks.
+  void run_due_hooks(Session& session);
   /// Enforces max_client_output, and restarts all work that the session has room for again.
   void pace(Session& session);
   /// Enforces max_client_output for split commands. The `exempt` bytes belong to one reply, which
@@ -98,8 +101,6 @@ class Output {
   void put(Session& session, uint32_t slot, const char* bytes, size_t count, bool last);
   void fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last);
   void collect(Session& session, session::HookedSlot& hooked, std::string_view bytes, bool last);
-  /// Runs the hooks of the oldest slots, while their replies are complete and the client has room.
-  void run_due_hooks(Session& session);
   void run_hooks(Session& session, session::HookedSlot& hooked, std::string_view reply);
   void after_fill(Session& session, size_t count, bool last);
   void after_fill_of_waiting(Session& session, size_t count, bool last);

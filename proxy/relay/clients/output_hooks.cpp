@@ -24,6 +24,14 @@ bool may_run_hooks(const Session& session, uint32_t slot) {
   return session.slots.is_head(slot) && session.output.size() <= session.pacing.high_water();
 }
 
+bool needs_reply(const HookedSlot& hooked, std::string_view start) {
+  bool is_needed = hooked.exceeded.has_value();
+  for_each_hook(hooked, [&](session::ReplyHandler& handler, std::string_view note) {
+    is_needed = is_needed || handler.needs_reply(note, start);
+  });
+  return is_needed;
+}
+
 std::string_view call_handlers(Session& session, const HookedSlot& hooked, std::string_view reply) {
   std::optional<link::ClientLimit> exceeded = hooked.exceeded;
   for_each_hook(hooked, [&](session::ReplyHandler& handler, std::string_view note) {
@@ -59,18 +67,17 @@ std::optional<link::ClientLimit> hooked_reply_limit(const PoolPlan& pool, const 
 
 void Output::fill_hooked(Session& session, uint32_t slot, std::string_view bytes, bool last) {
   HookedSlot* hooked = session.dead ? nullptr : session.hooks->find(slot);
-  const bool is_first = hooked != nullptr && hooked->state == HookedSlot::State::kWaiting;
-  // The reply of a later slot may be taken back, and the retry may get a value that needs the hook.
-  if (is_first && !last && session.slots.is_head(slot)) {
-    bool is_needed = false;
-    for_each_hook(*hooked, [&](session::ReplyHandler& handler, std::string_view note) {
-      is_needed = is_needed || handler.needs_reply(note, bytes);
-    });
-    if (!is_needed) session.hooks->remove(*std::exchange(hooked, nullptr));
+  // Only the oldest slot streams. The reply of another slot may still be taken back.
+  if (hooked != nullptr && !last && session.slots.is_head(slot) &&
+      !needs_reply(*hooked, hooked->reply.empty() ? bytes : hooked->reply)) {
+    const std::string start = take_reply(session, *hooked);
+    session.hooks->remove(*std::exchange(hooked, nullptr));
+    put(session, slot, start.data(), start.size(), false);
+    if (session.dead) return;
   }
   if (hooked == nullptr) {
     put(session, slot, bytes.data(), bytes.size(), last);
-  } else if (is_first && last && may_run_hooks(session, slot)) {
+  } else if (last && hooked->state == HookedSlot::State::kWaiting && may_run_hooks(session, slot)) {
     run_hooks(session, *hooked, bytes);
   } else {
     collect(session, *hooked, bytes, last);
@@ -93,9 +100,14 @@ void Output::collect(Session& session, HookedSlot& hooked, std::string_view byte
 void Output::run_due_hooks(Session& session) {
   while (!session.dead && may_run_hooks(session, session.slots.head())) {
     HookedSlot* hooked = session.hooks->find(session.slots.head());
-    if (hooked == nullptr || hooked->state != HookedSlot::State::kComplete) return;
+    if (hooked == nullptr || hooked->state != HookedSlot::State::kComplete) break;
     run_hooks(session, *hooked, take_reply(session, *hooked));
   }
+  // A collected reply may have become the oldest. No output of it would restart its link.
+  if (!session.has_lent || session.dead) return;
+  session.for_each_lent([&](link::Link& lent) {
+    if (!lent.wants_reading) update_flow(session, lent);
+  });
 }
 
 void Output::run_hooks(Session& session, HookedSlot& hooked, std::string_view reply) {

@@ -37,24 +37,27 @@ cluster::KeyPolicy Values::of_any_key(const Session& session, std::string_view s
 
 std::optional<std::string> Values::refusal_for(const ListedKey& key) const {
   const PoolPlan& pool = *pools_[key.pool].plan;
-  if (!key.encrypt || pool.keyring.missing.empty()) return std::nullopt;
+  const codec::Keyring& keyring = pool.keyring;
+  if (!key.encrypt || (keyring.missing.empty() && !keyring.keys.empty())) return std::nullopt;
   return "this proxy does not serve the encrypt_prefixes of pool " + pool.name +
-         ": its encrypt_keys lacks the key " + to_string(pool.keyring.missing.front());
+         ": its encrypt_keys lacks " +
+         (keyring.missing.empty() ? "a key" : "the key " + to_string(keyring.missing.front()));
 }
 
 Values::Result Values::encode(const Session& session, const ListedKey& key, std::string_view name,
                               std::string_view value) {
   const PoolPlan& pool = *pools_[key.pool].plan;
-  const std::string_view stored = codec_.encode(key, pool.keyring, name, value);
-  if (stored.size() > value.size()) {
-    // The proxy must be able to read the value again, also with its framing.
-    const size_t hooked = pools_[session.listener_pool].plan->limits.max_hooked_reply();
-    const size_t max = std::min<size_t>(pool.limits.max_value, hooked - limits::kReplyFraming);
-    if (stored.size() > max) {
-      return base::Failure{"a stored value under " + std::string(key.setting()) +
-                           " may have at most " + std::to_string(max) +
-                           " bytes: see max_value, max_split and max_client_output"};
-    }
+  // The proxy must be able to read the value again, also with its framing.
+  const size_t max_read =
+      pools_[session.listener_pool].plan->limits.max_hooked_reply() - limits::kReplyFraming;
+  cluster::KeyPolicy policy = key;
+  if (value.size() > max_read) policy.compress.reset();
+  const std::string_view stored = codec_.encode(policy, pool.keyring, name, value);
+  const size_t max = std::min<size_t>(pool.limits.max_value, max_read);
+  if (stored.size() > value.size() && stored.size() > max) {
+    return base::Failure{"a stored value under " + std::string(key.setting()) +
+                         " may have at most " + std::to_string(max) +
+                         " bytes: see max_value, max_split and max_client_output"};
   }
   if (key.compresses()) {
     if (uncounted_.empty() || uncounted_.back().pool != key.pool)
