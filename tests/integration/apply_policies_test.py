@@ -49,6 +49,8 @@ class Policies(ApplyTest):
         self.assertEqual(self.found_keys(b.proxy), len(KEYS))
         self.assertEqual(self.applied(a)[-2:], ["pool reencrypt --pool p", f"pool rollout --pool p --keys {NEW_ID}"])
         self.assertEqual((self.stored(server), self.found_keys(b.proxy)), ({NEW_ID}, len(KEYS)))
+        wait_until(lambda: f"lack the key {OLD_ID}" in a.cli("pool", "rollout", "--keys", f"{NEW_ID},{OLD_ID}", "--dry-run").stderr,
+                   "the old key to be retired")
 
         self.edit(members, encrypt_prefixes=[], encrypt_keys=[])
         self.assertIn("--allow-plaintext", self.refused(a))

@@ -242,9 +242,9 @@ class SlowBackends(Attacks, Test):
 
 class OneClient(Test):
     def pool(self, max_memory, workers=2, **settings):
-        servers = [self.redis() for _ in range(3)]
-        return self.quorate({"p": {"backends": [one.address for one in servers], **LONG_TIMEOUTS, **settings}},
-                            workers, top={"max_memory": max_memory})
+        # With names, the same keys are on different servers in each run. A reply of one server would stream.
+        backends = [{"address": self.redis().address, "name": name} for name in ("one", "two", "three")]
+        return self.quorate({"p": {"backends": backends, **LONG_TIMEOUTS, **settings}}, workers, top={"max_memory": max_memory})
 
     @slow
     def test_an_mset_of_63_mb_takes_less_than_three_times_its_size_and_gives_it_back(self):

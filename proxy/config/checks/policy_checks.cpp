@@ -31,7 +31,12 @@ void check_prefix_list(const std::string& key, const std::vector<std::string>& l
                        const PoolSettings& pool, const TableFindings& table) {
   constexpr size_t kLongestMemcachedKey = 250;
   check_entries(key, list, cluster::kMaxListedPrefixes, table);
-  for (size_t i = 0; i < list.size() && pool.protocol == Protocol::kMemcached; ++i) {
+  for (size_t i = 0; i < list.size(); ++i) {
+    if (list[i].ends_with('*')) {
+      table.warning(entry_path(key, i),
+                    key + ": a prefix is no pattern, so this covers only keys with a \"*\" there");
+    }
+    if (pool.protocol != Protocol::kMemcached) continue;
     if (list[i].size() > kLongestMemcachedKey) {
       table.error(entry_path(key, i), key + ": a key of memcached has at most 250 bytes");
     } else if (list[i].find(' ') != std::string::npos) {
@@ -48,7 +53,12 @@ void check_encryption(Scope scope, const PoolSettings& pool, const TableFindings
     table.error(entry_path("encrypt_keys", i),
                 "encrypt_keys: a proxy needs the key itself, not its id; write \"${file:/path}\"");
   }
-  if (pool.encrypt_prefixes.empty()) return;
+  if (pool.encrypt_prefixes.empty()) {
+    if (pool.encrypt_keys.empty()) return;
+    return table.warning("encrypt_keys",
+                         "encrypt_keys: nothing is encrypted without encrypt_prefixes; [\"\"] "
+                         "there means all keys");
+  }
   if (pool.encrypt_keys.empty()) {
     table.error("encrypt_prefixes",
                 "encrypt_prefixes: needs encrypt_keys = [\"${file:/path}\"]; `openssl rand -base64 "
@@ -83,6 +93,23 @@ void check_encryption_under_rules(const Settings& settings, const PoolSettings& 
   }
 }
 
+void check_encryption_on_shared_servers(const Settings& settings, const PoolSettings& pool,
+                                        const TableFindings& table) {
+  if (pool.encrypt_prefixes.empty()) return;
+  const auto is_same = [](const BackendSettings& one, const BackendSettings& other) {
+    return one.address == other.address && one.db == other.db;
+  };
+  for (const PoolSettings& other : settings.pools) {
+    if (!newly_plain_keys(pool.policies(), other.policies()) ||
+        std::ranges::find_first_of(pool.backends, other.backends, is_same) == pool.backends.end()) {
+      continue;
+    }
+    return table.warning("encrypt_prefixes",
+                         "encrypt_prefixes: the pool " + other.name +
+                             " uses the same server, and would store these keys as plaintext");
+  }
+}
+
 }  // namespace
 
 void check_policies(const Settings& settings, Scope scope, const PoolSettings& pool,
@@ -97,6 +124,7 @@ void check_policies(const Settings& settings, Scope scope, const PoolSettings& p
   }
   check_encryption(scope, pool, table);
   check_encryption_under_rules(settings, pool, table);
+  check_encryption_on_shared_servers(settings, pool, table);
   if (!pool.compress_prefixes.empty() &&
       pool.limits.max_hooked_reply() < codec::kMinCompressedValue + limits::kReplyFraming) {
     table.warning("max_split",

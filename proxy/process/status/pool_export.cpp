@@ -111,7 +111,8 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
   for (const cluster::KeyId id : policies.key_ids)
     ids.push_back(std::string(config::kKeyIdMark) + to_string(id));
   if (ids.empty()) return text;
-  return text + "encrypt_keys = " + config::toml_of(ids) + "  # a proxy's own file has the keys\n";
+  return text + "encrypt_keys = " + config::toml_of(ids) + 
+         "  # only ids: in a proxy's own file, keep the line that has the keys\n";
 }
 
 std::string exported_pool(const cluster::ClusterMap& map, const cluster::Pool& pool,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "proxy/config/policies.h"
 #include "proxy/relay/backends/fence_lease.h"
 
 namespace quorate::control {
@@ -13,8 +14,11 @@ void PolicyReporter::on_plan() {
     const auto own =
         std::ranges::find(settings_.pools, pool.spec.name, &config::PoolSettings::name);
     if (own == settings_.pools.end() || own->protocol != pool.spec.protocol) continue;
-    keys_.push_back({serial});
-    for (const codec::Key& key : own->available_keys()) keys_.back().ids.push_back(key.id);
+    keys_.push_back({serial, config::ids_of_entries(own->encrypt_keys)});
+    // A key that has left both the file and the map is retired, and no rollout may bring it back.
+    for (const cluster::KeyId id : config::ids_of_entries(own->leaving_keys)) {
+      if (std::ranges::count(pool.spec.policies.key_ids, id) != 0) keys_.back().ids.push_back(id);
+    }
   }
 }
 

@@ -68,6 +68,8 @@ void fence_memcached(const keys::Endpoint& endpoint, const std::string& item, ui
   const auto ask = [&](const std::string& request) {
     server.send(request);
     std::string reply = server.receive();
+    // The value and "END" are two more lines.
+    for (int line = 0; line < 2 && reply.starts_with("VALUE "); ++line) reply += server.receive();
     if (!server.ok()) throw keys::Error(endpoint.name + ": " + server.problem());
     return reply;
   };
