@@ -14,23 +14,37 @@ namespace {
 
 constexpr size_t kComparedKeys = 20'000;
 
-/// Returns the owner of each sampled key: its shard, or else its server.
-std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
-                                        cluster::PoolSerial serial) {
+/// What decides the owner of a key: its shard, or else its server.
+struct Ownership {
+  ring::PlacementSpec spec{};
+  std::vector<ring::RingNode> nodes{};
+  std::vector<std::string> owners{};  ///< one for each node
+
+  bool operator==(const Ownership&) const = default;
+};
+
+Ownership ownership_of(const cluster::ClusterMap& map, cluster::PoolSerial serial) {
   const auto pool = map.pools.find(serial);
   if (pool == map.pools.end()) return {};
   const cluster::PoolView view = cluster::view_of(map, pool->second);
-  std::vector<ring::RingNode> nodes;
-  for (const cluster::BackendView& one : view.nodes) nodes.push_back(one.node);
-  const auto placement = ring::Placement::build(view.spec, nodes);
+  Ownership ownership{view.spec};
+  for (const cluster::BackendView& one : view.nodes) {
+    ownership.nodes.push_back(one.node);
+    ownership.owners.push_back(pool->second.shards.empty() ? map.backends.at(one.server).spec.name
+                                                           : one.node.name);
+  }
+  return ownership;
+}
+
+std::vector<std::string> sampled_owners(const Ownership& ownership) {
+  if (ownership.nodes.empty()) return {};
+  const auto placement = ring::Placement::build(ownership.spec, ownership.nodes);
   if (placement.empty()) return {};
-  const bool has_shards = !pool->second.shards.empty();
   std::vector<std::string> owners;
   for (size_t i = 0; i < kComparedKeys; ++i) {
-    const auto member = placement.explain(fmt::format("key:{}", i)).node;
-    if (!member) return {};
-    const cluster::BackendView& owner = view.nodes[*member];
-    owners.push_back(has_shards ? owner.node.name : map.backends.at(owner.server).spec.name);
+    const auto node = placement.explain(fmt::format("key:{}", i)).node;
+    if (!node) return {};
+    owners.push_back(ownership.owners[*node]);
   }
   return owners;
 }
@@ -38,8 +52,11 @@ std::vector<std::string> sampled_owners(const cluster::ClusterMap& map,
 /// Returns the share of the pool's keys that get another server, from 0 to 1.
 double moved_share(const cluster::ClusterMap& before, const cluster::ClusterMap& after,
                    cluster::PoolSerial pool) {
-  const auto was = sampled_owners(before, pool);
-  const auto is = sampled_owners(after, pool);
+  const Ownership former = ownership_of(before, pool);
+  const Ownership next = ownership_of(after, pool);
+  if (former == next) return 0;
+  const auto was = sampled_owners(former);
+  const auto is = sampled_owners(next);
   if (was.empty() || is.empty()) return was.size() == is.size() ? 0 : 1;
   size_t moved = 0;
   for (size_t i = 0; i < was.size(); ++i) moved += was[i] != is[i] ? 1 : 0;

@@ -111,7 +111,7 @@ std::string exported_policies(const cluster::KeyPolicies& policies) {
   for (const cluster::KeyId id : policies.key_ids)
     ids.push_back(std::string(config::kKeyIdMark) + to_string(id));
   if (ids.empty()) return text;
-  return text + "encrypt_keys = " + config::toml_of(ids) + 
+  return text + "encrypt_keys = " + config::toml_of(ids) +
          "  # only ids: in a proxy's own file, keep the line that has the keys\n";
 }
 
