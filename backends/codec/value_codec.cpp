@@ -45,6 +45,13 @@ std::optional<KeyId> key_id_of(std::string_view stored) {
   return KeyId{id};
 }
 
+size_t decompression_work(std::string_view stored) {
+  if (format_of(stored) != Format::kCompressed) return 0;
+  stored.remove_prefix(kHeaderBytes);
+  const uint64_t size = ZSTD_getFrameContentSize(stored.data(), stored.size());
+  return size <= kMaxCompressedValue ? size : 0;
+}
+
 std::string describe(DecodeError error, std::string_view stored) {
   switch (error) {
     case DecodeError::kMalformed: break;

@@ -48,6 +48,8 @@ inline constexpr size_t kMaxCompressedValue = limits::kMiB;
 std::optional<Format> format_of(std::string_view stored);
 /// Returns nullopt unless the value begins like an encrypted one.
 std::optional<KeyId> key_id_of(std::string_view stored);
+/// Returns the most bytes that an attempt to decompress the value makes; 0 for another format.
+size_t decompression_work(std::string_view stored);
 
 enum class DecodeError : uint8_t {
   kMalformed,

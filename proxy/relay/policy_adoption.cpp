@@ -22,6 +22,7 @@ uint32_t end_of_values(const Session& session) {
 }  // namespace
 
 void PolicyAdoption::adopt(const ServingPlan* former) {
+  note_rules();
   for (const auto& pool : core_.pools.plan().pools) {
     if (pool == nullptr) continue;
     const PoolPlan* before = former != nullptr && pool->id < former->pools.size()
@@ -41,9 +42,19 @@ void PolicyAdoption::adopt(const ServingPlan* former) {
   on_time();
 }
 
+void PolicyAdoption::note_rules() {
+  const auto& pools = core_.pools.plan().pools;
+  const auto is_gone = [&](cluster::PoolId id) { return id >= pools.size() || !pools[id]; };
+  std::erase_if(routes_, [&](auto route) { return is_gone(route.first) || is_gone(route.second); });
+  for (const auto& pool : pools) {
+    if (pool == nullptr) continue;
+    for (const PrefixPlan& rule : pool->prefixes) routes_.emplace(pool->id, rule.target_pool);
+  }
+}
+
 void PolicyAdoption::note_sessions(cluster::PoolId pool) {
   core_.clients.for_each([&](Session& session) {
-    if (session.listener_pool != pool && !session.routes_keys) return;
+    if (session.listener_pool != pool && !routes_.contains({session.listener_pool, pool})) return;
     const bool in_multi = session.transaction != nullptr && session.transaction->open;
     if (in_multi) session.transaction->has_old_policies = true;
     sessions_.push_back({session.id, pool, core_.turn.now(), end_of_values(session), in_multi});

@@ -6,6 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "consensus/base/time.h"
@@ -31,6 +33,7 @@ class PolicyAdoption {
     bool in_multi;  ///< the transaction is old too, so `end` is not known yet
   };
 
+  void note_rules();
   void note_sessions(cluster::PoolId pool);
   void end_old_commands(cluster::PoolId pool);
   /// Returns true if the session has no old command left. A deadline that is over ends them.
@@ -38,6 +41,8 @@ class PolicyAdoption {
 
   Core& core_;
   std::vector<OldSession> sessions_;
+  /// A listener's pool, and a pool that one of its rules has named. A command may outlast its rule.
+  std::set<std::pair<cluster::PoolId, cluster::PoolId>> routes_;
 };
 
 }  // namespace quorate::relay

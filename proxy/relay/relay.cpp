@@ -140,7 +140,9 @@ void Relay::adopt_pool(cluster::PoolId id, Primaries::Changes& changes) {
     });
   }
   if (before != nullptr && plan.fence_item != before->fence_item) {
-    for (const cluster::BackendId node : plan.nodes) core_.backends[node].rollout_fence = 0;
+    core_.backends.for_each([id](link::Backend& backend) {
+      if (backend.pool() == id) backend.rollout_fence = 0;
+    });
   }
   exits_.adopt(plan);
   if (plan.epoch != (before != nullptr ? before->epoch : 0)) {

@@ -4,6 +4,7 @@ import base64
 import hmac
 import json
 import random
+import time
 from pathlib import Path
 
 from cryptography.hazmat.primitives import cmac
@@ -133,6 +134,21 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
         self.assertEqual(self.client(servers[0].address).ask("GET", "z:1"), MAGIC)
         self.assertEqual(decrypt(b"s:2", self.client(servers[1].address).ask("GET", "s:2")), large)
 
+    @slow
+    def test_new_lists_end_a_transaction_only_where_it_can_use_their_pool(self):
+        pools = {name: {"backends": [self.redis().address]} for name in ("near", "far", "changed", "other")}
+        pools["near"]["rule"] = [{"prefix": "z:", "pool": "changed"}]
+        pools["far"]["rule"] = [{"prefix": "z:", "pool": "other"}]
+        proxy = self.quorate(pools, workers=1)
+        near, far, own = (self.client(proxy.address(name)) for name in ("near", "far", "changed"))
+        for client in (near, far, own):
+            self.assertEqual(client.ask_all([("MULTI",), ("SET", "z:1", "x")]), [b"OK", b"QUEUED"])
+        config = Path(proxy.config)
+        config.write_text(config.read_text().replace("[pool.changed]\n", '[pool.changed]\ncompress_prefixes = ["z:"]\n'))
+        self.assertEqual(proxy.reload().returncode, 0)
+        time.sleep(2.5 * harness.TIME_FACTOR)  # an open MULTI has 2 s
+        self.assertEqual([str(client.ask("EXEC")).count("TRYAGAIN") for client in (near, far, own)], [1, 0, 1])
+
     def with_shards(self, consistency, **settings):
         shards = self.shard_servers(2)
         member, = self.found_with_shards(shards, consistency, **POLICIES, **settings)
@@ -226,6 +242,10 @@ class StoredValues(CodecTest):
         self.assert_error(client.ask("GET", "z:1"), b"cannot decode the stored value")
         self.assert_error(client.ask("MGET", *["z:1"] * 1000), b"too large")
         wait_until(lambda: 1 < proxy.metric("quorate_value_decode_errors_total") < 40, "few errors")
+        client.ask("MSET", "z:1", document(2048), "z:2", "good")
+        server.ask("SET", "z:1", server.ask("GET", "z:1")[:-4] + b"0000")
+        replies = client.ask("MGET", *["z:1"] * 100, "z:2")
+        self.assertEqual((set(map(type, replies[:-1])), replies[-1]), ({Error}, b"good"))
 
     def test_the_largest_value_that_is_stored_can_be_read(self):
         _, client, _ = self.pool(max_client_output="2MiB")

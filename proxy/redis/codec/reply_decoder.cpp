@@ -105,8 +105,7 @@ void ReplyDecoder::decode_value(std::string_view reply) {
   const auto value = relay_.values.decode(place.key, name, stored.text);
   const size_t size = value ? value.value().size() : 0;
   const bool is_sent = value && !place.is_length;
-  const bool was_wasted = !value && codec::format_of(stored.text) == codec::Format::kCompressed;
-  if (!is_sent) unsent_bytes_ += was_wasted ? codec::kMaxCompressedValue : size;
+  if (!is_sent) unsent_bytes_ += value ? size : codec::decompression_work(stored.text);
   const size_t work = std::max(out_.size() + (is_sent ? size : 0), unsent_bytes_);
   // A single error is more useful than the name of a limit.
   if (value || unsent_bytes_ > codec::kMaxCompressedValue)

@@ -127,7 +127,7 @@ void HeldRequests::refuse_all(cluster::PoolId pool, std::string_view reply) {
       continue;
     }
     held_bytes_ -= held.bytes.size();
-    held.answer = reply;
+    if (pools_[pool].plan->protocol == cluster::Protocol::kRedis) held.answer = reply;
     if (Session* session = joins_.session_of(held.pending)) {
       --session->deferred;
       held.is_lost = false;

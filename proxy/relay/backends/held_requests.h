@@ -86,7 +86,7 @@ class HeldRequests {
   void dispatch_again(Session& session, const link::Pending& pending, base::ByteChain& command);
   /// Notes that the migration fence of the pool has changed.
   void on_new_fence(cluster::PoolId pool);
-  /// Answers the pool's requests with `reply`, except for blocking commands.
+  /// Answers the pool's requests, except for blocking commands. Redis clients get `reply`.
   void refuse_all(cluster::PoolId pool, std::string_view reply);
   /// Returns true if the request depends on the state of its link, and so cannot be retried.
   static bool is_bound(const link::Link& link, const link::Pending& pending) {
