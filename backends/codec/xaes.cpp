@@ -51,8 +51,8 @@ void Xaes::run(Gcm& gcm, std::string_view nonce, AssociatedData data, std::strin
   const bool needs_key = gcm.derived_from != half;
   uint8_t key[32];
   if (needs_key) {
-    for (uint8_t counter = 1; counter <= 2; ++counter) {
-      uint8_t block[16] = {0, counter, 'X', 0};
+    for (size_t counter = 1; counter <= 2; ++counter) {
+      uint8_t block[16] = {0, static_cast<uint8_t>(counter), 'X', 0};
       std::ranges::copy(half, block + 4);
       for (size_t i = 0; i < 16; ++i) key[(counter - 1) * 16 + i] = block[i] ^ subkey_[i];
     }

@@ -118,7 +118,8 @@ std::optional<std::string> problem_with(const KeyPolicies& policies) {
   // During a rollout, the map has the lists of two files.
   const std::vector<ListedPrefix>& prefixes = policies.prefixes;
   for (const Feature feature : {Feature::kCompress, Feature::kEncrypt}) {
-    if (std::ranges::count(prefixes, feature, &ListedPrefix::feature) > 2 * int{kMaxListedPrefixes})
+    if (std::ranges::count(prefixes, feature, &ListedPrefix::feature) >
+        ptrdiff_t{2 * kMaxListedPrefixes})
       return "a pool has too many prefixes to compress or encrypt";
   }
   for (size_t i = 0; i < prefixes.size(); ++i) {
