@@ -35,7 +35,7 @@ make bench-partitions  cut single links of Sentinel, Redis Cluster and quorate; 
 make bench-upgrade  compare a quiet minute with one of ten upgrades and ten reloads (2 min)
 make bench-tls      compare the price of TLS with HAProxy's and stunnel's (8 min)
 make bench-migration  move a million keys under load, beside redis-cli --cluster reshard (5 min)
-make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (2 min)
+make bench-codec    measure compression and encryption: the servers' memory, the proxy's CPU time (4 min)
 make deps           install the Debian packages for building; deps-test: also those for the tests
 make clean          delete all build folders
 endef

@@ -1,7 +1,7 @@
 """`make bench-codec`: the servers' memory and the proxy's CPU time for JSON of 1, 4 and 16 KiB that is
 stored unchanged, compressed and encrypted, in Redis and in memcached.
 
-    codec --build build                 writes bench/results/codec.md (2 minutes)
+    codec --build build                 writes bench/results/codec.md (4 minutes)
     codec --build build --mode quick    few keys and rounds, into BUILD/bench-results
     codec --build build redis           repeats this part and keeps the other results
 
