@@ -33,8 +33,10 @@ class RequestHolder(ReplyCutter):
 
 
 def script_calls(server):
+    """Leaves out the scripts that install a slot's term, which go on in the background. Each calls SMEMBERS once."""
     with Resp(server.address) as direct:
-        return int(direct.ask("INFO", "commandstats").split(b"cmdstat_evalsha:calls=")[1].split(b",")[0])
+        calls = dict(re.findall(rb"cmdstat_(\S+):calls=(\d+)", direct.ask("INFO", "commandstats")))
+    return int(calls[b"evalsha"]) - int(calls[b"smembers"])
 
 
 class Batches(OwnersTest):
