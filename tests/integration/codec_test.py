@@ -146,7 +146,10 @@ class TheRepliesAreThoseOfAPlainServer(CodecTest):
         config = Path(proxy.config)
         config.write_text(config.read_text().replace("[pool.changed]\n", '[pool.changed]\ncompress_prefixes = ["z:"]\n'))
         self.assertEqual(proxy.reload().returncode, 0)
-        time.sleep(2.5 * harness.TIME_FACTOR)  # an open MULTI has 2 s
+        other = self.client(proxy.address("changed"))
+        wait_until(lambda: isinstance(other.ask("APPEND", "z:2", "x"), Error), "the worker to have the lists")
+        time.sleep(2.5)  # an open MULTI has 2 s
+        other.ask("PING")  # the worker runs its timers before it reads again
         self.assertEqual([str(client.ask("EXEC")).count("TRYAGAIN") for client in (near, far, own)], [1, 0, 1])
 
     def with_shards(self, consistency, **settings):
