@@ -97,10 +97,13 @@ class Redis(Backups):
         self.addCleanup(ends.set)
         server = self.redis()
         for _ in range(5):
-            self.assertIn("saved 20 keys", self.ok(self.cli(proxy, "backup", self.file)))
+            self.ok(self.cli(proxy, "backup", self.file))
+            self.client(server.address).ask("FLUSHALL")
             self.pipe(server.address)
-            for saved in picture(self.client(server.address)).values():
-                self.assertIn(saved, forms)
+            saved = picture(self.client(server.address))
+            self.assertEqual(len(saved), 20)
+            for value in saved.values():
+                self.assertIn(value, forms)
 
     @slow
     def test_a_backup_of_a_quorum_pool_goes_on_while_a_server_restarts(self):
@@ -108,12 +111,16 @@ class Redis(Backups):
         proxy = self.found("a", {"consistency": "quorum", "backends": [one.address for one in servers]})[0].proxy
         for part in range(4):
             must(self.client(proxy.address()), [("SET", f"k{part}:{i}", i) for i in range(1000)])
+        wanted = {f"k{part}:{i}".encode(): (b"string", -1, b"%d" % i) for part in range(4) for i in range(1000)}
         child = self.spawn([QUORATE, "backup", self.file, "--admin", proxy.admin], self.path("backup.log"))
         wait_until(lambda: glob.glob(self.file + "*"), "the backup to begin")
         servers[2].kill()
         servers[2].start()
         self.assertEqual(child.process.wait(120 * harness.TIME_FACTOR), 0, child.log())
-        self.assertIn("saved 4,000 keys", child.log())
+        # The count in the report may be higher: SCAN lists a key twice if a replica cannot confirm it.
+        copy = self.redis()
+        self.pipe(copy.address)
+        self.same(picture(self.client(copy.address)), wanted)
 
     def test_databases_are_kept_and_existing_keys_stay_unless_they_are_replaced(self):
         single = {"address": self.redis().address, "db": 3}
