@@ -11,7 +11,7 @@ make deb            build a Debian package in build/; make tarball: an archive f
                     make image: a container image. See docs/operating/install.md
 make test           run every kind of test, without optimization (ONLY=relay: one part;
                     ONLY=integration/pubsub: one file; ONLY=list lists the parts)
-make test-all       make test, and then the slow tests with the optimized program (ONLY=slow: only these)
+make test-all       make test, then the slow tests (ONLY=slow) and the planted faults (ONLY=mutations)
 make check          format, lint, sanitizers, fuzzers, gcc against clang (takes ONLY, too)
 make soak           long simulations and fault injection, for hours (ONLY: a part, within an hour)
 make format         format the sources

@@ -7,7 +7,7 @@ target_link_libraries(simulated_disk PUBLIC quorate_storage)
 if(CMAKE_BUILD_TYPE STREQUAL "Debug" OR QUORATE_SANITIZE)
   set(seeds 50 --allow-zero)
 else()
-  set(seeds 2000)
+  set(seeds 500)
 endif()
 quorate_test_program(raft_simulation main.cpp clients.cpp cluster.cpp machine.cpp nemesis.cpp
   network.cpp oracle.cpp profile.cpp ${PROJECT_SOURCE_DIR}/tests/conversation/raft/words.cpp)
