@@ -135,6 +135,15 @@ uint64_t offset_beside(const ServerState& one, const ServerState& other) {
   return one.replid == other.former_replid ? one.offset : offset_of_data(one);
 }
 
+/// Returns the origin of the data that `pool adopt` has given to a new shard, or no origin.
+cluster::Origin adopted_origin(const ShardServers& servers) {
+  for (const cluster::BackendSerial backend : servers.backends()) {
+    const cluster::Origin& adopted = servers.map().backends.at(backend).adopted;
+    if (adopted && servers.shard().is_new) return adopted;
+  }
+  return {};
+}
+
 /// Returns true if a replica has been the primary in a view that the map has forgotten (`member
 /// recover`).
 bool has_forgotten_primary_term(const ShardServers& servers) {
@@ -344,6 +353,22 @@ bool Promotion::has_seen_all(ShardServers& servers) const {
   return has_seen;
 }
 
+/// Returns true while a server that cannot be compared may have a newer copy of the adopted data.
+bool Promotion::waits_for_adopted_copy(const ShardServers& servers) {
+  const cluster::Origin adopted = adopted_origin(servers);
+  if (!adopted) return false;
+  return std::ranges::any_of(servers.backends(), [&](cluster::BackendSerial backend) {
+    if (servers.map().backends.at(backend).by_operator) return false;
+    if (const ServerState* seen = servers.seen(backend)) {
+      return seen->is_foreign && seen->mark.origin == adopted;  // its own report says what to do
+    }
+    set_blocker(backend,
+                "does not answer, and may have newer keys than the other adopted servers: the "
+                "shard waits until it answers, or is removed");
+    return true;
+  });
+}
+
 void Promotion::open_shard(ShardServers& servers) {
   const cluster::Shard& shard = servers.shard();
   const cluster::BackendSerial first = shard.primary.backend;
@@ -353,6 +378,7 @@ void Promotion::open_shard(ShardServers& servers) {
     set_blocker(first, "does not answer the cluster's leader: " + poll_status.why_missed);
   }
   if (!has_seen_all(servers) || named == nullptr || named->is_foreign) return;
+  if (waits_for_adopted_copy(servers)) return;
   // The servers may have been a shard of another group, or a primary and its replica.
   cluster::BackendSerial backend = first;
   const ServerState* best = named;
@@ -398,8 +424,10 @@ void Promotion::open_shard(ShardServers& servers) {
   cluster::Shard next = shard;
   for (const cluster::BackendSerial other : servers.backends()) {
     const ServerState* seen = servers.seen(other);
-    const bool may_differ = seen != nullptr && seen->view != 0 && seen->view == best->view &&
-                            seen->keys != best->keys && offset_of_data(*seen) == 0;
+    const bool may_differ = seen == nullptr
+                                ? static_cast<bool>(servers.map().backends.at(other).adopted)
+                                : seen->view != 0 && seen->view == best->view &&
+                                      seen->keys != best->keys && offset_of_data(*seen) == 0;
     if (may_differ && std::ranges::count(next.unverified, other) == 0)
       next.unverified.push_back(other);
   }

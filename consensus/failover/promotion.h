@@ -46,6 +46,7 @@ class Promotion {
   bool has_stable_offset(ShardServers& servers, cluster::BackendSerial backend,
                          const ServerState& seen) const;
   bool has_seen_all(ShardServers& servers) const;
+  bool waits_for_adopted_copy(const ShardServers& servers);
   void open_shard(ShardServers& servers);
   void verify_servers(ShardServers& servers);
   void drop_restarted(ShardServers& servers) const;

@@ -52,12 +52,13 @@ class IdentityTest(FaultsTest):
 
     def adopt(self, member):
         """The leader's findings reach the map with its next tick."""
-        wait_until(lambda: member.cli("pool", "adopt", "--yes").returncode == 0, "the adoption", 2)
+        wait_until(lambda: member.cli("pool", "adopt", "--yes").returncode == 0, "the adoption")
 
     def found_anew(self, name="a", **pool):
         """Returns the member of a new cluster that has adopted nothing. It has first waited at the marks."""
         peer = f"{HOST}:{free_port()}"
-        member = self.member(name, pool, listen=peer, bootstrap=[f"{name}={peer}"]).start()
+        # A founder takes a server that is too slow for one without a mark.
+        member = self.member(name, {"connect_timeout": "2s", **pool}, listen=peer, bootstrap=[f"{name}={peer}"]).start()
         self.wait_for_status(member, "the servers belong to another cluster", "quorate pool adopt")
         self.assertEqual(member.change(do="pool adopt")[0], 200)
         return member
@@ -238,6 +239,40 @@ class Shards(IdentityTest):
                 self.assert_serves_keys(member)
                 self.lose_cluster(member)
 
+    def found_beside_a_stale_replica(self):
+        """Returns a new cluster's member, and the primary and the replica of a lost one. The replica is listed
+        first. The primary may not be promoted yet, so an adoption does not open the shard at once."""
+        member, primary, replica = self.found_with_a_stale_replica()
+        member.lose_disk()
+        replica.start()
+        ask(primary, "CONFIG", "SET", "replica-priority", 0)
+        member = self.found_anew(consistency="all", backends=[[replica.address, primary.address]])
+        for server in (replica, primary):
+            self.wait_for_refusal(member, server, "of another cluster")
+        self.adopt(member)
+        self.wait_for_refusal(member, primary, "replica-priority is 0")
+        return member, primary, replica
+
+    @slow
+    def test_an_adoption_waits_for_a_server_that_falls_silent(self):
+        member, primary, _ = self.found_beside_a_stale_replica()
+        primary.freeze()
+        self.wait_for_refusal(member, primary, "may have newer keys")
+        primary.thaw()
+        ask(primary, "CONFIG", "SET", "replica-priority", 100)
+        self.assert_serves_keys(member)
+
+    @slow
+    def test_a_server_that_was_ejected_during_an_adoption_keeps_its_newer_keys(self):
+        member, primary, replica = self.found_beside_a_stale_replica()
+        primary.freeze()
+        self.ok(member.cli("backend", "eject", primary.address, "--yes", "--force"))
+        self.assertEqual(self.through(member, "GET", KEYS[0]), KEYS[0].encode())
+        primary.thaw()
+        self.ok(member.cli("backend", "ready", primary.address, "--yes", "--no-wait"))
+        self.wait_for_status(member, "FLUSHALL deletes 200 keys")
+        self.assertEqual((keys_at(primary), keys_at(replica)), (set(KEYS), {KEYS[0]}))
+
     def test_keys_without_a_mark_are_not_promoted_while_a_replica_is_away(self):
         member, primary, replica = self.found_with_a_stale_replica()
         other = self.shard_server()
@@ -352,11 +387,14 @@ class Quorum(IdentityTest):
 
     def test_servers_at_each_others_addresses_are_left_alone_until_they_are_adopted(self):
         member, (a, b, *_) = self.filled_quorum()
-        sizes = ask(b, "DBSIZE"), ask(a, "DBSIZE")
         stop(a, b)
         exchange_files(a, b)
-        a.start()
-        b.start()
+        member.proxy.freeze()
+        for server in (a, b):
+            server.start()
+            wait_until(lambda: info(server)["loading"] == "0", "the server to load its file")
+        sizes = ask(a, "DBSIZE"), ask(b, "DBSIZE")
+        member.proxy.thaw()
         self.wait_for_status(member, f"has the data of {a.address}", f"has the data of {b.address}")
         self.assert_never_misses(member)
         self.assertEqual((ask(a, "DBSIZE"), ask(b, "DBSIZE")), sizes)
