@@ -231,6 +231,11 @@ void Output::check_joined(Session& session, size_t exempt) {
     clients_.cut_off(session);
 }
 
+[[gnu::noinline]] void Output::on_sent_slow_path(Session& session, size_t count) {
+  if (session.wait != Wait::kNone || session.has_lent) on_sent_while_paced(session, count);
+  if (session.hooks != nullptr) run_due_hooks(session);
+}
+
 void Output::on_sent_while_paced(Session& session, size_t count) {
   session.pacing.on_read(count);
   // A client that reads the replies of a long pipeline is not idle.

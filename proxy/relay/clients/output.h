@@ -104,6 +104,7 @@ class Output {
   void run_hooks(Session& session, session::HookedSlot& hooked, std::string_view reply);
   void after_fill(Session& session, size_t count, bool last);
   void after_fill_of_waiting(Session& session, size_t count, bool last);
+  void on_sent_slow_path(Session& session, size_t count);
   /// Handles on_sent() for a session that waits or has lent links.
   void on_sent_while_paced(Session& session, size_t count);
   void check_subscriber_output(Session& session);
@@ -135,10 +136,8 @@ class Output {
 
 [[gnu::always_inline]] inline void Output::on_sent(Session& session, size_t count) {
   session.output.consume(chunks_, count);
-  if (session.wait != Wait::kNone || session.has_lent) [[unlikely]]
-    on_sent_while_paced(session, count);
-  if (session.hooks != nullptr) [[unlikely]]
-    run_due_hooks(session);
+  if (session.wait != Wait::kNone || session.has_lent || session.hooks != nullptr) [[unlikely]]
+    on_sent_slow_path(session, count);
 }
 
 [[gnu::always_inline]] inline void Output::after_fill(Session& session, size_t count, bool last) {
