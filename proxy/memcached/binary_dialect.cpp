@@ -137,7 +137,8 @@ DispatchResult BinaryDialect::filter(Session& session, const char* frame,
                     [&](const char* changed) { return dispatch(session, changed); });
 }
 
-DispatchResult BinaryDialect::dispatch(Session& session, const char* frame) {
+[[gnu::always_inline]] inline DispatchResult BinaryDialect::dispatch(Session& session,
+                                                                     const char* frame) {
   if (!session.authenticated && logins_.refuse_anonymous(session, request_)) [[unlikely]]
     return kDone;
   relay::PoolRuntime& pool = relay_.pools[session.pool];

@@ -255,7 +255,8 @@ DispatchResult TextDialect::filter(Session& session, const char* frame,
   });
 }
 
-DispatchResult TextDialect::dispatch(Session& session, const char* frame) {
+[[gnu::always_inline]] inline DispatchResult TextDialect::dispatch(Session& session,
+                                                                   const char* frame) {
   switch (request_.verb) {
     case TextVerb::kGet:
     case TextVerb::kGets:
