@@ -17,14 +17,6 @@ std::string name_of(const Software& software) {
          '.' + std::to_string(software.release % 100);
 }
 
-/// Returns true if the data of one server has come from the other, or both from a third.
-bool are_related(const ServerState& one, const ServerState& other) {
-  const auto is_shared = [&](const std::string& replid) {
-    return !replid.empty() && (replid == other.replid || replid == other.former_replid);
-  };
-  return is_shared(one.replid) || is_shared(one.former_replid);
-}
-
 std::string advice_to_empty(const ServerState& server) {
   const bool needs_replicas = server.settings.limits.min_replicas != 0;
   return std::string(server.is_replica ? "send it REPLICAOF NO ONE, " : "") +
@@ -62,6 +54,13 @@ std::string refusal_for_data(const cluster::Shard& shard, const ServerState& pri
 }
 
 }  // namespace
+
+bool are_related(const ServerState& one, const ServerState& other) {
+  const auto is_shared = [&](const std::string& replid) {
+    return !replid.empty() && (replid == other.replid || replid == other.former_replid);
+  };
+  return is_shared(one.replid) || is_shared(one.former_replid);
+}
 
 uint64_t offset_of_data(const ServerState& server) {
   // A server that loads a snapshot as a primary begins a new stream, and its expired keys move on.

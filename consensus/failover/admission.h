@@ -11,6 +11,9 @@
 
 namespace quorate::failover {
 
+/// Returns true if the data of one server has come from the other, or both from a third.
+bool are_related(const ServerState& one, const ServerState& other);
+
 /// Returns how far the server's data reaches in the stream that it came from, or 0 if that is
 /// unknown, as after a start from an append-only file.
 uint64_t offset_of_data(const ServerState& server);

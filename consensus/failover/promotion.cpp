@@ -135,6 +135,47 @@ uint64_t offset_beside(const ServerState& one, const ServerState& other) {
   return one.replid == other.former_replid ? one.offset : offset_of_data(one);
 }
 
+/// Compares two servers that the map knows nothing about. Only a mark makes data newer. Offsets of
+/// unrelated streams tell no order, so the fuller server is then taken.
+bool has_newer_data(const ServerState& one, const ServerState& other) {
+  if (one.view != other.view || one.view == 0) return one.view > other.view;
+  if (one.replid == other.replid && one.is_replica != other.is_replica) return other.is_replica;
+  if (!are_related(one, other)) return one.keys > other.keys;
+  return std::pair(offset_beside(one, other), one.keys) >
+         std::pair(offset_beside(other, one), other.keys);
+}
+
+/// Returns true if `seen` may have keys that `best` lacks: the marks of a lost cluster tell no
+/// order within a view, and neither do append-only files.
+bool may_differ(const ServerState& seen, const ServerState& best) {
+  return seen.view != 0 && seen.view == best.view && seen.keys != best.keys &&
+         (offset_of_data(seen) == 0 || !are_related(seen, best));
+}
+
+void add_unverified(cluster::Shard& shard, cluster::BackendSerial backend) {
+  if (std::ranges::count(shard.unverified, backend) == 0) shard.unverified.push_back(backend);
+}
+
+/// Returns the server that takes over from an empty first primary, or no server. An adopted server
+/// that cannot be compared is waited for.
+cluster::BackendSerial find_successor(const ShardServers& servers,
+                                      const std::vector<cluster::BackendSerial>& unverified) {
+  cluster::BackendSerial best{};
+  for (const cluster::BackendSerial backend : unverified) {
+    const cluster::Backend& known = servers.map().backends.at(backend);
+    const ServerState* seen = servers.seen(backend);
+    if (seen == nullptr || seen->is_loading) {
+      if (known.adopted && !known.by_operator) return {};
+    } else if (!seen->is_foreign && !seen->is_replica && is_promotable(*seen) &&
+               refusal_for_role(*seen).empty() &&
+               refusal_for_twin(servers.map(), backend, *seen).empty() &&
+               (best == cluster::BackendSerial{} || has_newer_data(*seen, *servers.seen(best)))) {
+      best = backend;
+    }
+  }
+  return best;
+}
+
 /// Returns the origin of the data that `pool adopt` has given to a new shard, or no origin.
 cluster::Origin adopted_origin(const ShardServers& servers) {
   for (const cluster::BackendSerial backend : servers.backends()) {
@@ -377,8 +418,8 @@ void Promotion::open_shard(ShardServers& servers) {
       poll_status.miss && poll_status.miss != Miss::kRefused) {
     set_blocker(first, "does not answer the cluster's leader: " + poll_status.why_missed);
   }
-  if (!has_seen_all(servers) || named == nullptr || named->is_foreign) return;
-  if (waits_for_adopted_copy(servers)) return;
+  if (!has_seen_all(servers) || waits_for_adopted_copy(servers)) return;
+  if (named == nullptr || named->is_foreign) return;
   // The servers may have been a shard of another group, or a primary and its replica.
   cluster::BackendSerial backend = first;
   const ServerState* best = named;
@@ -393,10 +434,9 @@ void Promotion::open_shard(ShardServers& servers) {
       continue;
     }
     const bool is_source = best->is_replica && !seen->is_replica && best->replid == seen->replid;
-    const bool is_newer = std::tuple(seen->view, offset_beside(*seen, *best), seen->keys) >
-                              std::tuple(best->view, offset_beside(*best, *seen), best->keys) &&
-                          seen->view != 0 && (named->view != 0 || named->keys == 0) &&
-                          (seen->view > best->view || seen->is_replica == best->is_replica);
+    const bool is_newer =
+        has_newer_data(*seen, *best) && (named->view != 0 || named->keys == 0) &&
+        (shard.is_new || seen->view > best->view || seen->is_replica == best->is_replica);
     const bool is_fuller =
         needs_keys && best->keys == 0 && seen->keys != 0 && seen->view >= best->view;
     if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
@@ -420,16 +460,10 @@ void Promotion::open_shard(ShardServers& servers) {
                        "but it is a replica of " +
                            other.source + ": send it REPLICAOF NO ONE, or remove it");
   }
-  // The marks of a lost cluster tell no order within a view, and neither do append-only files.
   cluster::Shard next = shard;
   for (const cluster::BackendSerial other : servers.backends()) {
     const ServerState* seen = servers.seen(other);
-    const bool may_differ = seen == nullptr
-                                ? static_cast<bool>(servers.map().backends.at(other).adopted)
-                                : seen->view != 0 && seen->view == best->view &&
-                                      seen->keys != best->keys && offset_of_data(*seen) == 0;
-    if (may_differ && std::ranges::count(next.unverified, other) == 0)
-      next.unverified.push_back(other);
+    if (seen == nullptr ? shard.is_new : may_differ(*seen, *best)) add_unverified(next, other);
   }
   if (next != shard) return servers.propose(std::move(next));
   promote(servers, backend, *best);
@@ -454,12 +488,9 @@ void Promotion::verify_servers(ShardServers& servers) {
     }
   }
   const bool is_provisional = shard.is_provisional && primary->keys == 0 && !unverified.empty();
-  const auto full = std::ranges::find_if(unverified, [&](cluster::BackendSerial backend) {
-    const ServerState* seen = servers.seen(backend);
-    return is_provisional && seen != nullptr && !seen->is_loading && !seen->is_foreign &&
-           !seen->is_replica && is_promotable(*seen) && refusal_for_role(*seen).empty() &&
-           refusal_for_twin(servers.map(), backend, *seen).empty();
-  });
+  const auto full = is_provisional
+                        ? std::ranges::find(unverified, find_successor(servers, unverified))
+                        : unverified.end();
   if (full == unverified.end()) {
     full_seen_ = 0;
   } else {
@@ -555,6 +586,13 @@ void Promotion::begin_again(ShardServers& servers) {
     if (data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView)) continue;
     std::tie(one.protected_above, one.protected_after) =
         std::min(std::pair(one.protected_above, one.protected_after), data);
+  }
+  // An adopted server that has not joined yet is not managed, but has a copy all the same.
+  for (const cluster::BackendSerial other : servers.backends()) {
+    if (servers.map().backends.at(other).adopted && shard.find_managed(other) == nullptr &&
+        other != backend && servers.seen(other, began_) == nullptr) {
+      add_unverified(next, other);
+    }
   }
   note_rollback(next, view, best->keys);
   if (next != shard) return servers.propose(std::move(next));

@@ -58,7 +58,7 @@ class IdentityTest(FaultsTest):
         """Returns the member of a new cluster that has adopted nothing. It has first waited at the marks."""
         peer = f"{HOST}:{free_port()}"
         # A founder takes a server that is too slow for one without a mark.
-        member = self.member(name, {"connect_timeout": "2s", **pool}, listen=peer, bootstrap=[f"{name}={peer}"]).start()
+        member = self.member(name, {"connect_timeout": "1s", **pool}, listen=peer, bootstrap=[f"{name}={peer}"]).start()
         self.wait_for_status(member, "the servers belong to another cluster", "quorate pool adopt")
         self.assertEqual(member.change(do="pool adopt")[0], 200)
         return member
@@ -272,6 +272,82 @@ class Shards(IdentityTest):
         self.ok(member.cli("backend", "ready", primary.address, "--yes", "--no-wait"))
         self.wait_for_status(member, "FLUSHALL deletes 200 keys")
         self.assertEqual((keys_at(primary), keys_at(replica)), (set(KEYS), {KEYS[0]}))
+
+    @slow
+    def test_a_silent_server_can_be_replaced_during_an_adoption(self):
+        member, primary, replica = self.found_beside_a_stale_replica()
+        primary.freeze()
+        self.wait_for_refusal(member, primary, "may have newer keys")
+        new = self.shard_server()
+        replace = "backend", "replace", primary.address, new.address, "--yes"
+        self.assertIn("may have the only copy", member.cli(*replace).stderr)
+        self.ok(member.cli(*replace, "--force"))
+        self.wait_for_copies(member, [[replica, new]])
+
+    def lose_cluster_of(self, servers, meanwhile):
+        """Founds a shard and loses its cluster. meanwhile() runs while each server has one key. The
+        servers that still run then get all keys."""
+        member, = self.found_with_shards([servers], "async")
+        self.through(member, "SET", KEYS[0], KEYS[0])
+        wait_until(lambda: all(keys_at(one) and info(one)["aof_rewrite_in_progress"] == "0" for one in servers), "the copies")
+        self.lose_cluster(member)
+        meanwhile()
+        ask(servers[0], "MSET", *(word for key in KEYS for word in (key, key)))
+        wait_until(lambda: all(keys_at(one) == set(KEYS) for one in servers if one.child.runs()), "the copies")
+
+    def adopt_anew(self, *servers):
+        member = self.found_anew(consistency="all", backends=[[server.address for server in servers]])
+        for server in servers:
+            self.wait_for_refusal(member, server, "of another cluster")
+        self.adopt(member)
+        return member
+
+    @slow
+    def test_an_adoption_prefers_a_running_replica_to_an_older_snapshot_of_its_primary(self):
+        (primary, replica), = self.shard_servers()
+        self.lose_cluster_of([primary, replica], lambda: ask(primary, "SAVE"))
+        primary.kill()
+        primary.start()
+        self.assert_serves_keys(self.adopt_anew(primary, replica))
+
+    @slow
+    def test_an_adoption_prefers_a_running_replica_to_an_emptier_append_only_file(self):
+        (primary, stale, replica), = self.shard_servers(copies=3, options=APPENDS)
+        self.lose_cluster_of([primary, stale, replica], lambda: stop(stale))
+        primary.kill()
+        stale.start()
+        self.assert_serves_keys(self.adopt_anew(stale, replica))
+
+    @slow
+    def test_the_newest_adopted_server_takes_over_from_an_empty_primary(self):
+        (empty, stale, newest), = shards = self.shard_servers(copies=3)
+        self.lose_cluster_of(shards[0], lambda: (ask(stale, "SAVE"), stop(stale)))
+        ask(newest, "SAVE")
+        stop(newest)
+        restart_empty(empty)
+        member, = self.found_with_shards(shards, wait=False)
+        self.through(member, "DBSIZE")
+        for server in (stale, newest):
+            self.wait_for_refusal(member, server.start(), "of another cluster")
+        self.adopt(member)
+        wait_until(lambda: self.through(member, "GET", KEYS[0]), "the take-over")
+        self.assert_serves_keys(member)
+
+    @slow
+    def test_an_adopted_server_that_has_not_joined_keeps_what_its_primary_loses(self):
+        (primary, replica), = self.shard_servers()
+        self.lose_cluster_of([primary, replica], lambda: ask(primary, "SAVE"))
+        ask(replica, "CONFIG", "SET", "maxmemory", "1gb")
+        member = self.adopt_anew(primary, replica)
+        self.wait_for_refusal(member, replica, "smaller maxmemory")
+        replica.freeze()
+        primary.kill()
+        primary.start()
+        self.assertIsNone(self.through(member, "GET", KEYS[1]))
+        replica.thaw()
+        ask(replica, "CONFIG", "SET", "maxmemory", 0)
+        self.wait_for_status(member, "FLUSHALL deletes 200 keys")
+        self.assertEqual(keys_at(replica), set(KEYS))
 
     def test_keys_without_a_mark_are_not_promoted_while_a_replica_is_away(self):
         member, primary, replica = self.found_with_a_stale_replica()

@@ -201,7 +201,9 @@ class ShardPlanner {
     const Backend& primary = map_.backends.at(shard.primary.backend);
     const bool is_ejected = primary.state == BackendState::kEjected;
     const bool has_restarted = !primary.run_id.starts_with(shard.primary.run_id);
-    if (replica.serial == primary.serial || !(is_ejected || has_restarted)) return false;
+    if (replica.serial == primary.serial) return false;
+    if (shard.is_new && replica.adopted && !replica.join_refusal.text.empty()) return true;
+    if (!is_ejected && !has_restarted) return false;
     if (primary.join_refusal.text.find(" " + replica.spec.address + " ") != std::string::npos)
       return true;
     const cluster::ShardReplica* role = shard.find_replica(replica.serial);
