@@ -141,8 +141,17 @@ bool has_newer_data(const ServerState& one, const ServerState& other) {
   if (one.view != other.view || one.view == 0) return one.view > other.view;
   if (one.replid == other.replid && one.is_replica != other.is_replica) return other.is_replica;
   if (!are_related(one, other)) return one.keys > other.keys;
-  return std::pair(offset_beside(one, other), one.keys) >
-         std::pair(offset_beside(other, one), other.keys);
+  // A replica keeps its expired keys, so their number must not put it before its primary.
+  const auto rank = [](const ServerState& seen, uint64_t offset) {
+    return std::tuple(offset, offset != 0 && !seen.is_replica, seen.keys);
+  };
+  return rank(one, offset_beside(one, other)) > rank(other, offset_beside(other, one));
+}
+
+/// Returns true if `seen` is a replica that names `backend` as its primary.
+bool follows(const ServerState& seen, const cluster::Backend& backend) {
+  return seen.is_replica &&
+         (seen.source == backend.spec.address || seen.source == backend.spec.replicate_from);
 }
 
 /// Returns true if `seen` may have keys that `best` lacks: the marks of a lost cluster tell no
@@ -156,22 +165,19 @@ void add_unverified(cluster::Shard& shard, cluster::BackendSerial backend) {
   if (std::ranges::count(shard.unverified, backend) == 0) shard.unverified.push_back(backend);
 }
 
-/// Returns the server that takes over from an empty first primary, or no server. An adopted server
-/// that cannot be compared is waited for.
+/// Returns the server that takes over from an empty first primary, or no server.
 cluster::BackendSerial find_successor(const ShardServers& servers,
                                       const std::vector<cluster::BackendSerial>& unverified) {
   cluster::BackendSerial best{};
   for (const cluster::BackendSerial backend : unverified) {
-    const cluster::Backend& known = servers.map().backends.at(backend);
     const ServerState* seen = servers.seen(backend);
-    if (seen == nullptr || seen->is_loading) {
-      if (known.adopted && !known.by_operator) return {};
-    } else if (!seen->is_foreign && !seen->is_replica && is_promotable(*seen) &&
-               refusal_for_role(*seen).empty() &&
-               refusal_for_twin(servers.map(), backend, *seen).empty() &&
-               (best == cluster::BackendSerial{} || has_newer_data(*seen, *servers.seen(best)))) {
-      best = backend;
+    if (seen == nullptr || seen->is_loading || seen->is_foreign || seen->is_replica ||
+        !is_promotable(*seen) || !refusal_for_role(*seen).empty() ||
+        !refusal_for_twin(servers.map(), backend, *seen).empty()) {
+      continue;
     }
+    if (best == cluster::BackendSerial{} || has_newer_data(*seen, *servers.seen(best)))
+      best = backend;
   }
   return best;
 }
@@ -434,9 +440,13 @@ void Promotion::open_shard(ShardServers& servers) {
       continue;
     }
     const bool is_source = best->is_replica && !seen->is_replica && best->replid == seen->replid;
+    // Within a view, only its offset can show that a replica is ahead of its own primary.
+    const bool is_comparable =
+        seen->view > best->view || seen->is_replica == best->is_replica ||
+        (shard.is_new &&
+         (are_related(*seen, *best) || !follows(*seen, servers.map().backends.at(backend))));
     const bool is_newer =
-        has_newer_data(*seen, *best) && (named->view != 0 || named->keys == 0) &&
-        (shard.is_new || seen->view > best->view || seen->is_replica == best->is_replica);
+        is_comparable && has_newer_data(*seen, *best) && (named->view != 0 || named->keys == 0);
     const bool is_fuller =
         needs_keys && best->keys == 0 && seen->keys != 0 && seen->view >= best->view;
     if (is_source || is_newer || is_fuller) std::tie(backend, best) = std::pair(other, seen);
@@ -581,16 +591,18 @@ void Promotion::begin_again(ShardServers& servers) {
   const uint32_t view = has_diverged(backend) ? 0 : view_of_data(shard, *best);
   const std::pair data(view, has_log(backend, *best) ? cluster::ManagedServer::kHasAllOfView
                                                      : offset_of_data(*best));
+  const bool has_all = data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView);
   for (cluster::ManagedServer& one : next.managed) {
     if (one.server.backend == backend || mutated(cluster::ShardMutation::kProtectNobody)) continue;
-    if (data >= std::pair(shard.view, cluster::ManagedServer::kHasAllOfView)) continue;
+    if (has_all) continue;
     std::tie(one.protected_above, one.protected_after) =
         std::min(std::pair(one.protected_above, one.protected_after), data);
   }
   // An adopted server that has not joined yet is not managed, but has a copy all the same.
   for (const cluster::BackendSerial other : servers.backends()) {
-    if (servers.map().backends.at(other).adopted && shard.find_managed(other) == nullptr &&
-        other != backend && servers.seen(other, began_) == nullptr) {
+    if (!has_all && servers.map().backends.at(other).adopted &&
+        shard.find_managed(other) == nullptr && other != backend &&
+        servers.seen(other, began_) == nullptr) {
       add_unverified(next, other);
     }
   }

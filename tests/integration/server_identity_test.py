@@ -319,6 +319,21 @@ class Shards(IdentityTest):
         self.assert_serves_keys(self.adopt_anew(stale, replica))
 
     @slow
+    def test_an_adoption_prefers_a_restarted_primary_to_its_replica_that_only_has_more_keys(self):
+        for options in ((), APPENDS):
+            with self.subTest(options):
+                (primary, replica), = self.shard_servers(options=options)
+                self.lose_cluster_of([primary, replica], lambda: None)
+                ask(primary, "CONFIG", "SET", "save", "3600 1")  # saves at its end, with the last offset
+                stop(primary)
+                primary.start()
+                wait_until(lambda: ask(primary, "DEL", KEYS[0]) == 1, "the server to load its file")
+                member = self.adopt_anew(primary, replica)
+                reply = self.through(member, "MGET", *KEYS[:2])
+                self.lose_cluster(member)
+                self.assertEqual(reply, [None, KEYS[1].encode()])
+
+    @slow
     def test_the_newest_adopted_server_takes_over_from_an_empty_primary(self):
         (empty, stale, newest), = shards = self.shard_servers(copies=3)
         self.lose_cluster_of(shards[0], lambda: (ask(stale, "SAVE"), stop(stale)))
