@@ -424,8 +424,10 @@ class Copies(HintsTest):
     def test_a_pool_whose_servers_are_all_lost_begins_again(self):
         servers = [self.redis() for _ in range(3)]
         member = self.one_member(servers, consistency="quorum", replicas=3)
-        for server in servers:
+        for server in servers[1:]:
             server.kill()
+        wait_until(lambda: all(member.state(server.address) == "ejected" for server in servers[1:]), "two ejections")
+        servers[0].kill()  # min_up keeps it in service
         self.incident(member.proxy, "unavailable:p", "3 of 3 servers are gone")
         incident = self.hint(member.proxy, "unavailable:p", "backend replace")
         self.assertIn("pool recover", self.follow(incident, "--yes", NEW_ADDRESS=self.redis().address).stderr)

@@ -236,7 +236,12 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   }
   if (const BackendCondition* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;
-    return advise_of_failure(situation, pool, *gone, is_one, incident);
+    // A server that min_up keeps in service cannot be replaced first.
+    const BackendCondition* ejected = first([](const Cause& one) {
+      return is_gone(one) && one.backend->assignment == Assignment::kEjected;
+    });
+    return advise_of_failure(situation, pool, ejected != nullptr ? *ejected : *gone, is_one,
+                             incident);
   }
   if (const auto* out = first([](const Cause& one) { return one.backend->by_operator; })) {
     incident.advice = "put the server back into service";
