@@ -9,10 +9,11 @@ import collections
 import os
 import random
 import threading
+import time
 
 import harness
-from fakes import (DROP_AFTER, DROP_BEFORE, GARBAGE, HALF_REPLY, STALL, Chance, FakeMemcached,
-                   FakeRedis)
+from fakes import (DROP_AFTER, DROP_BEFORE, GARBAGE, HALF_REPLY, SERVE, STALL, Chance,
+                   FakeMemcached, FakeRedis)
 from harness import connect, effort, slow
 from resp import Error, Resp, encode
 
@@ -278,6 +279,24 @@ class Outcomes(harness.Test):
     def test_memcached_connections_that_are_reset(self):
         self.check(FakeMemcached, MemcachedClient, {DROP_BEFORE: 0.05, DROP_AFTER: 0.05},
                    resets=True)
+
+    def test_a_large_write_that_arrives_while_the_one_before_is_answered_is_not_called_unexecuted(self):
+        value = b"x" * 90_000
+        for protocol, fake_class, command in (("redis", FakeRedis, lambda key: encode("SET", key, value)),
+                                              ("memcached", FakeMemcached, lambda key: MemcachedClient.encode([b"set", key, value]))):
+            with self.subTest(protocol):
+                def behaviour(words, _):
+                    if b"first" in words:
+                        time.sleep(0.2)  # the second write begins meanwhile
+                    return DROP_AFTER if b"second" in words else SERVE
+                backend = fake_class(behaviour)
+                self.addCleanup(backend.close)
+                proxy = self.quorate({"p": {"protocol": protocol, "backends": [backend.address], "request_timeout": "20s"}})
+                with connect(proxy.address()) as connection, connection.makefile("rb") as replies:
+                    connection.sendall(command(b"first") + command(b"second")[:-100])
+                    self.assertIn(replies.readline(), (b"+OK\r\n", b"STORED\r\n"))
+                    connection.sendall(command(b"second")[-100:])
+                    self.assertIn(b"INDETERMINATE", replies.readline())
 
     def test_memcached_replies_in_half_and_nonsense(self):
         self.check(FakeMemcached, MemcachedClient, {HALF_REPLY: 0.02, GARBAGE: 0.01})

@@ -43,7 +43,9 @@ void LentLinks::finish_request(Link& lent) {
   lent.pop();
   Session* session = clients_.find_live(lent.owner);
   if (session == nullptr) return;
-  if (pending.is_upload && session->large != nullptr && session->large->link == &lent) {
+  // An upload that is still arriving is the link's last request. Earlier ones are complete.
+  if (pending.is_upload && lent.pendings().empty() && session->large != nullptr &&
+      session->large->link == &lent) {
     session->large->answered = true;
   }
   if (session->tracking != nullptr && pending.kind == PendingKind::kClient) {
