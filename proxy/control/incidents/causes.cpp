@@ -236,9 +236,9 @@ void advise(const Situation& situation, const relay::PoolPlan& pool, const Cause
   }
   if (const BackendCondition* gone = first(is_gone)) {
     const bool is_one = std::ranges::count_if(causes, is_gone) == 1;
-    // A server that min_up keeps in service cannot be replaced first.
-    const BackendCondition* ejected = first([](const Cause& one) {
-      return is_gone(one) && one.backend->assignment == Assignment::kEjected;
+    // In a quorum pool, a server that min_up keeps in service cannot be replaced first.
+    const BackendCondition* ejected = first([&pool](const Cause& one) {
+      return pool.is_quorum() && is_gone(one) && one.backend->assignment == Assignment::kEjected;
     });
     return advise_of_failure(situation, pool, ejected != nullptr ? *ejected : *gone, is_one,
                              incident);
