@@ -74,7 +74,8 @@ class Recorded(QuorumTest):
         self.ok(a.cli("pool", "recover", "-p", "p", "--yes", "--no-wait"))
         self.ok(a.cli("member", "remove", "c", "--yes"))
         self.wait_for_voters([a, b], "ab")
-        self.ok(a.cli("member", "raise-version", "--yes"))
+        # The command is refused until the leader has a recent report of each member.
+        wait_until(lambda: a.cli("member", "raise-version", "--yes").returncode == 0, "the new version")
         for member in (a, b):
             wait_until(lambda member=member: self.serves(member), "the pool to serve", 30)
             self.assertEqual(placement(member), facts["cache"])
