@@ -90,7 +90,7 @@ struct ServerState {
   bool hides_view = false;
 
   bool is_replica = false;         ///< role:slave
-  std::string source{};            ///< master_host:master_port of a replica; only for messages
+  std::string source{};            ///< master_host:master_port of a replica, in its own spelling
   bool is_linked = false;          ///< master_link_status:up
   bool is_syncing = false;         ///< master_sync_in_progress:1
   bool is_switching_over = false;  ///< master_failover_state is not no-failover
